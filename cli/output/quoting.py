@@ -44,9 +44,13 @@ def unquoted(text: str) -> str:
 def _meaning(escape: re.Match[str]) -> str:
     byte_16, byte_8, short, long, letter = escape.groups()
     if byte := byte_16 or byte_8:
-        return text_of(bytes([int(byte, 16 if byte_16 else 8)]))
+        if (code := int(byte, 16 if byte_16 else 8)) > 0xFF:
+            raise ValueError(f"the escape {escape[0]} is not a byte")
+        return text_of(bytes([code]))
     if number := short or long:
-        return chr(int(number, 16))
+        if (code := int(number, 16)) > 0x10FFFF or 0xD800 <= code <= 0xDFFF:
+            raise ValueError(f"the escape {escape[0]} is not a Unicode character")
+        return chr(code)
     if letter not in _LETTERS:
         raise ValueError(f"unknown escape {escape[0]}")
     return _LETTERS[letter]

@@ -8,6 +8,7 @@ from typing import Final
 
 import click
 
+from ...client.arguments import is_text
 from ..exits import BAD_FEATURE, BadArguments, Failure
 from ..flags import completing
 
@@ -26,6 +27,18 @@ def check_count(words: Sequence[str], least: int, most: int, needed: str) -> Non
     """Raise BadArguments unless there are so many arguments."""
     if not least <= len(words) <= most:
         raise BadArguments(needed)
+
+
+def check_names(words: Sequence[str], count: int, message: str) -> None:
+    """Raise BadArguments unless there are ``count`` user or role names, all in UTF-8."""
+    check_count(words, count, count, message)
+    check_utf_8(*words)
+
+
+def check_utf_8(*words: str) -> None:
+    """Raise BadArguments for a name or password that a protobuf string cannot hold."""
+    if not all(map(is_text, words)):
+        raise BadArguments("names and passwords must be UTF-8; check the terminal's encoding")
 
 
 def is_serializable(consistency: str) -> bool:

@@ -54,7 +54,7 @@ def put_request(
         case (_, _, _, *_):
             raise BadArguments("put takes one value: write quotes around one with spaces")
         case _:
-            raise BadArguments("put needs a key and a value, or the value on standard input")
+            raise BadArguments("put requires KEY and VALUE, or KEY with --ignore-value")
     return PutRequest(
         key=bytes_of(key),
         value=bytes_of(value),

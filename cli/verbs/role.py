@@ -12,7 +12,7 @@ from ...protos import etcdserverpb as pb
 from ..exits import BadArguments
 from ..flags import Verb, Verbs
 from ..session import Session, with_session
-from .arguments import check_count
+from .arguments import check_count, check_names, check_utf_8
 from .changes import change
 from .permissions import as_text, print_names, print_role, range_of
 
@@ -33,7 +33,7 @@ def role() -> None:
 @with_session
 def add(session: Session, words: tuple[str, ...]) -> None:
     """Add a role, without permissions yet: see role grant-permission."""
-    check_count(words, 1, 1, "role add command requires role name as its argument")
+    check_names(words, 1, "role add command requires role name as its argument")
     change(
         session,
         rpcs.AUTH_ROLE_ADD,
@@ -47,7 +47,7 @@ def add(session: Session, words: tuple[str, ...]) -> None:
 @with_session
 def delete(session: Session, words: tuple[str, ...]) -> None:
     """Delete a role, and take it from all users."""
-    check_count(words, 1, 1, "role delete command requires role name as its argument")
+    check_names(words, 1, "role delete command requires role name as its argument")
     change(
         session,
         rpcs.AUTH_ROLE_DELETE,
@@ -71,7 +71,7 @@ def list_(session: Session, words: tuple[str, ...]) -> None:
 @with_session
 def get(session: Session, words: tuple[str, ...]) -> None:
     """Show which keys a role may read and write."""
-    check_count(words, 1, 1, "role get command requires role name as its argument")
+    check_names(words, 1, "role get command requires role name as its argument")
     print_role(session, words[0])
 
 
@@ -87,6 +87,7 @@ def grant_permission(
     needed = "role grant command requires role name, permission type, and key [endkey]"
     check_count(words, 3, len(words), needed)
     name, kind, *keys = words
+    check_utf_8(name)
     if kind.lower() not in _KINDS:
         raise BadArguments(f"invalid permission type: {kind}; read, write or readwrite is needed")
     key, end = range_of(keys, prefix=prefix, from_key=from_key)
@@ -107,6 +108,7 @@ def revoke_permission(
     needed = "role revoke-permission command requires role name and key [endkey]"
     check_count(words, 2, len(words), needed)
     name, *keys = words
+    check_utf_8(name)
     key, end = range_of(keys, prefix=prefix, from_key=from_key)
     request = pb.AuthRoleRevokePermissionRequest(role=name, key=key, range_end=end)
     text = f"Permission of {as_text(bytes_of(keys[0]), end)} is revoked from role {name}"

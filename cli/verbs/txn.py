@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from typing import TypeVar
 
 import click
 
-from ...client.keys import text_of
 from ...protos.etcdserverpb import TxnRequest
 from ...protos.rpcs import KV_TXN
 from ..exits import INVALID_INPUT, BadArguments, Failure
 from ..flags import Verb
 from ..session import Session, with_session
+from ..standard_input import input_lines
 from .txn_script import condition, operation
 
 T = TypeVar("T")
@@ -59,9 +58,9 @@ def txn(session: Session, words: tuple[str, ...], interactive: bool) -> None:
 
 
 def _next_line(part: str) -> str:
-    line = sys.stdin.buffer.readline()
-    if not line.endswith(b"\n"):  # what was cut off must not be carried out
+    line = input_lines().readline()
+    if not line.endswith("\n"):  # what was cut off must not be carried out
         raise Failure(
             f"the input ends within the {part[:-1]}; an empty line ends them", INVALID_INPUT
         )
-    return text_of(line).strip()
+    return line.strip()

@@ -10,7 +10,7 @@ from .. import passwords
 from ..exits import BadArguments
 from ..flags import Verb, Verbs
 from ..session import Session, with_session
-from .arguments import check_count
+from .arguments import check_count, check_names, check_utf_8
 from .changes import change
 from .permissions import print_names, print_role
 
@@ -43,14 +43,15 @@ def add(
 
     The password is asked for, unless it is given in one of the other ways.
     """
-    check_count(words, 1, 1, "user add command requires user name as its argument")
+    check_names(words, 1, "user add command requires user name as its argument")
+    check_utf_8(new_user_password)
     name, colon, password = words[0], "", new_user_password
     if not new_user_password and not no_password:
         name, colon, password = words[0].partition(":")
         if not name:
             raise BadArguments("empty user name is not allowed")
         if not colon:
-            password = _new_password(name, interactive)
+            password = _new_password(session, name, interactive)
     is_without = no_password and not new_user_password
     request = pb.AuthUserAddRequest(
         name=name, password=password, options=authpb.UserAddOptions(no_password=is_without)
@@ -64,14 +65,16 @@ def add(
 @with_session
 def passwd(session: Session, words: tuple[str, ...], interactive: bool) -> None:
     """Change a user's password, which is asked for."""
-    check_count(words, 1, 1, "user passwd command requires user name as its argument")
-    password = _new_password(words[0], interactive)
+    check_names(words, 1, "user passwd command requires user name as its argument")
+    password = _new_password(session, words[0], interactive)
     request = pb.AuthUserChangePasswordRequest(name=words[0], password=password)
     change(session, rpcs.AUTH_USER_CHANGE_PASSWORD, request, "Password updated")
 
 
-def _new_password(user: str, interactive: bool) -> str:
-    return passwords.ask_twice(user) if interactive else passwords.read()
+def _new_password(session: Session, name: str, interactive: bool) -> str:
+    if interactive:
+        return passwords.ask_twice(name)
+    return passwords.read(login_follows=passwords.prompts_for_login(session.flags))
 
 
 @user.command(cls=Verb, short_help="Delete a user.")
@@ -79,7 +82,7 @@ def _new_password(user: str, interactive: bool) -> str:
 @with_session
 def delete(session: Session, words: tuple[str, ...]) -> None:
     """Delete a user."""
-    check_count(words, 1, 1, "user delete command requires user name as its argument")
+    check_names(words, 1, "user delete command requires user name as its argument")
     request = pb.AuthUserDeleteRequest(name=words[0])
     change(session, rpcs.AUTH_USER_DELETE, request, f"User {words[0]} deleted")
 
@@ -100,7 +103,7 @@ def list_(session: Session, words: tuple[str, ...]) -> None:
 @with_session
 def get(session: Session, words: tuple[str, ...], detail: bool) -> None:
     """Show a user's roles."""
-    check_count(words, 1, 1, "user get command requires user name as its argument")
+    check_names(words, 1, "user get command requires user name as its argument")
     out = session.out
     reply = session.etcd.call(rpcs.AUTH_USER_GET, pb.AuthUserGetRequest(name=words[0]))
     if not detail:
@@ -118,7 +121,7 @@ def get(session: Session, words: tuple[str, ...], detail: bool) -> None:
 @with_session
 def grant_role(session: Session, words: tuple[str, ...]) -> None:
     """Give a user a role."""
-    check_count(words, 2, 2, "user grant command requires user name and role name as its argument")
+    check_names(words, 2, "user grant command requires user name and role name as its argument")
     name, role = words
     request = pb.AuthUserGrantRoleRequest(user=name, role=role)
     change(session, rpcs.AUTH_USER_GRANT_ROLE, request, f"Role {role} is granted to user {name}")
@@ -129,7 +132,7 @@ def grant_role(session: Session, words: tuple[str, ...]) -> None:
 @with_session
 def revoke_role(session: Session, words: tuple[str, ...]) -> None:
     """Take a role from a user."""
-    check_count(words, 2, 2, "user revoke-role requires user name and role name as its argument")
+    check_names(words, 2, "user revoke-role requires user name and role name as its argument")
     name, role = words
     request = pb.AuthUserRevokeRoleRequest(name=name, role=role)
     change(session, rpcs.AUTH_USER_REVOKE_ROLE, request, f"Role {role} is revoked from user {name}")

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 
 import click
 
-from ...client.keys import text_of
 from ..exits import INVALID_INPUT, Failure
 from ..output import stderr
+from ..standard_input import input_lines
 from ..watching import ResponseWatch
 from .txn_script import words_of
 
@@ -20,8 +19,7 @@ def read_watches(begin: Callable[[list[str]], ResponseWatch]) -> None:
     Raises Failure at the end of the input.
     """
     watches: list[ResponseWatch] = []
-    for data in sys.stdin.buffer:
-        line = text_of(data).strip()
+    for line in map(str.strip, input_lines()):
         try:
             match words_of(line):
                 case ["progress"]:

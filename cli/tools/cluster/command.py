@@ -24,6 +24,7 @@ from ...program import COMMANDS, run
 from ...server_code import server_code
 from ...session import Session, with_session
 from ...signals import ENDING, ended_by_signals
+from ...standard_input import input_lines
 from ..screen import wants_json
 from .orders import ORDERS, BadOrder, Order, completions, understood
 from .playground import Playground
@@ -147,7 +148,7 @@ class Console:
 
     def _lines(self) -> Iterator[str]:
         if not self._is_interactive:
-            yield from sys.stdin
+            yield from input_lines()
             return
         self._complete_words()
         with suppress(EOFError):

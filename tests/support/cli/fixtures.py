@@ -1,7 +1,10 @@
 """Fixtures that run CLI commands in the test process."""
 
+import io
 import json
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from unittest.mock import patch
 
 import pytest
 
@@ -35,6 +38,21 @@ def pinwheel(etcd_member, capfd, monkeypatch):
         return CommandResult(code, *capfd.readouterr())
 
     return invoke
+
+
+@contextmanager
+def piped_input(data):
+    """Replace standard input with these bytes."""
+    with patch("sys.stdin", io.TextIOWrapper(io.BufferedReader(io.BytesIO(data)))):
+        yield
+
+
+@pytest.fixture
+def piped():
+    """A function that sets the bytes on standard input, which is empty at first."""
+    with ExitStack() as stack:
+        stack.enter_context(piped_input(b""))
+        yield lambda data: stack.enter_context(piped_input(data))
 
 
 @pytest.fixture(scope="module")

@@ -1,5 +1,5 @@
 """Fixtures for the CLI tests."""
 
-from tests.support.cli.fixtures import pinwheel
+from tests.support.cli.fixtures import pinwheel, piped
 
-__all__ = ["pinwheel"]
+__all__ = ["pinwheel", "piped"]

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
 
-from etcd_pinwheel.cli.exits import BadArguments, Failure
+from etcd_pinwheel.cli.exits import Failure
+from etcd_pinwheel.cli.output.quoting import quoted
 from etcd_pinwheel.cli.verbs.txn_script import condition, operation, words_of
 from etcd_pinwheel.protos.etcdserverpb import Compare
 
@@ -89,5 +92,50 @@ def test_an_operation_that_is_none_is_shown(line):
 
 
 def test_a_put_in_a_transaction_needs_its_value():
-    with pytest.raises(BadArguments):
+    with pytest.raises(Failure, match="'put a': put requires") as raised:
         operation("put a")
+    assert raised.value.exit_code == 128
+
+
+@given(st.binary(min_size=1), st.binary() | st.text().map(str.encode))
+def test_quoting_round_trips(key, value):
+    put = operation(f"put -- {quoted(key)} {quoted(value)}").request_put
+    compare = condition(f"value({quoted(key)}) = {quoted(value)}")
+    assert (put.key, put.value) == (compare.key, compare.value) == (key, value)
+
+
+ESCAPES = [r"\777", r"\Uffffffff", r"\U00110000", r"\ud800", r"\x4", r"\xff", "\\", r"\""]
+STRINGS = st.lists(st.sampled_from([*ESCAPES, "-", "9" * 20, "1"]) | st.text(max_size=2)).map(
+    lambda parts: f'"{"".join(parts)}"'
+)
+FLAGS = ["--", "-h", "-w=json", "--prefix", "--from-key=0", "--ignore-value", "--hex=x", "--user"]
+VALUE_FLAGS = ["--limit", "--rev", "--lease", "--order", "--consistency", "--max-mod-rev"]
+WORDS = st.sampled_from([*FLAGS, *VALUE_FLAGS, "a", "'", "''"]) | STRINGS | st.text(max_size=3)
+REQUESTS = st.builds(
+    lambda name, words: " ".join([name, *words]),
+    st.sampled_from(["get", "put", "del"]),
+    st.lists(WORDS, max_size=4),
+)
+CONDITIONS = st.builds(
+    "{}({}) {} {}".format,
+    st.sampled_from(["mod", "ver", "value", "lease"]),
+    STRINGS,
+    st.sampled_from(["=", "!=", "<", ">="]),
+    STRINGS,
+)
+
+
+@given(REQUESTS | CONDITIONS | st.text())
+@example(r'put a "\Uffffffff"')
+@example(r'value("a") = "\Uffffffff"')
+@example('mod("a") = ' + r"\"" * 200_000)  # would take minutes in quadratic time
+@example('put a "' + r"\" " * 200_000)
+def test_any_line_is_parsed_or_named_in_an_error(line):
+    for parse in (condition, operation):
+        try:
+            parse(line).SerializeToString()
+        except Failure as error:
+            message = str(error)
+        else:
+            continue
+        assert message.startswith(repr(line))

@@ -26,7 +26,8 @@ pytestmark = pytest.mark.process
 def test_a_script_drives_it(make):
     command = [*COMMAND, *(["--etcd", str(ETCD)] if make == "etcd" else [])]
     lines = "pinwheel put k v\nkill leader\nstart\ncut leader\nheal\nget k\n"
-    ended = subprocess.run(command, input=lines, capture_output=True, text=True, timeout=100)
+    script = lines.replace("\n", "\r\n").encode("utf-16")  # as PowerShell writes it
+    ended = subprocess.run(command, input=script, capture_output=True, timeout=100)
     assert ended.returncode == 0, ended.stderr
     first, put, *others, got = map(json.loads, ended.stdout.splitlines())
     whole, killed, started, cut, healed = (each["members"] for each in (first, *others))
