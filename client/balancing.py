@@ -159,7 +159,7 @@ class BalancingPolicy:
         """
         try:
             built = self.balancer(random, options)
-        except (TypeError, ValueError) as error:
+        except (TypeError, ValueError, OverflowError) as error:
             raise ConfigError("balancer_options", str(error)) from error
         needed = _REQUEST_AWARE_CONTRACT if is_request_aware(built) else _CONTRACT
         if missing := [each for each in needed if not callable(getattr(built, each, None))]:

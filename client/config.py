@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import os
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -352,7 +354,7 @@ def _seconds(name: str, value: Any) -> float | None:
     number = in_seconds(value)
     if isinstance(number, bool) or not isinstance(number, int | float) or not number > 0:
         raise ConfigError(name, f"must be a positive number of seconds; got {value!r}")
-    return float(number)
+    return float(number) if number <= sys.float_info.max else math.inf
 
 
 def parse_cluster_id(value: Any) -> int | None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import tomllib
 from collections.abc import Mapping
 from contextlib import suppress
 from difflib import get_close_matches
@@ -12,6 +11,7 @@ from io import StringIO
 from pathlib import Path
 from typing import Any, Final
 
+from ...nesting import TooDeep, parse_toml
 from ...text_files import UndecodableText, decode_text
 from ..balancing import BUILT_IN
 from ..endpoints import PathLike, parse_endpoints
@@ -101,10 +101,12 @@ def _is_policy(name: Any) -> bool:
 def _load(name: str) -> dict[str, Any]:
     try:
         text = decode_text(Path(os.path.expanduser(name)).read_bytes())
-        return tomllib.loads(StringIO(text, newline=None).read())  # normalizes line endings
+        return parse_toml(StringIO(text, newline=None).read())  # normalizes line endings
     except OSError as error:
         raise ConfigError(name, f"cannot be read: {error.strerror}") from error
     except UndecodableText as error:
         raise ConfigError(name, f"{error}; save the file as UTF-8") from error
+    except TooDeep as error:
+        raise ConfigError(name, f"cannot be read: {error}") from None
     except ValueError as error:
         raise ConfigError(name, f"is not TOML: {error}") from error

@@ -58,10 +58,10 @@ def _boolean(text: str) -> bool:
 def _options(text: str) -> dict[str, Any]:
     """Parse ``name=value,name=value``, or a JSON object for options that are lists or tables."""
     if text.lstrip().startswith("{"):
-        import json
+        from ...nesting import parse_json
 
         try:
-            return dict(json.loads(text))
+            return dict(parse_json(text))
         except ValueError as error:
             raise ValueError(f"is not valid JSON: {error}") from None
     options = {}

@@ -58,7 +58,7 @@ def _record(given: Iterable[Any]) -> SrvRecord:
     try:
         host, *numbers = given
         record = SrvRecord(host, *map(int, numbers))
-    except (TypeError, ValueError) as error:
+    except (TypeError, ValueError, OverflowError) as error:
         raise ValueError(f"{given!r} is not a valid SrvRecord: {error}") from error
     if not isinstance(host, str):
         raise ValueError(f"{given!r} is not a valid SrvRecord: the host must be a str")

@@ -58,7 +58,7 @@ def _version_info(setup: ConnectionSetup, connection: socket.socket) -> _Version
     response = _version(setup, connection)
     received = time.time()
     date, version = response.getheader("Date"), ""
-    with suppress(ValueError, KeyError, TypeError):
+    with suppress(ValueError, KeyError, TypeError, RecursionError):
         version = str(json.load(response)["etcdserver"])
     if date is None:
         return _VersionInfo(clock_ahead_seconds=None, version=version)
