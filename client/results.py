@@ -36,11 +36,12 @@ def text_of(key: bytes, value: bytes) -> str:
 
 def json_of(key: bytes, value: bytes) -> Any:
     """Parse a value as JSON, or raise a ValueError that names the key."""
-    import json
+    from .stored_json import load_json
 
+    text = text_of(key, value)
     try:
-        return json.loads(text_of(key, value))
-    except json.JSONDecodeError as error:
+        return load_json(text)
+    except ValueError as error:
         raise ValueError(f"the value of {key!r} is not JSON: {error}") from None
 
 

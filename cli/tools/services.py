@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import asdict
 from typing import Any
 
 import click
@@ -94,12 +93,12 @@ def _table(found: Sequence[Registration]) -> tuple[Sequence[str], Sequence[Seque
 
 
 def _plain(registration: Registration) -> dict[str, Any]:
-    instance = asdict(registration.instance)
+    instance = registration.instance
     return {
         "service": registration.service,
-        **{name: instance[name] for name in ("id", "address", "weight")},
+        **{name: getattr(instance, name) for name in ("id", "address", "weight")},
         "version": registration.version,
-        "labels": dict(registration.labels),
+        "labels": registration.json_labels,
         "since_revision": registration.revision,
     }
 

@@ -34,11 +34,12 @@ from dataclasses import asdict, dataclass, replace
 from random import SystemRandom
 from typing import Final
 
-from ..arguments import whole_number
+from ..arguments import INT64_MAX, INT64_MIN, seconds, whole_number
 from ..keys import prefix_end
 from ..operations.compare import create_revision, mod_revision, value, version
 from ..operations.txn import Txn, delete, get, put
 from ..results import KeyValue, RangeResult, TxnResult
+from ..stored_json import load_json
 from ..streams.watch import EventType, WatchEvent
 
 MAX_PRIORITY: Final = 0xFFFF
@@ -94,13 +95,15 @@ class Note:
     def from_json(cls, data: bytes) -> Note:
         """Parse a note. A malformed note is treated as empty, so that it cannot block the queue."""
         try:
-            found = json.loads(data)
-            note = cls(int(found["attempts"]), int(found["failed_after"]), found["error"])
+            found = load_json(data)
+            attempts = whole_number("attempts", found["attempts"], INT64_MIN, INT64_MAX)
+            failed_after = whole_number("failed_after", found["failed_after"], INT64_MIN, INT64_MAX)
+            error = found["error"] if isinstance(found["error"], str) else None
             if "dedup_key" not in found:
-                return note
+                return cls(attempts, failed_after, error)
             dedup_key = str.encode(found["dedup_key"], errors="surrogateescape")
-            due = None if found["due"] is None else float(found["due"])
-            return replace(note, dedup_key=dedup_key, due=due)
+            due = seconds("due", found["due"], or_zero=True)
+            return cls(attempts, failed_after, error, dedup_key, due)
         except (ValueError, TypeError, KeyError):
             return cls()
 

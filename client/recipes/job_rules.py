@@ -5,7 +5,6 @@ Callers pass in the current time, in seconds since the epoch. The key layout is 
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -15,6 +14,7 @@ from typing import Any, Final, TypeAlias
 from ..arguments import Duration, required_seconds, whole_number
 from ..errors import InvalidArgument
 from ..keys import KeyLike, to_bytes
+from ..stored_json import dump_json
 
 JobValue: TypeAlias = KeyLike | dict[str, Any] | list[Any]
 RetryDelay: TypeAlias = Duration | Callable[[int], Duration]
@@ -44,9 +44,9 @@ def job_value(value: JobValue) -> bytes:
 def json_value(value: object) -> bytes:
     """Encode a value as JSON. Raises InvalidArgument if it is not serializable."""
     try:
-        text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+        data = dump_json(value)
         _check_names(value)
-        return text.encode()
+        return data
     except (TypeError, ValueError, RecursionError) as error:
         raise InvalidArgument(f"value must be JSON-serializable: {error}") from None
 

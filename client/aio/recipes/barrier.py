@@ -24,6 +24,7 @@ from ...recipes.lock_queue import leave
 from ...recipes.mirroring.contents import MirroredKeys
 from ...runtime.async_waiting import cleanup, run_to_completion, shielded, undone_by
 from ...runtime.clock import monotonic
+from ...stored_json import load_json
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease
@@ -247,7 +248,10 @@ class AsyncDoubleBarrier:
 
     def _listed(self) -> set[str]:
         """Return the participants of the current round."""
-        return set(json.loads(self._keys.get(self._list, b"[]")))
+        try:
+            return set(load_json(self._keys.get(self._list, b"[]")))
+        except (ValueError, TypeError):  # The next round replaces a malformed list.
+            return set()
 
     def _is_listed(self) -> bool:
         return self._own_key in self._listed()

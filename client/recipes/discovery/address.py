@@ -17,6 +17,7 @@ WILDCARDS: Final = frozenset({"", "0.0.0.0", "[::]", "*"})
 """Hosts that a server can listen on but clients cannot connect to."""
 EXAMPLE: Final = "10.0.0.7:8080"
 _HOST: Final = re.compile(r"[^][\s,/@:]*|\[[0-9A-Fa-f:.]+\]")
+_PORT: Final = re.compile(r"[0-9]{1,20}")
 
 
 def own_host(url: str) -> str | None:
@@ -26,7 +27,7 @@ def own_host(url: str) -> str | None:
     network as etcd. Connecting a UDP socket sends no packets.
     """
     parts = urlsplit(url)
-    with suppress(OSError):
+    with suppress(OSError, UnicodeError):
         found = socket.getaddrinfo(parts.hostname, parts.port or 2379, type=socket.SOCK_DGRAM)
         family, kind, protocol, _, target = found[0]
         with socket.socket(family, kind, protocol) as probe:
@@ -67,9 +68,19 @@ def split_address(address: str) -> tuple[str, str]:
 
 def _is_address(text: str) -> bool:
     """Return whether the text is a single host:port. The host may be empty."""
-    host, colon, port = text.rpartition(":")
-    is_port = port.isascii() and port.isdecimal() and 0 < int(port) < 65536
-    return bool(colon) and is_port and _HOST.fullmatch(host) is not None
+    host, colon, _ = text.rpartition(":")
+    if not (colon and port_of(text) and _HOST.fullmatch(host)):
+        return False
+    try:  # Some layouts store the address in a URL.
+        return urlsplit(f"//{text}").netloc == text
+    except ValueError:
+        return False
+
+
+def port_of(address: str) -> int | None:
+    """Return the port at the end of an address, or None if it is not a number up to 65535."""
+    digits = address.rpartition(":")[2]
+    return int(digits) if _PORT.fullmatch(digits) and int(digits) < 65536 else None
 
 
 def _guess_address(text: str) -> str | None:

@@ -9,8 +9,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from ....nesting import check_depth
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
+from ...stored_json import MAX_STORED_DEPTH
 from ..cache_file import read_cache_file, write_cache_file
 from .instance import Instance
 
@@ -54,6 +56,7 @@ class InstanceCacheFile:
 
     def _read(self) -> list[Instance]:
         found = read_cache_file(self.path)
+        check_depth(found, MAX_STORED_DEPTH + 2)  # A registration nests its metadata less deeply.
         if "service" not in found:
             raise ValueError("it is not a service cache file")
         if found["service"] != self._prefix:

@@ -10,6 +10,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 from ...keys import text_of
 from ...results import KeyValue
+from ...stored_json import load_json
 from .formats import Format
 from .instance import Instance
 
@@ -37,6 +38,11 @@ class Registration:
     @property
     def shown_labels(self) -> str:
         return " ".join(f"{name}={value}" for name, value in self.labels.items())
+
+    @property
+    def json_labels(self) -> Any:
+        """The labels with NaN and infinities as strings, because JSON has no such numbers."""
+        return json.loads(json.dumps(dict(self.labels)), parse_constant=str)
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +100,7 @@ class Catalog:
         try:
             found = read_registration(self._form, kv, self._service)
         except Exception as error:  # Other applications may write arbitrary values.
-            self.unreadable[key] = f"{type(error).__name__}: {error}"
+            self.unreadable[key] = f"{type(error).__name__}: {error!s:.300}"
             return None
         self.unreadable.pop(key, None)
         if found is None:
@@ -152,5 +158,5 @@ def read_registration(
 def _top_level_version(value: bytes) -> str:
     """Return go-kratos's top-level ``version`` field, or an empty string."""
     with suppress(ValueError, AttributeError):
-        return str(json.loads(value).get(VERSION, ""))
+        return str(load_json(value).get(VERSION, ""))
     return ""

@@ -30,7 +30,7 @@ def resolve(host: str, port: int) -> list[tuple[str, int]]:
     """Return the IP addresses of a host, or an empty list if the lookup fails."""
     try:
         found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    except OSError:
+    except (OSError, ValueError):  # ValueError: not a valid host name, such as a..b
         return []
     return [(str(address[0]), int(address[1])) for *_, address in found]
 

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument
+from ...stored_json import MAX_STORED_DEPTH, dump_json, load_json
+from .address import port_of
 
 MAX_WEIGHT = 1_000_000
+WEIGHT_LIMIT: Final = 2**63
+"""The bound on weights from other frameworks: Go's int64. Larger weights could sum to infinity."""
+MAX_METADATA_DEPTH: Final = MAX_STORED_DEPTH - 2
+"""The default layout wraps the metadata in two objects."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +32,7 @@ class Instance:
             instance is known only from the cache file. See :class:`.Services`.
 
     Raises:
-        ValueError: The address has no numeric port, or the weight is negative.
+        ValueError: The address has no port up to 65535, or the weight is negative or 2**63 or more.
     """
 
     id: str
@@ -38,12 +43,10 @@ class Instance:
 
     def __post_init__(self) -> None:
         """Reject instances that callers could not use, since any application can register one."""
-        port = self.address.rpartition(":")[2]
-        if not port.isascii() or not port.isdecimal() or self.weight < 0:
-            raise ValueError(
-                "address must be host:port and weight must not be negative; "
-                f"got {self.address!r} and {self.weight}"
-            )
+        if port_of(self.address) is None:
+            raise ValueError(f"address must be host:port; got {self.address!r:.100}")
+        if not 0 <= self.weight < WEIGHT_LIMIT:
+            raise ValueError(f"weight must be non-negative and below 2**63; got {self.weight}")
 
     @property
     def host(self) -> str:
@@ -67,7 +70,7 @@ def check_instance(
     if not is_text(name) or not name or "/" in name:
         raise InvalidArgument(f"id must be a non-empty string without '/'; got {name!r}")
     try:
-        fields = json.loads(json.dumps(dict(metadata or {}), allow_nan=False))
+        fields = load_json(dump_json(dict(metadata or {}), MAX_METADATA_DEPTH))
     except (TypeError, ValueError) as error:
         raise InvalidArgument(f"metadata must be JSON-serializable: {error}") from None
     return Instance(name, address, fields, whole_number("weight", weight, 0, MAX_WEIGHT))

@@ -19,8 +19,10 @@ from dataclasses import dataclass
 from typing import Any, Final, Protocol
 from urllib.parse import urlsplit
 
+from ....nesting import check_depth
 from ...errors import InvalidArgument
-from .instance import Instance
+from ...stored_json import MAX_STORED_DEPTH, load_json
+from .instance import WEIGHT_LIMIT, Instance
 
 LEAVING: Final = "leaving"
 WEIGHT: Final = "weight"
@@ -298,9 +300,10 @@ def _json(value: Any) -> str:
 
 
 def _object(value: bytes) -> dict[str, Any]:
-    found = json.loads(value)
+    found = load_json(value)
+    check_depth(found, MAX_STORED_DEPTH)
     if not isinstance(found, dict):
-        raise ValueError(f"value must be a JSON object; got {found!r}")
+        raise ValueError(f"value must be a JSON object; got {found!r:.100}")
     return found
 
 
@@ -319,7 +322,7 @@ def _weight(value: Any, scale: int = 1) -> float:
         number = math.nan if isinstance(value, bool) else float(value) / scale
     except (TypeError, ValueError, OverflowError):
         return 1
-    if not abs(number) < 2**63:  # Go's int64 limit. Larger weights could sum to infinity.
+    if not abs(number) < WEIGHT_LIMIT:
         return 1
     return int(number) if number.is_integer() else number
 

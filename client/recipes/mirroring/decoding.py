@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 from dataclasses import is_dataclass
 from typing import Any, TypeAlias, TypeVar, cast, get_origin
 
 from ....extras import install
 from ...errors import InvalidArgument
+from ...stored_json import load_json
 
 V = TypeVar("V")
 
@@ -37,7 +37,7 @@ def decoder(wanted: As[V]) -> Callable[[bytes], V]:
 
 
 def _of_type(wanted: type[V], data: bytes) -> V:
-    value = json.loads(data)
+    value = load_json(data)
     if not isinstance(value, wanted):
         raise ValueError(f"value must be a JSON {wanted.__name__}; got {type(value).__name__}")
     return value

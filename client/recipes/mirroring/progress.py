@@ -10,10 +10,12 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import MAXYEAR, MINYEAR, UTC, datetime
 from typing import Any, Final, Self
 
+from ...arguments import INT64_MAX, INT64_MIN, whole_number
 from ...keys import bytes_of, text_of
+from ...stored_json import load_json
 
 OWN_KEYS: Final = b"__etcd_pinwheel/"
 """Prefix of the client's internal keys, such as exactly-once markers. They are not copied."""
@@ -85,21 +87,21 @@ class MirrorProgress:
         :meta private:
         """
         try:
-            fields: dict[str, Any] = json.loads(value)
+            fields: dict[str, Any] = load_json(value)
             next_key, part, witness = fields["next_key"], fields["part"], fields["witness"]
             return cls(
                 int(fields["cluster"], 16),
                 bytes_of(fields["prefix"]),
-                int(fields["revision"]),
+                _int64(fields["revision"]),
                 _parse_time(fields["synced_at"]),
-                int(fields["keys"]),
+                _int64(fields["keys"]),
                 None if next_key is None else bytes_of(next_key),
                 _parse_time(fields["read_at"]),
-                str(fields["mirror"]),
-                int(fields["number"]),
-                None if part is None else (int(part[0]), int(part[1])),
-                None if witness is None else (bytes_of(witness[0]), int(witness[1])),
-                int(fields.get("term", 0)),
+                _text(fields["mirror"]),
+                _int64(fields["number"]),
+                None if part is None else (_int64(part[0]), _int64(part[1])),
+                None if witness is None else (bytes_of(witness[0]), _int64(witness[1])),
+                _int64(fields.get("term", 0)),
             )
         except (ValueError, KeyError, TypeError, AttributeError, IndexError):
             return None
@@ -177,4 +179,20 @@ def _format_time(time: datetime | None) -> str | None:
 
 
 def _parse_time(text: str | None) -> datetime | None:
-    return None if text is None else datetime.fromisoformat(text)
+    if text is None:
+        return None
+    time = datetime.fromisoformat(text)
+    # Converting a time in the first or last year to another time zone can overflow.
+    if time.tzinfo is None or time.year in (MINYEAR, MAXYEAR):
+        raise ValueError(f"invalid checkpoint time: {text}")
+    return time
+
+
+def _int64(value: Any) -> int:
+    return whole_number("a checkpoint's number", value, INT64_MIN, INT64_MAX)
+
+
+def _text(value: Any) -> str:
+    if not isinstance(value, str):
+        raise TypeError(f"expected a string; got {type(value).__name__}")
+    return value

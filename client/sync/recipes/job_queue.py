@@ -10,7 +10,7 @@ from typing import Any, Self
 
 from ...arguments import Duration, Ttl, patience
 from ...errors import InvalidArgument, PermissionDenied
-from ...keys import KeyLike, to_bytes
+from ...keys import KeyLike, text_of, to_bytes
 from ...operations.compare import Compare, create_revision
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn
@@ -115,7 +115,7 @@ class JobQueue:
             seen = look_up(self._kv, self._keys, dedup_key)
             job_id = new_job_id(priority, seen.revision)  # validates a duplicate's priority too
             if seen.unfinished_id is not None:
-                return seen.unfinished_id.decode()
+                return text_of(seen.unfinished_id)
             txn = self._keys.add_unique(job_id, data, due, dedup_key, seen)
             if self._kv.commit(txn, retry="exactly_once"):
                 return job_id.decode()
@@ -220,7 +220,7 @@ class Job:
     @property
     def id(self) -> str:
         """The job's ID, as returned by :meth:`JobQueue.put`."""
-        return self._keys.id_of(self._taken.job).decode()
+        return text_of(self._keys.id_of(self._taken.job))
 
     @property
     def value(self) -> bytes:

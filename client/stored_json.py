@@ -1,0 +1,33 @@
+"""JSON values in etcd, which any application may have written."""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Final
+
+from ..nesting import TooDeep, check_depth
+
+MAX_STORED_DEPTH: Final = 500
+"""The maximum nesting of a job or a service registration.
+
+It is half of Python's default recursion limit. Parsing, comparing and serializing a value take one
+frame per level, so they also succeed deep in an application's call stack.
+"""
+
+
+def load_json(data: str | bytes) -> Any:
+    """Like ``json.loads``, but raise ValueError for a value that is too deep to parse."""
+    try:
+        return json.loads(data)
+    except RecursionError:
+        raise ValueError("it is nested too deeply") from None
+
+
+def dump_json(value: object, max_depth: int = MAX_STORED_DEPTH) -> bytes:
+    """Encode a value as compact JSON that any reader can parse. Raises TypeError or ValueError."""
+    try:
+        text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+    except RecursionError:
+        raise TooDeep(max_depth) from None
+    check_depth(value, max_depth)
+    return text.encode()
