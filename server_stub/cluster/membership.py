@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
+from ...nesting import parse_json
 from ...protos import etcdserverpb, raftpb
 from ..mvcc.backend import Backend, Bucket, Rows
 
@@ -73,7 +74,7 @@ class ClusterMember:
                 client_urls=tuple(fields.get("clientURLs") or ()),
                 is_learner=bool(fields.get("isLearner", False)),
             )
-        except (KeyError, TypeError, AttributeError) as error:
+        except (KeyError, TypeError, AttributeError, OverflowError) as error:
             raise ValueError(f"invalid member record: {encoded[:100]!r}") from error
 
     def to_proto(self) -> etcdserverpb.Member:
@@ -94,7 +95,7 @@ def members_to_json(members: Iterable[ClusterMember]) -> bytes:
 
 def members_from_json(encoded: bytes) -> tuple[ClusterMember, ...]:
     """Decode a member list, sorted by ID. Raises ``ValueError`` or ``TypeError`` if invalid."""
-    members = (ClusterMember.from_json(json.dumps(each).encode()) for each in json.loads(encoded))
+    members = (ClusterMember.from_json(json.dumps(each).encode()) for each in parse_json(encoded))
     return tuple(sorted(members, key=lambda member: member.id))
 
 

@@ -93,6 +93,7 @@ def usage() -> str:
 # Reading
 
 
+_VERSION: Final = Flag("", "version", "false", boolean, "print the version")
 _IS_SWITCH: Final = {
     **{name: flag.is_switch for name, flag in BY_ANY_NAME.items()},
     **dict.fromkeys(("h", "help", "version"), True),
@@ -105,7 +106,7 @@ def _from_command_line(argv: Sequence[str]) -> Iterator[tuple[str, tuple[str, st
         if name in ("h", "help"):
             raise HelpRequested(usage())
         if name == "version":
-            if boolean(text):
+            if _VERSION.value(text, "--version"):
                 raise VersionRequested
             continue
         yield BY_ANY_NAME[name].name, (f"--{name}", text)

@@ -92,26 +92,19 @@ def read_file(path: Path, notices: list[str]) -> dict[str, tuple[str, str]]:
 
 def _load(path: Path, notices: list[str]) -> dict[str, Any]:
     """Load the first YAML document of a file."""
-    from ruamel.yaml import YAML
-    from ruamel.yaml.error import YAMLError
+    from .yaml_nodes import MALFORMED, compose
 
-    from ...yaml_tabs import TabScanner
-
-    yaml = YAML(typ="safe", pure=True)
-    yaml.Scanner = TabScanner
     try:
-        documents = yaml.compose_all(path.read_bytes())
+        documents = compose(path.read_bytes())
         first = next(documents, None)
         loaded = None if first is None else _plain(first, path, notices)
     except OSError as error:
         raise FlagError(f"cannot read --config-file {path}: {error.strerror}") from None
-    except (YAMLError, UnicodeError) as error:
+    except MALFORMED as error:
         raise FlagError(f"cannot use --config-file {path}: {_describe(error)}") from None
-    except RecursionError:
-        raise FlagError(f"cannot use --config-file {path}: it is nested too deeply") from None
     try:
         has_more = any(document.value for document in documents)
-    except (YAMLError, RecursionError):
+    except MALFORMED:
         has_more = True
     if has_more:
         notices.append(f"everything after the first YAML document in {path} is ignored")

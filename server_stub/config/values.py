@@ -6,7 +6,6 @@ the flag's name to the error.
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 from urllib.parse import SplitResult, urlsplit
 
+from ...nesting import parse_json
 from ..go_syntax import boolean as boolean
 from ..go_syntax import duration as duration
 
@@ -158,7 +158,7 @@ def log_level(value: str) -> str:
 def log_rotation(value: str) -> tuple[int, int]:
     """Parse the rotation JSON into the maximum file size in bytes and the number of backups."""
     try:
-        options = json.loads(value)
+        options = parse_json(value)
         size_mb, backups = int(options.get("maxsize") or 100), int(options.get("maxbackups") or 0)
     except (ValueError, TypeError, AttributeError, OverflowError):
         raise ValueError('expected JSON like {"maxsize": 100, "maxbackups": 5}') from None

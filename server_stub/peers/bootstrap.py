@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import ssl
 from collections.abc import Sequence
 from dataclasses import replace
 from http import HTTPStatus
 
+from ...nesting import parse_json
 from ..cluster.membership import members_from_json
 from ..version import release_of
 from .connection import PeerConnection, Request, Response
@@ -51,7 +51,7 @@ async def fetch_cluster(
 async def _fetch(dialer: Dialer, url: str) -> ClusterInfo:
     members, versions = await _get(dialer, url, MEMBERS), await _get(dialer, url, VERSION)
     try:
-        reported = json.loads(versions.body)
+        reported = parse_json(versions.body)
         server, cluster = reported["etcdserver"], reported["etcdcluster"].replace("not_decided", "")
         for version in filter(None, (server, cluster)):
             release_of(version)

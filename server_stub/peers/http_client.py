@@ -14,6 +14,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from ...nesting import parse_json
 from ...protos import errors
 from ...protos.errors import Refusal, Refused
 from ...protos.etcdserverpb import (
@@ -119,7 +120,7 @@ class PeerClient:
         body = json.dumps({"revision": revision, RECOMPUTE: recompute, EXACT: True}).encode()
         response = await self._call(HASH_KV, body, timeout_seconds)
         with _decoding(response):
-            found = json.loads(response.body)  # zero-valued fields are omitted
+            found = parse_json(response.body)  # zero-valued fields are omitted
             return KVHash(
                 int(found.get("hash", 0)),
                 int(found.get("compact_revision", 0)),

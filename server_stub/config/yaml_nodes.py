@@ -1,0 +1,76 @@
+"""YAML parsing for ``--config-file``, with limits on nesting and alias expansion."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import chain
+from typing import Any, Final
+
+from ruamel.yaml import YAML
+from ruamel.yaml.error import YAMLError
+from ruamel.yaml.nodes import MappingNode, Node, ScalarNode
+
+from ...nesting import MAX_DEPTH
+from ...yaml_tabs import TabScanner
+
+MAX_ALIASED_CHARACTERS: Final = 100_000
+"""The maximum size of what all aliases in a document repeat. Each node counts as one character."""
+
+MALFORMED: Final = (YAMLError, ValueError, OverflowError, AssertionError)
+"""The errors of :func:`compose`. ruamel.yaml raises the last three for an escape that is not a
+character and for an unknown ``%YAML`` version."""
+
+_TOO_DEEP: Final = f"it is nested too deeply; the limit is {MAX_DEPTH} levels"
+
+
+def compose(data: bytes) -> Iterator[Node]:
+    """Yield the root node of each document. Raises one of ``MALFORMED``."""
+    yaml = YAML(typ="safe", pure=True)
+    yaml.Scanner = _Scanner
+    yaml.composer.warn_double_anchors = False  # YAML allows an anchor to be redefined
+    try:
+        for root in yaml.compose_all(data):
+            _Expansion().measure(root, MAX_DEPTH)
+            yield root
+    except RecursionError:
+        raise ValueError(_TOO_DEEP) from None
+
+
+class _Scanner(TabScanner):
+    """A scanner that stops at too many open brackets, for which it would need quadratic time."""
+
+    def fetch_flow_collection_start(self, *args: Any, **kwargs: Any) -> None:
+        if self.flow_level >= MAX_DEPTH:
+            raise ValueError(_TOO_DEEP)
+        super().fetch_flow_collection_start(*args, **kwargs)
+
+
+class _Expansion:
+    """The size that a document would have with its aliases expanded, found in linear time."""
+
+    def __init__(self) -> None:
+        self._measured: dict[Node, tuple[int, int]] = {}
+        self._aliased_characters = 0
+
+    def measure(self, node: Node, levels_left: int) -> tuple[int, int]:
+        """Return a node's characters and levels. Raises ValueError if a limit is exceeded."""
+        if node in self._measured:
+            characters, levels = self._measured[node]
+            self._aliased_characters += characters
+            if self._aliased_characters > MAX_ALIASED_CHARACTERS:
+                raise ValueError(
+                    f"its aliases expand to more than {MAX_ALIASED_CHARACTERS:,} characters"
+                )
+        elif isinstance(node, ScalarNode):
+            characters, levels = 1 + len(node.value), 0
+        elif not levels_left:  # also ends the descent into a node that contains itself
+            raise ValueError(_TOO_DEEP)
+        else:
+            children = chain(*node.value) if isinstance(node, MappingNode) else node.value
+            sizes = [self.measure(child, levels_left - 1) for child in children]
+            characters = 1 + sum(each for each, _ in sizes)
+            levels = 1 + max((each for _, each in sizes), default=0)
+        if levels > levels_left:
+            raise ValueError(_TOO_DEEP)
+        self._measured[node] = characters, levels
+        return characters, levels
