@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from typing import Any
 
 from starlette.requests import Request
 
 from ..client.errors import InvalidArgument
+from ..nesting import parse_json
 
 
 async def body_of(request: Request) -> Mapping[str, Any]:
     """Return the JSON object of a request. Raises InvalidArgument."""
     try:
-        fields = json.loads(await request.body())
-    except (ValueError, RecursionError) as error:
+        fields = parse_json(await request.body())
+    except ValueError as error:
         raise InvalidArgument(f"the request is no JSON: {error}") from None
     if not isinstance(fields, dict):
         raise InvalidArgument("the request is no JSON object")

@@ -18,10 +18,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, TypeAlias, get_args
 
+from ..client.arguments import revision
+from ..nesting import parse_json
+
 Role: TypeAlias = Literal[
     "leads", "follows", "behind", "learns", "cut-off", "down", "removed", "unseen"
 ]
 """``unseen``: nobody has looked, or could ask the member."""
+
+_MAX_SECONDS: Final = 8.64e12
+"""The latest time that a JavaScript ``Date`` can represent."""
 
 _log: Final = logging.getLogger("etcd_pinwheel.console")
 
@@ -100,12 +106,14 @@ class NotesFile:
 
 
 def _read(line: bytes) -> Line:
-    fields = json.loads(line)
+    fields = parse_json(line)
+    if not 0 <= fields["time"] <= _MAX_SECONDS:
+        raise ValueError("the time is out of range")
     seconds = float(fields["time"])
     if "roles" in fields:
         roles = {name: role for name, role in fields["roles"].items() if role in get_args(Role)}
         return NewRoles(roles, seconds)
-    return Note(int(fields["revision"]), seconds, "gap" in fields)
+    return Note(revision("revision", fields["revision"]), seconds, "gap" in fields)
 
 
 def _written(line: Line) -> str:

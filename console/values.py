@@ -8,11 +8,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias
 
+from ..nesting import parse_json
+
 SHOWN_BYTES: Final = 64 << 10
 """How much of a value is shown; the whole one can be downloaded."""
 KUBERNETES: Final = b"k8s\0"
 """What the values begin with that Kubernetes writes, unless they are JSON."""
-MOST_LEVELS: Final = 100
 _ENCRYPTED: Final = b"k8s:enc:"
 _REGISTRY: Final = b"/registry/"
 """Where Kubernetes keeps its objects, unless it was told otherwise."""
@@ -80,21 +81,10 @@ def json_in(text: str) -> dict[str, Any] | list[Any] | None:
     if text.lstrip()[:1] not in ("{", "["):
         return None
     try:
-        found = json.loads(text)
-    except (ValueError, RecursionError):
+        found = parse_json(text)
+    except ValueError:
         return None
-    return found if isinstance(found, dict | list) and not _is_deep(found) else None
-
-
-def _is_deep(value: object) -> bool:
-    """Whether a value has more levels than anybody reads, and than Python writes safely."""
-    level: list[Any] = [value]
-    for _ in range(MOST_LEVELS):
-        inner = (each.values() if isinstance(each, dict) else each for each in level)
-        level = [each for values in inner for each in values if isinstance(each, dict | list)]
-        if not level:
-            return False
-    return True
+    return found if isinstance(found, dict | list) else None
 
 
 def short(value: bytes, most: int = 200) -> str:
@@ -157,13 +147,14 @@ def _fields(message: bytes) -> list[tuple[int, bytes]]:
         tag, position = message[position], position + 1
         if tag & 7 != 2:
             raise ValueError("another type")
-        length = shift = 0
-        while True:
+        length = 0
+        for shift in range(0, 64, 7):
             byte, position = message[position], position + 1
             length |= (byte & 0x7F) << shift
-            shift += 7
             if not byte & 0x80:
                 break
+        else:
+            raise ValueError("the length has more than 64 bits")
         found.append((tag >> 3, message[position : position + length]))
         position += length
     return found

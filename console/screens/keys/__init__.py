@@ -69,6 +69,7 @@ async def _level(look: Look, thing: str) -> View:
             gone |= deletions.within(part, look.revision)
             is_reading |= deletions.progress is not None
     most = look.options.get("most", "")
+    is_number = most.isascii() and most.isdecimal() and len(most) < 19
     found = await level(
         look.etcd,
         folder,
@@ -76,7 +77,7 @@ async def _level(look: Look, thing: str) -> View:
         gone,
         begin=key_of(look.options.get("begin", "")),
         revision=look.revision,
-        most=min(int(most), MOST_ENTRIES) if most.isascii() and most.isdecimal() else FIRST_ENTRIES,
+        most=min(int(most), MOST_ENTRIES) if is_number else FIRST_ENTRIES,
     )
     return {"entries": found.entries, "next": found.next, "reading": is_reading}
 

@@ -133,6 +133,8 @@ async def bring_back(writer: Writer, fields: Fields) -> Done:
     since, at = fields.number("since", 0), fields.number("at", 0)
     if since:
         until = fields.number("seen", 0) or seen  # that of the first part, so that all share it
+        if max(since - 1, until) > seen:  # the watch would wait for that revision
+            raise InvalidArgument(f"since and seen must not be after the current revision, {seen}")
         found = await writer.look.use(Deleted, whole, since, until, patience_seconds=READ_SECONDS)
         former = {key: revision for key, revision in found.last_seen.items() if key in keys}
     else:

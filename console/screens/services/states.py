@@ -101,9 +101,12 @@ def dots(states: Sequence[State]) -> list[tuple[State, int]]:
     return [(state, len(list(same))) for state, same in groupby(states)]
 
 
-def in_order(address: str) -> Sequence[tuple[int, str]]:
+def in_order(address: str) -> Sequence[tuple[float, str]]:
     """Return what addresses are sorted by, so that 10.0.0.9 comes before 10.0.0.10."""
-    return [(int(part), "") if part.isdecimal() else (-1, part) for part in _PARTS.findall(address)]
+    # Unlike int(), float() accepts any number of digits.
+    return [
+        (float(part), "") if part.isdecimal() else (-1, part) for part in _PARTS.findall(address)
+    ]
 
 
 _PARTS: Final = re.compile(r"\d+|\D+", re.ASCII)

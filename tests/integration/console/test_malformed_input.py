@@ -1,0 +1,104 @@
+"""No request and no stored value makes the console fail, or send JSON that a browser rejects."""
+
+import json
+from base64 import b64encode
+from http import HTTPStatus
+from http.client import HTTPConnection
+from urllib.parse import quote, urlencode
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+
+from etcd_pinwheel.console.screens import SCREENS
+from tests.support.malformed import EXTREME_JSON, as_bytes, each_extreme, mutated, mutated_json
+
+FILE = b64encode(b'{"keys": [{"key": "sent/a", "value": "1"}]}').decode()
+BODIES = {
+    "keys/save": {"name": "sent/a", "known": 0, "value": "1", "done": 0, "skipped": ["a"]},
+    "keys/delete": {"folder": "sent/", "known": 2, "begin": "", "seen": 1},
+    "keys/restore": {"names": ["sent/a"], "at": 1, "known": 2},
+    "keys/bring-back": {"folder": "sent/", "since": 1, "at": 1, "seen": 1},
+    "keys/import": {"file": FILE, "known": 2},
+    "keys/difference": {"before": '{"a": 1}', "after": '{"a": 2}'},
+    "keys/new-name": {"folder": "sent/", "typed": "a"},
+    "locks/end": {"lease": "7b", "known": ""},
+    "overview/promote": {"member": "nobody"},
+}
+PAGES = [
+    f"{name}/{read}".rstrip("/")
+    for name, screen in SCREENS.items()
+    for read in ("", *screen.reads)
+    if name != "settings"
+]
+OPTIONS = ("thing", "at", "time", "most", "begin", "with", "in", "key", "leases", "all")
+REGISTRATION = {"Addr": "10.0.0.7:80", "Metadata": {"weight": 1, "metadata": {"zone": "a"}}}
+SHARES_THE_CONSOLE = settings(suppress_health_check=list(HealthCheck))
+
+
+def reject_constant(name):
+    raise AssertionError(f"JSON.parse rejects {name}")
+
+
+def send(served, path, body=None):
+    """Send a request, check that the console handled it, and return the response's JSON."""
+    connection = HTTPConnection("127.0.0.1", served.port, timeout=60)
+    try:
+        connection.request("GET" if body is None else "POST", f"/api/{path}", body)
+        response = connection.getresponse()
+        content = response.read()
+    finally:
+        connection.close()
+    assert response.status != HTTPStatus.INTERNAL_SERVER_ERROR, f"{path:.200} {body!r:.200}"
+    if "json" in response.getheader("content-type", ""):
+        return json.loads(content, parse_constant=reject_constant)
+    return None
+
+
+@pytest.mark.parametrize("path", BODIES)
+def test_extreme_values_in_a_request_body(served, path):
+    for body in each_extreme(BODIES[path]):
+        send(served, path, body)
+
+
+@SHARES_THE_CONSOLE
+@given(path=st.sampled_from(list(BODIES)), data=st.data())
+def test_any_request_body(served, path, data):
+    send(served, path, data.draw(mutated_json(BODIES[path])))
+
+
+@SHARES_THE_CONSOLE
+@given(
+    page=st.sampled_from(PAGES),
+    query=st.dictionaries(
+        st.sampled_from(OPTIONS), mutated("", "1", "sent/", "sent/a"), max_size=3
+    ),
+)
+def test_any_query(served, page, query):
+    send(served, f"{page}?{urlencode({name: as_bytes(text) for name, text in query.items()})}")
+
+
+@pytest.mark.parametrize("option", ["most", "with", "leases", "thing"])
+def test_a_huge_number_in_a_query(served, option):
+    for page in PAGES:
+        send(served, f"{page}?{option}={'9' * 5000}")
+
+
+def test_every_screen_shows_a_store_with_extreme_values(served, etcd):
+    lease = etcd.leases.grant(600)
+    addresses = ["9" * 5000 + ":1", "a:" + "9" * 5000, "²:1"]
+    registrations = [json.dumps({"Addr": each}) for each in addresses]
+    for number, value in enumerate([*each_extreme(REGISTRATION), *registrations]):
+        etcd.put(f"services/odd/{number}/1", value)
+    etcd.put("services/odd/good/1", json.dumps(REGISTRATION | {"Addr": "1.1.1.1:1"}))
+    for name, value in EXTREME_JSON.items():
+        for version in (b"{}", b'{"a": %b}' % value):
+            etcd.put(f"odd/{name}", version)
+        etcd.put(f"odd-lock/{name}/{lease.id:x}", b'{"a": %b}' % value, lease=lease)
+    things = ["", "odd", "odd/", "odd-lock/nan"]
+    for screen in SCREENS:
+        for thing in things:
+            send(served, f"{screen}?thing={quote(thing)}")
+    for name in EXTREME_JSON:
+        assert "view" in send(served, f"keys?thing=odd/{name}")
+    assert "1.1.1.1:1" in json.dumps(send(served, "services?thing=odd&all=1"))

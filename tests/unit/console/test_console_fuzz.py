@@ -1,0 +1,131 @@
+"""The console's parsers of stored values, imported files and its notes file accept any input."""
+
+import json
+from base64 import b64encode
+from contextlib import suppress
+
+import pytest
+from hypothesis import assume, example, given
+from hypothesis import strategies as st
+
+from etcd_pinwheel.console.comparison import compare
+from etcd_pinwheel.console.json_text import as_json
+from etcd_pinwheel.console.names import BadName, key_of, name_of
+from etcd_pinwheel.console.notes import Notes
+from etcd_pinwheel.console.notes_file import NewRoles, Note, NotesFile
+from etcd_pinwheel.console.screen import CannotDo
+from etcd_pinwheel.console.screens.keys.exchange import _written, keys_in
+from etcd_pinwheel.console.screens.services.states import in_order
+from etcd_pinwheel.console.values import KUBERNETES, is_kubernetes, short, shown_value
+from tests.support.malformed import each_extreme, mutated, mutated_json
+
+NOW = 1_798_222_900.0
+VALUE = {"apiVersion": "v1", "spec": {"ports": [80]}}
+CONFIG_MAP = "k8s\0\n\x0f\n\x02v1\x12\tConfigMap\x12\0"
+EXPORT = {"keys": [{"key": "a", "value": {"base64": "AAE="}}]}
+LINES = ({"time": NOW - 50, "revision": 7}, {"time": NOW - 50, "roles": {"alder": "leads"}})
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    return tmp_path_factory.mktemp("notes")
+
+
+def preview(value):
+    shown = shown_value(value)
+    is_kubernetes(b"/registry/a", value)
+    as_json([shown, short(value), compare(json.dumps(VALUE), shown.text)]).encode()
+    if shown.is_editable:
+        assert shown.text.encode() == value
+
+
+def read_import(content):
+    with suppress(CannotDo):
+        keys_in(b64encode(content).decode())
+
+
+@given(mutated_json(VALUE) | mutated(CONFIG_MAP).map(lambda text: text.encode("latin-1", "ignore")))
+def test_any_value_has_a_preview(value):
+    preview(value)
+
+
+def test_extreme_values_have_a_preview():
+    for value in each_extreme(VALUE):
+        preview(value)
+
+
+def test_an_endless_length_is_not_a_kubernetes_object():
+    """Decoding a varint of any length would take quadratic time."""
+    padded_length = b"\x84" + b"\x80" * 100 + b"\0"
+    assert short(KUBERNETES + b"\n" + padded_length + b"\n\x02v1") == "Kubernetes"
+
+
+@given(mutated_json(EXPORT))
+def test_any_imported_file(content):
+    read_import(content)
+
+
+def test_extreme_values_in_an_imported_file():
+    for content in each_extreme(EXPORT):
+        read_import(content)
+
+
+@given(st.dictionaries(st.binary(min_size=1), st.binary() | st.text().map(str.encode), max_size=3))
+def test_exported_keys_survive_a_round_trip(keys):
+    assume(not any(is_kubernetes(*each) for each in keys.items()))
+    entries = [{"key": _written(key), "value": _written(value)} for key, value in keys.items()]
+    content = json.dumps({"keys": entries}, ensure_ascii=False).encode()
+    assert keys_in(b64encode(content).decode()) == keys
+
+
+@given(mutated("a/\\xff\\u202e\\U0001f600\\\\"))
+def test_any_key_name(name):
+    with suppress(BadName):
+        assert key_of(name_of(key_of(name))) == key_of(name)
+
+
+@given(mutated("10.0.0.7:8080"))
+@example("9" * 5000 + ":1")
+def test_any_address_can_be_sorted(address):
+    assert in_order(f"{address}.9") < in_order(f"{address}.10")
+
+
+def read_notes(folder, line):
+    """Read a notes file with this line between two valid ones, and use its timeline."""
+    first, last = Note(5, NOW - 100), Note(9, NOW - 10)
+    file = NotesFile(folder, 1)
+    file.replace([first])
+    file.path.write_bytes(file.path.read_bytes() + line + b"\n")
+    file.add(last)
+    notes = Notes(folder, lambda: NOW)
+    notes.open(1)
+    assert notes.latest.revision == last.revision
+    times = [each.seconds for each in notes.shown()]
+    times += [each.seconds for changes in notes.roles.values() for each in changes]
+    times += [notes.time_of(revision) or 0 for revision in range(11)]
+    for seconds in times:
+        round(seconds * 1000)
+        notes.revision_at(seconds)
+
+
+@given(line=mutated_json(*LINES))
+def test_any_line_in_the_notes_file(folder, line):
+    read_notes(folder, line)
+
+
+@pytest.mark.parametrize("fields", LINES, ids=["revision", "roles"])
+def test_extreme_values_in_the_notes_file(folder, fields):
+    for line in each_extreme(fields):
+        read_notes(folder, line)
+
+
+TIMES = st.integers(0, 2**42).map(lambda milliseconds: milliseconds / 1000)
+NOTES = st.builds(Note, st.integers(0, 2**63 - 1), TIMES, st.booleans())
+ROLES = st.builds(NewRoles, st.dictionaries(st.text(), st.sampled_from(["leads", "down"])), TIMES)
+
+
+@given(lines=st.lists(NOTES | ROLES, max_size=3))
+def test_notes_survive_a_round_trip(folder, lines):
+    file = NotesFile(folder, 2)
+    file.replace(lines)
+    assert list(file.read()) == lines
