@@ -127,8 +127,8 @@ def range_request(
         serializable=is_serializable(consistency),
         keys_only=keys_only,
         count_only=count_only,
-        sort_target=_choice("--sort-by", sort_by.upper(), _TARGETS),
-        sort_order=_choice("--order", order.upper(), _ORDERS),
+        sort_target=_choice("--sort-by", sort_by, _TARGETS),
+        sort_order=_choice("--order", order, _ORDERS),
         min_mod_revision=max(min_mod_rev, 0),
         max_mod_revision=max(max_mod_rev, 0),
         min_create_revision=max(min_create_rev, 0),
@@ -137,9 +137,9 @@ def range_request(
 
 
 def _choice(flag: str, word: str, choices: Mapping[str, Choice]) -> Choice | None:
-    if word and word not in choices:
+    if word and word.upper() not in choices:
         raise Failure(f"{flag} must be one of {', '.join(choices)}; got {word!r}", BAD_FEATURE)
-    return choices.get(word)
+    return choices.get(word.upper())
 
 
 def _stream_range(session: Session, request: RangeRequest) -> RangeResponse:

@@ -43,7 +43,7 @@ def grant(session: Session, words: tuple[str, ...]) -> None:
     """
     session.out.refuse_table()
     try:
-        request = pb.LeaseGrantRequest(TTL=int(_single_argument(words, "the TTL in seconds")))
+        request = pb.LeaseGrantRequest(TTL=int(_single_argument(words, "a TTL in seconds")))
     except ValueError:
         raise BadArguments(f"TTL must be a whole number of seconds; got {words[0]!r}") from None
     reply = session.etcd.call(rpcs.LEASE_LEASE_GRANT, request)
@@ -143,10 +143,10 @@ def _show(session: Session, reply: Message, *lines: str, **fields: Any) -> None:
 
 
 def _lease_argument(words: tuple[str, ...]) -> int:
-    return lease_id(_single_argument(words, "the lease ID"))
+    return lease_id(_single_argument(words, "one lease ID"))
 
 
 def _single_argument(words: tuple[str, ...], description: str) -> str:
     if len(words) != 1:
-        raise BadArguments(f"expected one argument, {description}; got {len(words)}")
+        raise BadArguments(f"expected {description}; got {len(words)} arguments")
     return words[0]

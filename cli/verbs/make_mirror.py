@@ -10,7 +10,7 @@ import click
 
 from ...client.config import Config
 from ...client.endpoints import parse_endpoints
-from ...client.errors import MirrorConflict
+from ...client.errors import ConfigError, MirrorConflict
 from ...client.keys import bytes_of
 from ...client.recipes.mirroring.lag import MirrorLag
 from .. import passwords
@@ -119,16 +119,20 @@ def make_mirror(
         else {}
     )
     has_tls = bool(dest_cacert or dest_cert) or is_denied("dest_insecure_transport")
-    destination = Config(
-        endpoints=parse_endpoints(words[0], has_tls=has_tls),
-        ca=dest_cacert,
-        cert=dest_cert,
-        key=dest_key,
-        username=login.get("username"),
-        password=login.get("password"),
-        timeout=session.config.timeout,
-        connect_timeout=session.config.connect_timeout,
-    )
+    source = session.config
+    try:
+        destination = Config(
+            endpoints=parse_endpoints(words[0], has_tls=has_tls),
+            ca=dest_cacert,
+            cert=dest_cert,
+            key=dest_key,
+            username=login.get("username"),
+            password=login.get("password"),
+            timeout=source.timeout,
+            connect_timeout=source.connect_timeout,
+        )
+    except ConfigError as error:
+        raise BadArguments(f"invalid destination: {error}") from error
     mirror = session.etcd.make_mirror(
         session.client(destination),
         prefix=bytes_of(prefix),

@@ -123,3 +123,11 @@ def test_an_empty_dest_user_and_password_skip_the_login(pinwheel, other_cluster)
     destination.put("b", "from an application")
     rejected = pinwheel("make-mirror", address, "--dest-user=:")
     assert (rejected.code, "--overwrite" in rejected.err) == (1, True)
+
+
+@pytest.mark.parametrize("words", [[""], ["127.0.0.1:1", "--dest-key=key.pem"]])
+def test_a_configuration_error_names_the_destination(pinwheel, words):
+    """Without that, the message seems to be about --endpoints or --key."""
+    rejected = pinwheel("make-mirror", *words)
+    assert rejected.code == 128
+    assert rejected.err.startswith("Error: invalid destination: ")
