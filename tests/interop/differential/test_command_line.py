@@ -1,4 +1,4 @@
-"""``pinwheel`` under the name ``etcdctl`` prints what etcdctl prints."""
+"""Key-value commands: ``pinwheel``, invoked as ``etcdctl``, prints the same as etcdctl."""
 
 from __future__ import annotations
 
@@ -130,7 +130,7 @@ TRANSACTIONS = {
 
 
 @pytest.mark.parametrize("text", TRANSACTIONS.values(), ids=TRANSACTIONS)
-def test_txn_with_other_input(programs: Programs, text: str) -> None:
+def test_txn_with_unusual_input(programs: Programs, text: str) -> None:
     programs("txn", stdin=text)
 
 

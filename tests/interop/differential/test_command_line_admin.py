@@ -1,4 +1,4 @@
-"""``pinwheel``'s commands for administrators print what those of each release of etcd print."""
+"""Administrative commands: ``pinwheel`` prints the same as each release of etcdctl."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ READS = ("endpoint status", "endpoint hashkv", "endpoint health", "member list",
 @pytest.mark.parametrize("flags", [(), ("--hex",)], ids=["", "hex"])
 @pytest.mark.parametrize("minor", ["3.7", "3.6", "3.5"])
 def test_output_of_each_release(programs: Programs, minor: str, flags: tuple[str, ...]) -> None:
-    """One setting of ``pinwheel`` brings back what scripts for former ones read."""
+    """``--output-version`` reproduces the output that scripts for older releases parse."""
     etcdctl = ETCDCTL if minor == RELEASE else release(minor).etcdctl
     for form in FORMATS:
         for line in READS:
             if (minor, form) == ("3.5", "json") and line.startswith("endpoint"):
-                continue  # that has all that the server sends
+                continue  # it includes every field that the server sends
             words = (*line.split(), "-w", form, *flags)
             programs.on_one(*words, release=minor, binary=str(etcdctl))
 
@@ -67,7 +67,7 @@ def test_alarms(programs: Programs) -> None:
 
 
 def test_snapshots(pair: Pair, tmp_path: Path) -> None:
-    """Both programs read the same in the snapshots of both servers, saved by either program."""
+    """Both programs report the same status for any snapshot, whichever program saved it."""
     for side in pair.sides:
         for value in (b"1", b"2"):
             side.call(rpcs.KV_PUT, pb.PutRequest(key=b"a", value=value))
@@ -82,7 +82,7 @@ def test_snapshots(pair: Pair, tmp_path: Path) -> None:
 
 
 def same_as_etcdutl(side: Remote, *words: str) -> None:
-    """Run a command about files with both programs."""
+    """Run an offline command with both programs."""
     theirs = subprocess.run(
         [ETCDUTL, "snapshot", *words], capture_output=True, text=True, check=False
     )
@@ -95,7 +95,7 @@ NUMBER = re.compile(r"-?[\d.]+")
 
 @pytest.mark.timeout(180)
 def test_check_datascale(etcds: Pair) -> None:
-    """The numbers differ; and etcdctl draws its progress on standard output."""
+    """The measured numbers differ, and etcdctl draws its progress bar on stdout."""
     words = ("check", "datascale", "--auto-compact", "--auto-defrag")
     etcdctl = Background(etcds.etcd, *words)
     try:

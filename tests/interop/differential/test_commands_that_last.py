@@ -1,4 +1,4 @@
-"""``pinwheel`` beside etcdctl: leases, watches, locks and elections."""
+"""Leases, watches, locks and elections: ``pinwheel`` compared with etcdctl."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def programs(etcds: Pair) -> Programs:
 
 @pytest.fixture
 def leased(etcds: Pair) -> dict[Remote, str]:
-    """The id of a lease that each server has."""
+    """Grant a lease on each server, and return the hexadecimal IDs."""
     granted = etcds.on_each(
         lambda side: side.call(rpcs.LEASE_LEASE_GRANT, LeaseGrantRequest(TTL=200)).reply.ID
     )
@@ -74,7 +74,7 @@ def written(programs: Programs) -> Programs:
     "flags", ["", "--prev-kv", "-w fields --prev-kv", "-w json --prev-kv", "-w json", "--hex"]
 )
 def test_watch(written: Programs, flags: str) -> None:
-    """The command that fails ends the watch, after what the server sent first."""
+    """The failing command ends the watch after the server's first response."""
     start = f"--rev={written.pair.base_revision + 3}"
     written("watch", "--prefix", "", start, *flags.split(), "--", "false")
     written("watch", "apple", "g", start, *flags.split(), "--", "false")
@@ -86,12 +86,12 @@ def test_commands_of_a_watch_get_the_change(written: Programs, tmp_path: Path) -
     assert 'ETCD_WATCH_KEY="fig"\n' in seen
 
 
-def test_watch_of_what_is_gone(written: Programs) -> None:
+def test_watch_from_a_compacted_revision(written: Programs) -> None:
     written("watch", "apple", "--rev=1")
 
 
 @pytest.mark.parametrize("words", ["", "--prefix a b", "a --", "a --rev=x", "a -w table --rev=1"])
-def test_watch_with_other_arguments(programs: Programs, words: str) -> None:
+def test_watch_with_invalid_arguments(programs: Programs, words: str) -> None:
     programs("watch", *words.split())
 
 
@@ -107,7 +107,7 @@ def test_lock_while_a_command_runs(programs: Programs, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "words", ["lock", "lock a sh -c x", "elect", "elect a", "elect -l a b", "elect a b c"]
 )
-def test_locks_and_elections_with_other_arguments(programs: Programs, words: str) -> None:
+def test_lock_and_elect_with_invalid_arguments(programs: Programs, words: str) -> None:
     programs(*words.split())
 
 
@@ -116,7 +116,7 @@ PINWHEEL = (sys.executable, "-m", "etcd_pinwheel.cli", "--output-version", RELEA
 
 @pytest.fixture
 def start_both(etcds: Pair) -> Iterator[Callable[..., tuple[Background, Background]]]:
-    """Start a command with each program on an etcd of its own."""
+    """Start a command with each program on a separate etcd."""
     with ExitStack() as started:
 
         def start(*words: str) -> tuple[Background, Background]:
@@ -149,7 +149,7 @@ def test_until_ctrl_c(programs: Programs, start_both: Any, words: str, count: in
 
 
 def test_leaders_and_progress(programs: Programs, start_both: Any) -> None:
-    """What others do meanwhile is printed, too."""
+    """Running commands print the changes that other clients make."""
     for leader in start_both("elect", "an-election", "me"):
         assert leader.lines(2)[1] == "me"
     theirs, ours = (each.lines(2) for each in start_both("elect", "--listen", "an-election"))
@@ -184,14 +184,14 @@ def test_mirrors_from_a_revision(programs: Programs, start_both: Any) -> None:
 
 
 def masked(text: str) -> str:
-    """Leave out what is different for each etcd: ids, and the revisions of what they count."""
+    """Mask the values that differ between the two etcds, such as IDs."""
     for pattern, word in MASKS:
         text = pattern.sub(word, text)
     return text
 
 
 def _environments(programs: Programs, folder: Path, *words: str, exits_with: int) -> str:
-    """Run a command that saves its variables; return them, if both programs give it the same."""
+    """Check that both programs give a child command the same variables, and return them."""
     script = f'env | grep "^ETCD_" | sort > "$0"; exit {exits_with}'
 
     def command(side: Remote) -> tuple[str, ...]:

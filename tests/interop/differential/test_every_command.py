@@ -274,7 +274,7 @@ completion
 
 @pytest.fixture
 def programs(etcds: Pair) -> Iterator[Programs]:
-    """Both programs; afterwards there are no users and roles any more."""
+    """Yield both programs, and delete all users and roles afterward."""
     yield Programs(etcds)
     for side in etcds.sides:
         for user in side.call(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest()).reply.users:
@@ -289,7 +289,7 @@ def programs(etcds: Pair) -> Iterator[Programs]:
 def test_both_programs_do_the_same(
     programs: Programs, start_servers: Callable[..., Servers], tmp_path: Path, session: str
 ) -> None:
-    if session == "downgrades":  # for some seconds these etcds have another version
+    if session == "downgrades":  # a downgrade changes the cluster version for a while
         programs = Programs(start_servers(subject=ETCD).pair)
     found = {
         side: Names(side, programs.pair.base_revision, tmp_path) for side in programs.pair.sides
@@ -297,7 +297,7 @@ def test_both_programs_do_the_same(
     for line in SESSIONS[session].strip().splitlines():
         words, _, given = line.partition(" <<< ")
         stdin = re.sub(r"REV\d", found[programs.pair.etcd], given.replace("\\n", "\n"))
-        if words.startswith(OF_ONE_SERVER):
+        if words.startswith(ON_ONE_SERVER):
             programs.on_one(*shlex.split(words))
         else:
             programs.each(
@@ -305,14 +305,14 @@ def test_both_programs_do_the_same(
             )
 
 
-OF_ONE_SERVER = ("member list", "endpoint")
-"""What these print is different for each: the order of random ids, and sizes."""
+ON_ONE_SERVER = ("member list", "endpoint")
+"""Commands compared on one server, because sizes and the order of random IDs differ."""
 
 NAMES = re.compile(r"\b(?:REV\d|LEASE|NEW|FILE|TOKEN)\b")
 
 
 class Names:
-    """Finds what the names in a line stand for, on one server."""
+    """Resolver of a line's placeholders for one server."""
 
     def __init__(self, side: Remote, revision: int, folder: Path) -> None:
         self._side = side
@@ -334,7 +334,7 @@ class Names:
 
     @property
     def lease(self) -> str:
-        """The first lease of the server; without one, a new one."""
+        """The server's first lease, or a new lease if it has none."""
         leases = self._side.call(rpcs.LEASE_LEASE_LEASES, pb.LeaseLeasesRequest()).reply.leases
         if leases:
             return f"{leases[0].ID:x}"
@@ -350,21 +350,21 @@ class Names:
         return str(self._side.call(rpcs.AUTH_AUTHENTICATE, asked).reply.token)
 
 
-# That nothing is left out
+# Completeness
 
-ABOUT_ITSELF = {"help", "options", "version"}
-"""Commands whose texts are each program's own."""
+SELF_DESCRIBING = {"help", "options", "version"}
+"""Commands whose output describes the program itself, and so differs."""
 
 
 @cache
 def help_of(binary: Path, *command: str) -> str:
-    """Return what a program says of a command."""
+    """Return a program's help for a command."""
     asked = [str(binary), *command, "--help"]
     return subprocess.run(asked, capture_output=True, text=True, check=True).stdout
 
 
 def leaves(binary: Path, *group: str) -> Iterator[tuple[str, ...]]:
-    """Yield the commands that do something."""
+    """Yield the commands that have no subcommands."""
     text = help_of(binary, *group)
     below = re.findall(r"^  ([a-z][a-z-]*) +\S", text.partition("Usage:")[2], re.MULTILINE)
     names = [name for name in below if name != binary.name]
@@ -375,13 +375,13 @@ def leaves(binary: Path, *group: str) -> Iterator[tuple[str, ...]]:
 
 
 def flags_in(text: str) -> set[str]:
-    """Return the flags that a help text explains, with their short names."""
+    """Return the flags that a help text lists, including their short names."""
     shown = re.findall(r"^ +(?:(-\w), )?(--[\w-]+)(?= )", text, re.MULTILINE)
     return {name for names in shown for name in names if name} - {"-h", "--help"}
 
 
 def ours(command: tuple[str, ...]) -> tuple[click.Command, set[str]]:
-    """Return our command of that name, and its flags with those of all commands."""
+    """Return our command of that name, and its flags including the global ones."""
     context = click.Context(program, info_name="etcdctl")
     for name in command:
         group = context.command
@@ -397,10 +397,10 @@ def ours(command: tuple[str, ...]) -> tuple[click.Command, set[str]]:
 def test_every_command_and_flag_exists() -> None:
     found = list(leaves(ETCDCTL))
     assert len(found) > 45
-    of_all = flags_in(subprocess.check_output([ETCDCTL, "options"], text=True))
-    assert "--endpoints" in of_all
+    global_flags = flags_in(subprocess.check_output([ETCDCTL, "options"], text=True))
+    assert "--endpoints" in global_flags
     for command in found:
-        missing = (flags_in(help_of(ETCDCTL, *command)) | of_all) - ours(command)[1]
+        missing = (flags_in(help_of(ETCDCTL, *command)) | global_flags) - ours(command)[1]
         assert not missing, command
 
 
@@ -408,7 +408,7 @@ def test_every_command_and_flag_exists() -> None:
 def test_every_command_and_flag_is_compared() -> None:
     lines = [line for session in SESSIONS.values() for line in session.strip().splitlines()]
     for command in leaves(ETCDCTL):
-        if command[0] in ABOUT_ITSELF:
+        if command[0] in SELF_DESCRIBING:
             continue
         own = [
             line
@@ -420,8 +420,8 @@ def test_every_command_and_flag_is_compared() -> None:
         flags = flags_in(help_of(ETCDCTL, *command))
         assert {flag for flag in flags if flag.startswith("--")} <= written, command
     written = {word.partition("=")[0] for line in lines for word in line.split()}
-    of_all = flags_in(subprocess.check_output([ETCDCTL, "options"], text=True))
-    assert {flag for flag in of_all if flag.startswith("--")} - written == {
+    global_flags = flags_in(subprocess.check_output([ETCDCTL, "options"], text=True))
+    assert {flag for flag in global_flags if flag.startswith("--")} - written == {
         "--endpoints",  # in each line
         "--discovery-srv",  # needs a DNS server
         "--insecure-skip-tls-verify",  # tests/integration/cli/test_connection.py
