@@ -1,4 +1,4 @@
-"""``pinwheel``, or ``python -m etcd_pinwheel.cli``."""
+"""The entry point of ``pinwheel`` and ``python -m etcd_pinwheel.cli``."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ from typing import Final
 
 from ..extras import install
 
-_OBJECTS_BEFORE_COLLECTING: Final = 100_000
-"""More than a short command makes, so that it ends before garbage is collected."""
+_GC_THRESHOLD: Final = 100_000
+"""More objects than a short command allocates, so that it exits before the first collection."""
 
 
 def main() -> int:
-    """Run the command line; return the exit code, unless Ctrl-C has ended it."""
-    gc.set_threshold(_OBJECTS_BEFORE_COLLECTING)
+    """Run the command line and return the exit code. After Ctrl-C, exit by SIGINT instead."""
+    gc.set_threshold(_GC_THRESHOLD)
     open_missing_streams()
     sys.excepthook = _print_crash
     try:
         exit_code = _run()
-    except KeyboardInterrupt:  # while modules were imported
+    except KeyboardInterrupt:  # during the imports
         exit_code = 128 + signal.SIGINT
-    gc.freeze()  # Python would look for garbage three times before it ends
+    gc.freeze()  # saves the three collections that Python runs at shutdown
     if exit_code == 128 + signal.SIGINT and os.name == "posix":
-        _die_of_interrupt()
+        _exit_by_sigint()
     return exit_code
 
 
 def open_missing_streams() -> None:
-    """Give a job that was started without standard streams empty ones."""
+    """Connect any closed standard stream to the null device."""
     for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
         if getattr(sys, name) is None:
             setattr(sys, name, Path(os.devnull).open(mode, encoding="utf-8"))  # noqa: SIM115
@@ -59,14 +59,14 @@ def _run() -> int:
             raise
         # Name the extra that has everything this command needs, so that one install is enough.
         extra = sys.argv[1] if sys.argv[1:2] in (["bench"], ["console"]) else "cli"
-        print(f"pinwheel needs click: {install(extra)}", file=sys.stderr)
+        print(f"pinwheel requires click: {install(extra)}", file=sys.stderr)
         return 1
     with noticed():
         return run(sys.argv[1:], name_of(sys.argv[0]))
 
 
-def _die_of_interrupt() -> None:
-    """End by the signal itself: a shell's loop goes on after a program that only exits."""
+def _exit_by_sigint() -> None:
+    """Exit by the signal itself, because a shell loop continues after a normal exit."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     signal.raise_signal(signal.SIGINT)
 

@@ -1,4 +1,4 @@
-"""How a command ends: etcdctl's exit codes, which scripts test, and the errors that carry them."""
+"""etcdctl's exit codes, and the errors that end a command."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from ..protos.rpcs import AUTH_AUTHENTICATE
 ERROR: Final = 1
 BAD_CONNECTION: Final = 2
 INVALID_INPUT: Final = 3
-"""Standard input is not what the command reads there."""
+"""Standard input does not have the format that the command expects."""
 BAD_FEATURE: Final = 4
-"""An output format, an order or the like that does not exist."""
+"""An unsupported output format, sort order or similar choice."""
 NOT_SAVED: Final = 5
 """A snapshot could not be saved."""
 WATCH_ENDED: Final = 5
-"""The server has ended a watch."""
+"""The server canceled a watch."""
 UNDECIDED: Final = 6
-"""`check perf` cannot tell, because this program was too slow. etcdctl does not have it."""
+"""``check perf`` is inconclusive because the client was too slow. etcdctl has no such code."""
 BAD_ARGUMENTS: Final = 128
 INTERRUPTED: Final = 130
 """Ctrl-C."""
@@ -28,7 +28,7 @@ TERMINATED: Final = 143
 
 
 class Failure(Exception):
-    """Ends the command with a message and an exit code."""
+    """An error that ends the command with a message and an exit code."""
 
     def __init__(self, message: str, exit_code: int = ERROR) -> None:
         super().__init__(message)
@@ -36,21 +36,21 @@ class Failure(Exception):
 
 
 class ReaderGone(Exception):
-    """Nobody reads the output any more, e.g. head, which has seen enough. That is no error.
+    """The reader of standard output, such as ``head``, closed the pipe. The exit code is 0.
 
-    It is no OSError, because click would end the program at once, as for an error.
+    This is not an ``OSError``, because click would then exit immediately with an error code.
     """
 
 
 class BadArguments(Failure):
-    """The arguments are missing, too many, or do not fit together."""
+    """Missing, extra or conflicting arguments."""
 
     def __init__(self, message: str) -> None:
         super().__init__(message, BAD_ARGUMENTS)
 
 
 def code_of(error: EtcdError) -> int:
-    """Return the exit code of an error that the client has raised."""
+    """Return the exit code for a client error."""
     if isinstance(error, ConfigError):
         return BAD_ARGUMENTS
     is_login = isinstance(error, CallError) and error.rpc == AUTH_AUTHENTICATE.path
@@ -58,34 +58,35 @@ def code_of(error: EtcdError) -> int:
 
 
 def explained(error: EtcdError) -> str:
-    """Return etcd's own words for what it has refused, as etcdctl does; else ours.
+    """Return the message for a client error.
 
-    Where they leave something open, the error's advice follows.
+    A server error keeps etcd's wording, as in etcdctl. The error's advice follows if that wording
+    leaves the outcome or the fix unclear.
     """
     if isinstance(error, CallError) and not isinstance(error, WaitTimedOut) and error.text:
-        told = error.text if isinstance(error, Refused) else error.explanation
+        message = error.text if isinstance(error, Refused) else error.explanation
         if error.text.startswith("etcdserver:"):
-            return escape_line(told)
-        found = (_with_endpoint(url, reason) for url, reason in error.reasons.items())
-        reasons = "; ".join(dict.fromkeys(found))
-        return escape_line(f"{told}: {reasons}" if reasons else told)
+            return escape_line(message)
+        labeled = (_with_endpoint(url, reason) for url, reason in error.reasons.items())
+        reasons = "; ".join(dict.fromkeys(labeled))
+        return escape_line(f"{message}: {reasons}" if reasons else message)
     return str(error)
 
 
 def _with_endpoint(url: str, reason: str) -> str:
-    """Return why an endpoint was not reached; most reasons have its address already."""
+    """Prefix a connection failure with the endpoint's address, unless it already includes it."""
     address = url.partition("://")[2]
     return reason if address in reason else f"{address}: {reason}"
 
 
 def about_file(error: OSError) -> str:
-    """Return what went wrong with which file, as other programs say it."""
+    """Format a file error as ``path: reason``."""
     reason = error.strerror or str(error)
     return escape_line(f"{error.filename}: {reason}" if error.filename else reason)
 
 
 def in_a_line(error: EtcdError) -> str:
-    """Return why a call to one member failed, on one line."""
+    """Return the reason why a call to a single member failed, without the call details."""
     if isinstance(error, CallError):
         return error.reasons.get(error.endpoint or "", error.text)
     return str(error)

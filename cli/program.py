@@ -1,6 +1,6 @@
-"""The program: its commands by subject, and how errors end it.
+"""The root command: its subcommands by topic, and the mapping of errors to exit codes.
 
-A command's module is imported when the command is used, so that each starts quickly.
+A subcommand's module is imported on first use, to keep startup fast.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ COMMANDS: Final = {
         "make-mirror": "verbs.make_mirror",
         "downgrade": "verbs.downgrade",
     },
-    "Users": {
+    "Authentication": {
         "auth": "verbs.auth",
         "user": "verbs.user",
         "role": "verbs.role",
@@ -58,7 +58,7 @@ COMMANDS: Final = {
         "services": "tools.services",
         "settings": "tools.settings.command",
     },
-    "Trouble": {
+    "Diagnostics": {
         "doctor": "tools.doctor",
         "failover": "tools.failover.command",
     },
@@ -74,30 +74,30 @@ COMMANDS: Final = {
         "help": "verbs.help:help_",
     },
 }
-"""Commands by subject, and the modules that define them.
+"""The module of each command, by topic.
 
-A command's function has its name, with ``_`` for ``-``, unless another one is given after a colon.
+The function has the command's name, with ``_`` for ``-``, unless another name follows a colon.
 """
 
 
 class Program(Verbs):
-    """``pinwheel``, or ``etcdctl`` if it was started under that name."""
+    """The root command, ``pinwheel``. It can also be installed under the name ``etcdctl``."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return [name for commands in COMMANDS.values() for name in commands]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         for commands in COMMANDS.values():
-            if place := commands.get(cmd_name):
-                module, _, function = place.partition(":")
+            if location := commands.get(cmd_name):
+                module, _, function = location.partition(":")
                 loaded = import_module(f"{__package__}.{module}")
                 found: click.Command = getattr(loaded, function or cmd_name.replace("-", "_"))
                 return found
         return None
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for subject, names in COMMANDS.items():
-            with formatter.section(subject):
+        for topic, names in COMMANDS.items():
+            with formatter.section(topic):
                 commands = ((name, self.get_command(ctx, name)) for name in names)
                 formatter.write_dl(
                     [(name, found.get_short_help_str(60)) for name, found in commands if found]
@@ -108,8 +108,8 @@ class Program(Verbs):
         write_connection_flags(ctx, formatter)
 
 
-def _show_version(ctx: click.Context, param: click.Parameter, is_wanted: bool) -> None:
-    if is_wanted:
+def _show_version(ctx: click.Context, param: click.Parameter, is_requested: bool) -> None:
+    if is_requested:
         from .verbs.version import show
 
         show()
@@ -118,7 +118,7 @@ def _show_version(ctx: click.Context, param: click.Parameter, is_wanted: bool) -
 
 program: Final = Program(
     name="pinwheel",
-    help="Work with etcd: its keys, members and users. The commands and flags are etcdctl's.",
+    help="Manage etcd keys, members and users with etcdctl's commands and flags.",
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
     no_args_is_help=True,
     params=[
@@ -130,47 +130,47 @@ program: Final = Program(
 
 
 def run(argv: Sequence[str], name: str) -> int:
-    """Run a command line; return the exit code."""
+    """Run a command line and return the exit code."""
     with warnings.catch_warnings():
-        warnings.showwarning = _warn
+        warnings.showwarning = _show_warning
         return _run(argv, name)
 
 
-def _warn(message: Warning | str, *_: object, **__: object) -> None:
-    """Write a warning of the client's as a sentence. The line of code is not the user's."""
+def _show_warning(message: Warning | str, *_: object, **__: object) -> None:
+    """Print a Python warning without its source line, which means nothing to a CLI user."""
     stderr.warning(str(message))
 
 
 def _run(argv: Sequence[str], name: str) -> int:
     try:
-        return _code(program.main(list(argv), prog_name=name, standalone_mode=False))
-    except click.exceptions.Exit as asked:
-        return asked.exit_code
-    except click.Abort as ended:  # what click makes of KeyboardInterrupt
-        return exits.TERMINATED if isinstance(ended.__cause__, Terminated) else exits.INTERRUPTED
+        return _exit_code(program.main(list(argv), prog_name=name, standalone_mode=False))
+    except click.exceptions.Exit as request:
+        return request.exit_code
+    except click.Abort as abort:  # click converts KeyboardInterrupt to Abort
+        return exits.TERMINATED if isinstance(abort.__cause__, Terminated) else exits.INTERRUPTED
     except exits.ReaderGone:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # for what is left
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # for the flush at exit
         return 0
     except exits.Failure as failure:
-        return _ended(str(failure), failure.exit_code)
+        return _fail(str(failure), failure.exit_code)
     except click.ClickException as error:
-        return _ended(error.format_message(), exits.ERROR)
+        return _fail(error.format_message(), exits.ERROR)
     except EtcdError as error:
-        return _ended(exits.explained(error), exits.code_of(error))
+        return _fail(exits.explained(error), exits.code_of(error))
     except OSError as error:
-        return _ended(exits.about_file(error), exits.ERROR)
+        return _fail(exits.about_file(error), exits.ERROR)
 
 
-def _code(result: Any) -> int:
+def _exit_code(result: Any) -> int:
     return result if type(result) is int else 0
 
 
-def _ended(message: str, exit_code: int) -> int:
+def _fail(message: str, exit_code: int) -> int:
     stderr.error(message)
     return exit_code
 
 
 def name_of(path: str) -> str:
-    """Return the name that the program was started under."""
+    """Return the program name for the path in ``argv[0]``."""
     stem = PurePath(path).stem
     return ETCDCTL if stem == ETCDCTL else "pinwheel"

@@ -1,4 +1,4 @@
-"""What a command works with: a client of the cluster that the flags name, and the output."""
+"""The state of one command: its flags, its clients and its output."""
 
 from __future__ import annotations
 
@@ -27,28 +27,28 @@ R = TypeVar("R")
 
 
 class Session:
-    """The client, made when it is first used, and the output of one command."""
+    """The client and the output of one command. The client is created on first use."""
 
-    def __init__(self, flags: Mapping[str, Any], *, for_people: bool = True) -> None:
+    def __init__(self, flags: Mapping[str, Any], *, decorate: bool = True) -> None:
         self.flags = flags
         self.out = Output(
             flags.get("write_out") or "simple",
             as_hex=bool(flags.get("hex")),
-            for_people=for_people,
+            decorate=decorate,
             release=flags.get("output_version") or LATEST,
         )
-        self._closing = ExitStack()
+        self._exit_stack = ExitStack()
 
     @cached_property
     def _arguments(self) -> dict[str, Any]:
-        """The settings that the flags stand for. It may prompt for a password."""
-        given = settings_of(self.flags)
-        if "token" not in given and (user := self.flags.get("user")):
-            given |= passwords.credentials(user, self.flags.get("password"), "Password")
-        return given
+        """The client arguments that the flags specify. This may prompt for a password."""
+        arguments = settings_of(self.flags)
+        if "token" not in arguments and (user := self.flags.get("user")):
+            arguments |= passwords.credentials(user, self.flags.get("password"), "Password")
+        return arguments
 
     def config_with_balancer(self, balancer: str) -> Config:
-        """Return the client's settings with another policy, and that policy's options."""
+        """Return the client configuration with another balancer and that balancer's options."""
         allow_local_import(balancer)
         arguments = {**self._arguments, "balancer": balancer}
         options = resolve_config(
@@ -58,7 +58,7 @@ class Session:
 
     @cached_property
     def config(self) -> Config:
-        """The client's settings: the flags, ``ETCDCTL_...``, ``ETCD_PINWHEEL_...``, a file."""
+        """The client configuration from flags, ``ETCDCTL_*``, ``ETCD_PINWHEEL_*`` and a file."""
         config = resolve_config(file=self.flags.get("config"), arguments=self._arguments)
         allow_local_import(config.balancer)
         config = with_tls(config, self.flags)
@@ -68,32 +68,32 @@ class Session:
             return config
         from .trust import trusting_what_is_there
 
-        is_asked = self.flags.get("insecure_transport") is False
-        return trusting_what_is_there(config, may_lack_tls=not is_asked)
+        requires_tls = self.flags.get("insecure_transport") is False
+        return trusting_what_is_there(config, may_lack_tls=not requires_tls)
 
     @cached_property
     def etcd(self) -> Client:
-        """The client of the cluster. It is closed when the command ends."""
+        """The client for the cluster. It is closed when the command ends."""
         return self.client_at(self.config)
 
     def client_at(self, config: Config) -> Client:
-        """Return a client of the same cluster at other addresses, with the request size limit."""
+        """Return a client for other endpoints of this cluster, with the request size limit."""
         if max_bytes := self.flags.get("max_request_bytes"):
             config = replace(config, interceptors=[RequestSizeLimit(max_bytes)])
         return self.client(config)
 
     def client(self, config: Config) -> Client:
-        """Return a client of any cluster. It is closed when the command ends."""
+        """Return a client for any cluster. It is closed when the command ends."""
         self.log()
-        return self._closing.enter_context(Client(config=config))
+        return self._exit_stack.enter_context(Client(config=config))
 
     def log(self) -> None:
-        """Log what the client does, if ``--debug`` asks for it."""
+        """Enable debug logs if ``--debug`` is set."""
         if self.flags.get("debug"):
             enable_debug_logs()
 
     def __enter__(self) -> Self:
-        self._closing.enter_context(escaping_last_resort())
+        self._exit_stack.enter_context(escaping_last_resort())
         return self
 
     def __exit__(
@@ -102,16 +102,16 @@ class Session:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._closing.close()
+        self._exit_stack.close()
 
 
 def with_session(command: Callable[Concatenate[Session, P], R]) -> Callable[P, R]:
-    """Give a command its session, as the first argument."""
+    """Decorate a command so that it receives a session as its first argument."""
 
     def run(*args: P.args, **kwargs: P.kwargs) -> R:
         flags = click.get_current_context().ensure_object(dict)
-        # Scripts read etcdctl through terminals, too: kubectl exec -it POD -- etcdctl get ...
-        with Session(flags, for_people=not is_etcdctl()) as session:
+        # Scripts also parse etcdctl's output on a terminal, as with `kubectl exec -it`.
+        with Session(flags, decorate=not is_etcdctl()) as session:
             return command(session, *args, **kwargs)
 
     return update_wrapper(run, command)

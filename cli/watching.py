@@ -1,4 +1,4 @@
-"""A watch that returns the API's own messages, which etcdctl's formats show."""
+"""A watch that yields protobuf responses, which etcdctl's output formats require."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from ..protos.etcdserverpb import ResponseHeader, WatchRequest, WatchResponse
 
 
 class ResponseWatch(Watch):
-    """A watch whose user gets one response for each revision."""
+    """A watch that yields one ``WatchResponse`` per revision."""
 
     @classmethod
     def of(cls, etcd: Client, key: bytes, range_end: bytes | None, **options: Any) -> Self:
-        """Return a watch with the arguments of ``Client.watch``, not yet opened."""
+        """Return an unopened watch. The arguments are those of ``Client.watch``."""
         plain = etcd.watch(key, range_end, **options)
         return cls(plain._core, plain._options)
 
     @property
     def request(self) -> WatchRequest:
-        """What creates it on the server."""
+        """The request that creates the watch on the server."""
         return WatchRequest(create_request=self._options.request)
 
     def responses(self) -> Iterator[WatchResponse]:
-        """Iterate over whole revisions, and progress, which is a response without events."""
+        """Yield one response per revision. A progress notification has no events."""
         while (response := self._next_response()) is not None:
             yield response
 

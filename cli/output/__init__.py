@@ -1,1 +1,1 @@
-"""What commands print: etcdctl's formats, tables, and text that cannot harm a terminal."""
+"""Command output: etcdctl's formats, tables, progress, messages and logs."""

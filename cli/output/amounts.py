@@ -1,14 +1,14 @@
-"""Durations and sizes as etcdctl writes them."""
+"""Durations and sizes in etcdctl's notation."""
 
 from __future__ import annotations
 
 from typing import Final
 
-_SIZES: Final = ("B", "kB", "MB", "GB", "TB", "PB", "EB")
+_SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB", "PB", "EB")
 
 
 def duration(seconds: float) -> str:
-    """Return a duration as Go writes it, e.g. ``12.345678ms`` or ``1m2.5s``."""
+    """Format a duration as Go does, such as ``12.345678ms`` or ``1m2.5s``."""
     nanoseconds = round(seconds * 1e9)
     if nanoseconds < 1_000:
         return f"{nanoseconds}ns" if nanoseconds else "0s"
@@ -23,15 +23,17 @@ def duration(seconds: float) -> str:
 
 
 def _decimal(number: int, places: int) -> str:
-    """Return a number with its last digits behind the point, without zeros at the end."""
+    """Format ``number / 10**places`` without trailing zeros."""
     whole, part = divmod(number, 10**places)
     return f"{whole}.{part:0{places}}".rstrip("0").rstrip(".")
 
 
 def size(size_bytes: int) -> str:
-    """Return a number of bytes in the unit that suits it, e.g. ``20 kB`` or ``1.2 MB``."""
+    """Format a byte count with a decimal unit, such as ``20 kB`` or ``1.2 MB``."""
     if size_bytes < 10:
         return f"{size_bytes} B"
-    power = min((len(str(size_bytes)) - 1) // 3, len(_SIZES) - 1)
+    power = min((len(str(size_bytes)) - 1) // 3, len(_SIZE_UNITS) - 1)
     value = int(size_bytes / 1000**power * 10 + 0.5) / 10
-    return f"{value:.1f} {_SIZES[power]}" if value < 10 else f"{value:.0f} {_SIZES[power]}"
+    return (
+        f"{value:.1f} {_SIZE_UNITS[power]}" if value < 10 else f"{value:.0f} {_SIZE_UNITS[power]}"
+    )

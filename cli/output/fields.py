@@ -1,4 +1,4 @@
-"""Messages as ``etcdctl -w fields`` prints them: a line for each field, under names of its own."""
+"""The ``fields`` output format: one line per field, with etcdctl's field names."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .quoting import printed, quoted
 Field: TypeAlias = tuple[str, object]
 
 BLANK: Final[Field] = ("", "")
-"""An empty line, which ends each item of some lists."""
+"""The empty line that follows each item of some lists."""
 
 
 class Bare(str):
@@ -23,47 +23,47 @@ class Bare(str):
 
 
 class Id(int):
-    """The id of a cluster or a member, which ``--hex`` prints as commands take it."""
+    """A cluster or member ID. ``--hex`` prints it in the form that commands accept."""
 
     digits = 0
 
 
 class Revision(int):
-    """The store's revision in a header; 0: the reply does not tell it."""
+    """The store revision in a response header. 0 means that the response has none."""
 
 
 class LeaseId(Id):
-    """That of a lease."""
+    """A lease ID."""
 
     digits = 16
 
 
-def exist_for(reply: type[Message]) -> bool:
-    """Return whether such a reply has this format."""
-    return reply in _FIELDS
+def supports(response: type[Message]) -> bool:
+    """Return whether this format exists for a response type."""
+    return response in _FIELDS
 
 
 def of(message: Message) -> Iterator[Field]:
-    """Yield the fields of a reply."""
+    """Yield the fields of a response."""
     return _FIELDS[type(message)](message)
 
 
 def line(field: Field, *, as_hex: bool = False) -> str:
-    """Return the line of one field; ``as_hex``: with its id as a hexadecimal number."""
+    """Format one field. With ``as_hex``, an ID is hexadecimal."""
     name, value = field
     if as_hex and isinstance(value, Id):
         value = Bare(f"{value:0{value.digits}x}")
-    return f'"{name}" : {_shown(value)}' if name else ""
+    return f'"{name}" : {_format_value(value)}' if name else ""
 
 
-def _shown(value: object) -> str:
+def _format_value(value: object) -> str:
     if isinstance(value, Bare):
         return value
     return quoted(value) if isinstance(value, bytes | str) else printed(value)
 
 
 def header(header: pb.ResponseHeader) -> Iterator[Field]:
-    """Yield what every reply begins with."""
+    """Yield the fields of a response header."""
     yield "ClusterID", Id(header.cluster_id)
     yield "MemberID", Id(header.member_id)
     yield "Revision", Revision(header.revision)
@@ -71,7 +71,7 @@ def header(header: pb.ResponseHeader) -> Iterator[Field]:
 
 
 def key_value(kv: KeyValue, prefix: str = "") -> Iterator[Field]:
-    """Yield a key's fields."""
+    """Yield the fields of a key-value pair."""
     yield f"{prefix}Key", kv.key
     yield f"{prefix}CreateRevision", kv.create_revision
     yield f"{prefix}ModRevision", kv.mod_revision
@@ -80,11 +80,11 @@ def key_value(kv: KeyValue, prefix: str = "") -> Iterator[Field]:
     yield f"{prefix}Lease", LeaseId(kv.lease)
 
 
-def _range(reply: pb.RangeResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    yield from _key_values(reply.kvs)
-    yield "More", reply.more
-    yield "Count", reply.count
+def _range(response: pb.RangeResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    yield from _key_values(response.kvs)
+    yield "More", response.more
+    yield "Count", response.count
 
 
 def _key_values(kvs: Iterable[KeyValue]) -> Iterator[Field]:
@@ -92,19 +92,19 @@ def _key_values(kvs: Iterable[KeyValue]) -> Iterator[Field]:
         yield from key_value(kv)
 
 
-def _put(reply: pb.PutResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    if reply.HasField("prev_kv"):
-        yield from key_value(reply.prev_kv, "Prev")
+def _put(response: pb.PutResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    if response.HasField("prev_kv"):
+        yield from key_value(response.prev_kv, "Prev")
 
 
-def _only_header(reply: Any) -> Iterator[Field]:
-    return header(reply.header)
+def _only_header(response: Any) -> Iterator[Field]:
+    return header(response.header)
 
 
-def _members(reply: pb.MemberListResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    for member in reply.members:
+def _members(response: pb.MemberListResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    for member in response.members:
         yield "ID", Id(member.ID)
         yield "Name", member.name
         yield from (("PeerURL", url) for url in member.peerURLs)
@@ -113,70 +113,70 @@ def _members(reply: pb.MemberListResponse) -> Iterator[Field]:
         yield BLANK
 
 
-def _alarms(reply: pb.AlarmResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    for alarm in reply.alarms:
+def _alarms(response: pb.AlarmResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    for alarm in response.alarms:
         yield "MemberID", Id(alarm.memberID)
         yield "AlarmType", Bare(pb.AlarmType.Name(alarm.alarm))
         yield BLANK
 
 
-def _role(reply: pb.AuthRoleGetResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    for permission in reply.perm:
+def _role(response: pb.AuthRoleGetResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    for permission in response.perm:
         kind = authpb.Permission.Type.Name(permission.permType)
         yield "PermType", Bare(f" {kind}")  # etcdctl prints two spaces
         yield "Key", permission.key
         yield "RangeEnd", permission.range_end
 
 
-def _roles(reply: pb.AuthRoleListResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    yield "Roles", Bare(" ".join(map(quoted, reply.roles)))
+def _roles(response: pb.AuthRoleListResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    yield "Roles", Bare(" ".join(map(quoted, response.roles)))
 
 
-def _delete(reply: pb.DeleteRangeResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    yield "Deleted", reply.deleted
-    for kv in reply.prev_kvs:
+def _delete(response: pb.DeleteRangeResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    yield "Deleted", response.deleted
+    for kv in response.prev_kvs:
         yield from key_value(kv, "Prev")
 
 
-def _txn(reply: pb.TxnResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    yield "Succeeded", reply.succeeded
-    for each in reply.responses:
+def _txn(response: pb.TxnResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    yield "Succeeded", response.succeeded
+    for each in response.responses:
         inner = getattr(each, each.WhichOneof("response") or "")
         yield from _FIELDS[type(inner)](inner)
 
 
-def _watch(reply: pb.WatchResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    for event in reply.events:
+def _watch(response: pb.WatchResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    for event in response.events:
         yield "Type", Bare(Event.EventType.Name(event.type))
         if event.HasField("prev_kv"):
             yield from key_value(event.prev_kv, "Prev")
         yield from key_value(event.kv)
 
 
-def _lease(reply: pb.LeaseGrantResponse | pb.LeaseKeepAliveResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    yield "ID", LeaseId(reply.ID)
-    yield "TTL", reply.TTL
+def _lease(response: pb.LeaseGrantResponse | pb.LeaseKeepAliveResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    yield "ID", LeaseId(response.ID)
+    yield "TTL", response.TTL
 
 
-def _lease_state(reply: pb.LeaseTimeToLiveResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    yield "ID", LeaseId(reply.ID)
-    yield "TTL", reply.TTL
-    yield "GrantedTTL", reply.grantedTTL
-    for key in reply.keys:
+def _lease_state(response: pb.LeaseTimeToLiveResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    yield "ID", LeaseId(response.ID)
+    yield "TTL", response.TTL
+    yield "GrantedTTL", response.grantedTTL
+    for key in response.keys:
         yield "Key", key
 
 
-def _leases(reply: pb.LeaseLeasesResponse) -> Iterator[Field]:
-    yield from header(reply.header)
-    for lease in reply.leases:
+def _leases(response: pb.LeaseLeasesResponse) -> Iterator[Field]:
+    yield from header(response.header)
+    for lease in response.leases:
         yield "ID", LeaseId(lease.ID)
 
 

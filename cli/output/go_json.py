@@ -1,7 +1,7 @@
-"""Messages as Go's encoding/json writes them, which is what ``etcdctl -w json`` prints.
+"""The ``json`` output format: messages as Go's encoding/json serializes them.
 
-It differs from protobuf's own JSON: names as in the .proto file, numbers for enums and 64-bit
-integers, and the chosen message of a ``oneof`` inside an object that is named for the ``oneof``.
+It differs from the protobuf JSON mapping. Field names are those of the .proto file, enums and
+64-bit integers are numbers, and a ``oneof`` field is nested in an object named after the ``oneof``.
 """
 
 from __future__ import annotations
@@ -20,34 +20,34 @@ _IDS: Final = frozenset({"cluster_id", "member_id", "ID"})
 
 
 def dumps(value: Any) -> str:
-    """Return JSON with Go's spacing and escapes."""
+    """Serialize a value with Go's spacing and escapes."""
     text = json.dumps(value, separators=(",", ":"), ensure_ascii=False)
     return text.translate(_HTML_SAFE)
 
 
 def plain(message: Message) -> dict[str, Any]:
-    """Return a message as what JSON consists of."""
-    shown: dict[str, Any] = {}
+    """Convert a message to JSON-compatible dicts, lists and scalars."""
+    data: dict[str, Any] = {}
     for field, value in message.ListFields():
         name, inner = field.name, _value(value)
-        union = field.containing_oneof
-        if union is None:
-            shown[name] = inner
+        oneof = field.containing_oneof
+        if oneof is None:
+            data[name] = inner
         else:
-            shown[union.name.capitalize()] = {name: inner}
-    return shown
+            data[oneof.name.capitalize()] = {name: inner}
+    return data
 
 
-def with_hexadecimal_ids(shown: Any) -> Any:
-    """Return the same with the ids of clusters and members as commands take them."""
-    if isinstance(shown, list):
-        return [with_hexadecimal_ids(each) for each in shown]
-    if isinstance(shown, dict):
+def with_hexadecimal_ids(data: Any) -> Any:
+    """Return a copy with hexadecimal cluster and member IDs, the form that commands accept."""
+    if isinstance(data, list):
+        return [with_hexadecimal_ids(each) for each in data]
+    if isinstance(data, dict):
         return {
             name: f"{value:x}" if name in _IDS else with_hexadecimal_ids(value)
-            for name, value in shown.items()
+            for name, value in data.items()
         }
-    return shown
+    return data
 
 
 def _value(value: Any) -> Any:

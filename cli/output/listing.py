@@ -1,4 +1,4 @@
-"""Results that are no single reply of a server, such as the status of each endpoint."""
+"""Output of results that combine several responses, such as the status of each endpoint."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def show(
     fields: Iterable[Field],
     simple: Callable[[], None] | None = None,
 ) -> None:
-    """Write rows in the format that was asked for; ``simple``: other than with commas."""
+    """Write rows in the selected format. ``simple`` replaces the default comma-separated lines."""
     if not out.since("3.6"):
         kept = [title not in COLUMNS_SINCE_3_6 for title in header]
         header = list(compress(header, kept))

@@ -1,4 +1,4 @@
-"""Where a command's results go: to standard output, in the format that was asked for."""
+"""Standard output in the format that ``--write-out`` selects."""
 
 from __future__ import annotations
 
@@ -18,42 +18,50 @@ from ..exits import BAD_FEATURE, Failure, ReaderGone
 from . import fields, go_json, simple
 from .quoting import for_terminal, hexadecimal
 from .releases import FIELDS_SINCE_3_6, LATEST, RELEASES
-from .tables import BOX, PLAIN, drawn, turned, width
+from .tables import BOX, PLAIN, render, transposed, width
 
 FORMATS: Final = ("simple", "table", "json", "fields", "protobuf")
 
-_ABOUT_MEMBERS: Final = (
+_MEMBER_RESPONSES: Final = (
     pb.MemberAddResponse,
     pb.MemberListResponse,
     pb.MemberPromoteResponse,
     pb.MemberRemoveResponse,
     pb.MemberUpdateResponse,
 )
-"""Only in their JSON does etcdctl write ids as hexadecimal numbers."""
+"""The only responses whose JSON has hexadecimal IDs with ``etcdctl --hex``."""
 
 
 class Output:
-    """Writes results. Files and pipes get the bytes of keys and values, terminals only text."""
+    """A writer for results. Files and pipes get exact bytes, and terminals get escaped text."""
 
     def __init__(
         self,
         form: str = "simple",
         *,
         as_hex: bool = False,
-        for_people: bool = True,
+        decorate: bool = True,
         release: str = LATEST,
     ) -> None:
-        """``for_people``: a terminal gets colours, and tables that fit; else what a file gets.
+        """Select the format.
 
-        ``release``: print what etcdctl of this release prints.
+        Args:
+            form: One of ``FORMATS``.
+            as_hex: Whether to print keys, values and IDs in hexadecimal.
+            decorate: Whether a terminal gets colors and tables that are fitted to its width.
+            release: The etcdctl release whose output to reproduce.
+
+        Raises:
+            Failure: The format does not exist.
         """
         if form not in FORMATS:
-            raise Failure(f"unsupported output format {form!r}: {', '.join(FORMATS)}", BAD_FEATURE)
+            choices = ", ".join(FORMATS)
+            raise Failure(f"unsupported output format {form!r}; use one of {choices}", BAD_FEATURE)
         self.form = form
         self.as_hex = as_hex
-        self._for_people = for_people
+        self._decorate = decorate
         self._release = release
-        self._is_together = False
+        self._is_buffering = False
 
     @cached_property
     def _stream(self) -> IO[bytes]:
@@ -65,35 +73,35 @@ class Output:
 
     @cached_property
     def has_colours(self) -> bool:
-        """Whether it is a terminal whose user has not refused colours (https://no-color.org)."""
-        return self._for_people and self._is_terminal and not os.environ.get("NO_COLOR")
+        """Whether to use colors: only on a terminal, and not with https://no-color.org."""
+        return self._decorate and self._is_terminal and not os.environ.get("NO_COLOR")
 
     def since(self, release: str) -> bool:
-        """Tell whether to print what etcdctl prints since a release, such as "3.6"."""
+        """Return whether the output is that of an etcdctl release, such as "3.6", or later."""
         return RELEASES.index(self._release) >= RELEASES.index(release)
 
     def refuse_table(self) -> None:
-        """Raise Failure for the format ``table``, before a command without one does anything."""
+        """Reject the ``table`` format. Commands without a table call this before any request."""
         if self.form == "table":
             raise unsupported(self.form)
 
     def refuse_missing(self, reply: type[Message]) -> None:
-        """Raise Failure for a format that such a reply does not have, before it is asked for."""
+        """Reject a format that this response type lacks, before the request is sent."""
         self.refuse_table()
-        if self.form == "fields" and not fields.exist_for(reply):
+        if self.form == "fields" and not fields.supports(reply):
             raise unsupported(self.form)
 
     def key(self, key: bytes) -> None:
-        """Write a key, so that a terminal's user can tell it from the values."""
+        """Write a key. A terminal shows it on one line, and in color to set it off from values."""
         if self._is_terminal and not self.as_hex:
             shown = escape_line(text_of(key)).encode()
         else:
-            shown = self._shown(key)
+            shown = self._encode(key)
         self._write(b"\x1b[36m" + shown + b"\x1b[0m\n" if self.has_colours else shown + b"\n")
 
     def data(self, data: bytes, end: bytes = b"\n") -> None:
-        """Write a key or a value."""
-        self._write(self._shown(data) + end)
+        """Write a key or a value. A terminal keeps its newlines and tabs."""
+        self._write(self._encode(data) + end)
 
     def line(self, text: str = "") -> None:
         """Write the program's own text, which may span lines. Use ``text`` for untrusted text."""
@@ -107,7 +115,7 @@ class Output:
             data = text.encode(errors="backslashreplace")
         self._write(data + b"\n")
 
-    def _shown(self, data: bytes) -> bytes:
+    def _encode(self, data: bytes) -> bytes:
         if self.as_hex:
             return hexadecimal(data).encode()
         return for_terminal(data).encode() if self._is_terminal else data
@@ -115,20 +123,20 @@ class Output:
     def _write(self, data: bytes) -> None:
         try:
             self._stream.write(data)
-            if not self._is_together:
+            if not self._is_buffering:
                 self._stream.flush()
         except BrokenPipeError:
             raise ReaderGone from None
 
     @contextmanager
-    def _together(self) -> Iterator[None]:
-        """Hand everything over at the end, not line by line."""
-        outer, self._is_together = self._is_together, True
+    def _buffering(self) -> Iterator[None]:
+        """Flush once at the end of the block instead of after every line."""
+        was_buffering, self._is_buffering = self._is_buffering, True
         try:
             yield
         finally:
-            self._is_together = outer
-        if not outer:
+            self._is_buffering = was_buffering
+        if not was_buffering:
             self._write(b"")
 
     def text(self, *lines: str) -> None:
@@ -139,29 +147,29 @@ class Output:
             self.line(indentation + escape_line(content) if self._is_terminal else line)
 
     def table(self, header: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
-        """Write a table of this program's own."""
-        for line in drawn(header, rows, frame=PLAIN):
+        """Write a table that etcdctl does not have."""
+        for line in render(header, rows, frame=PLAIN):
             self.line(line)
 
     def etcdctl_table(self, header: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
-        """Write a table that etcdctl has, too, as it draws it.
+        """Write one of etcdctl's tables.
 
-        One that is too wide for the terminal is turned on its side, but not where the output of an
-        older release was asked for: a script reads that.
+        A table that is too wide for the terminal is transposed. That does not apply to the output
+        of older releases, which only scripts request.
         """
         is_latest = self.since("3.7")
-        lines = list(drawn(header, rows, right=True, frame=BOX if is_latest else PLAIN))
-        if rows and is_latest and self._for_people and self._is_terminal:
-            from shutil import get_terminal_size  # it loads all kinds of compression
+        lines = list(render(header, rows, right=True, frame=BOX if is_latest else PLAIN))
+        if rows and is_latest and self._decorate and self._is_terminal:
+            from shutil import get_terminal_size  # slow, because it imports compressors
 
-            columns = get_terminal_size((0, 0)).columns  # 0: it has no size, as without a window
+            columns = get_terminal_size((0, 0)).columns  # 0 for a terminal without a window
             if 0 < columns < width(lines[0]):
-                lines = list(turned(header, rows, columns))
+                lines = list(transposed(header, rows, columns))
         for line in lines:
             self.line(line)
 
     def fields(self, found: Iterable[fields.Field]) -> None:
-        """Write the format ``fields``: a line for each."""
+        """Write the ``fields`` format, one line per field."""
         if self.since("3.6"):
             for field in found:
                 if not isinstance(field[1], fields.Revision) or field[1]:
@@ -172,7 +180,7 @@ class Output:
                     self.line(fields.line(field))
 
     def json(self, value: Any) -> None:
-        """Write what JSON consists of, on one line."""
+        """Write a value as one line of JSON."""
         document = go_json.dumps(value)
         if self._is_terminal:
             self.line(escape_json(document))
@@ -187,24 +195,30 @@ class Output:
         *,
         plain: Any = None,
     ) -> None:
-        """Write a server's reply; ``simple`` and ``table`` write it in these two formats.
+        """Write a server response in the selected format.
 
-        ``simple``: None: as a reply about keys. ``plain``: what JSON shows; None: the message.
-        Raises Failure if there is no such format for it.
+        Args:
+            reply: The response.
+            simple: Writes the ``simple`` format. The default handles KV and watch responses.
+            table: Writes the ``table`` format, if there is one.
+            plain: The value for the ``json`` format. The default is the response itself.
+
+        Raises:
+            Failure: The response does not have the selected format.
         """
-        with self._together():
+        with self._buffering():
             self._reply(reply, simple, table, plain)
 
     def _reply(
         self,
         reply: Message,
-        write_simply: Callable[[], None] | None,
+        write_simple: Callable[[], None] | None,
         table: Callable[[], None] | None,
         plain: Any,
     ) -> None:
         match self.form:
-            case "simple" if write_simply is not None:
-                write_simply()
+            case "simple" if write_simple is not None:
+                write_simple()
             case "simple":
                 simple.write(self, reply)
             case "json":
@@ -213,7 +227,7 @@ class Output:
                 self.line(escape_line(text_of(reply.SerializeToString())))
             case "protobuf":
                 self._write(reply.SerializeToString())
-            case "fields" if fields.exist_for(type(reply)):
+            case "fields" if fields.supports(type(reply)):
                 self.fields(fields.of(reply))
             case "table" if table is not None:
                 table()
@@ -222,8 +236,8 @@ class Output:
 
     def _plain(self, reply: Message) -> Any:
         shown = go_json.plain(reply)
-        is_about_members = self.as_hex and isinstance(reply, _ABOUT_MEMBERS)
-        return go_json.with_hexadecimal_ids(shown) if is_about_members else shown
+        has_hex_ids = self.as_hex and isinstance(reply, _MEMBER_RESPONSES)
+        return go_json.with_hexadecimal_ids(shown) if has_hex_ids else shown
 
 
 def unsupported(form: str) -> Failure:

@@ -1,4 +1,4 @@
-"""How far long work has come: a line on standard error that is rewritten, on terminals only."""
+"""A progress line on standard error, shown only on a terminal."""
 
 from __future__ import annotations
 
@@ -10,32 +10,32 @@ from typing import Final, Self
 from ...escaping import escape_line
 
 _BAR_COLUMNS: Final = 30
-_PAUSE_SECONDS: Final = 0.1
+_UPDATE_INTERVAL_SECONDS: Final = 0.1
 _CLEAR_LINE: Final = "\r\x1b[K"
 
 
 class Progress:
-    """Shows a bar and a text until the ``with`` block ends; it leaves an empty line behind."""
+    """A progress bar with a text. The line is cleared when the ``with`` block ends."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
-        self._is_shown = sys.stderr.isatty()
+        self._is_terminal = sys.stderr.isatty()
         self._clock = clock
-        self._next = clock()
+        self._next_update = clock()
 
-    def update(self, share: float | None, text: str) -> None:
-        """Show that this share of the work is done, from 0 to 1; None: it is unknown."""
+    def update(self, fraction: float | None, text: str) -> None:
+        """Show the completed fraction, from 0 to 1. None shows the text without a bar."""
         now = self._clock()
-        if not self._is_shown or now < self._next:
+        if not self._is_terminal or now < self._next_update:
             return
-        self._next = now + _PAUSE_SECONDS
-        line = text if share is None else f"{bar(share)} {text}"
+        self._next_update = now + _UPDATE_INTERVAL_SECONDS
+        line = text if fraction is None else f"{bar(fraction)} {text}"
         self._write(_CLEAR_LINE + escape_line(line))
 
     def clear(self) -> None:
-        """Make room for another line; the next update is shown at once."""
-        if self._is_shown:
+        """Clear the line for other output. The next update is shown immediately."""
+        if self._is_terminal:
             self._write(_CLEAR_LINE)
-            self._next = self._clock()
+            self._next_update = self._clock()
 
     def __enter__(self) -> Self:
         return self
@@ -48,7 +48,7 @@ class Progress:
         sys.stderr.flush()
 
 
-def bar(share: float) -> str:
-    """Return e.g. ``[=====     ]  50 %``."""
-    share = min(max(share, 0.0), 1.0)
-    return f"[{'=' * int(share * _BAR_COLUMNS):{_BAR_COLUMNS}}] {share:4.0%}".replace("%", " %")
+def bar(fraction: float) -> str:
+    """Return a bar such as ``[=====     ]  50%``."""
+    fraction = min(max(fraction, 0.0), 1.0)
+    return f"[{'=' * int(fraction * _BAR_COLUMNS):{_BAR_COLUMNS}}] {fraction:4.0%}"

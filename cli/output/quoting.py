@@ -1,4 +1,4 @@
-"""Bytes as text: in Go's quotes, in hexadecimal, and without control characters for terminals."""
+"""Bytes as text: Go string literals, hexadecimal, and escaped text for terminals."""
 
 from __future__ import annotations
 
@@ -22,29 +22,30 @@ _ESCAPES: Final = {
 
 
 def quoted(data: bytes | str) -> str:
-    """Return Go's ``%q``, which etcdctl's format ``fields`` uses."""
+    """Quote text like Go's ``%q``, which etcdctl's ``fields`` format uses."""
     text = data if isinstance(data, str) else text_of(data)
     return '"' + "".join(_ESCAPES.get(each) or escape_character(each) for each in text) + '"'
 
 
-_LETTERS: Final = {written[1]: each for each, written in _ESCAPES.items()} | {"'": "'"}
+_LETTERS: Final = {escape[1]: each for each, escape in _ESCAPES.items()} | {"'": "'"}
 _ESCAPED: Final = re.compile(
     r"\\(?:x([0-9a-fA-F]{2})|([0-7]{3})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))", re.DOTALL
 )
 
 
 def unquoted(text: str) -> str:
-    """Return what a text in Go's double quotes stands for; bytes that are no UTF-8 as surrogates.
+    """Parse a double-quoted Go string. Invalid UTF-8 bytes become surrogates.
 
-    Raises ValueError for an escape that Go does not have.
+    Raises:
+        ValueError: The string has an escape that Go does not define.
     """
-    return text_of(bytes_of(_ESCAPED.sub(_meaning, text[1:-1])))
+    return text_of(bytes_of(_ESCAPED.sub(_unescape, text[1:-1])))
 
 
-def _meaning(escape: re.Match[str]) -> str:
-    byte_16, byte_8, short, long, letter = escape.groups()
-    if byte := byte_16 or byte_8:
-        if (code := int(byte, 16 if byte_16 else 8)) > 0xFF:
+def _unescape(escape: re.Match[str]) -> str:
+    hex_byte, octal_byte, short, long, letter = escape.groups()
+    if byte := hex_byte or octal_byte:
+        if (code := int(byte, 16 if hex_byte else 8)) > 0xFF:
             raise ValueError(f"the escape {escape[0]} is not a byte")
         return text_of(bytes([code]))
     if number := short or long:
@@ -57,7 +58,7 @@ def _meaning(escape: re.Match[str]) -> str:
 
 
 def hexadecimal(data: bytes) -> str:
-    """Return bytes as ``--hex`` prints them, e.g. ``\\x61\\x62``."""
+    """Format bytes as ``--hex`` prints them, such as ``\\x61\\x62``."""
     return "".join(f"\\x{byte:02x}" for byte in data)
 
 

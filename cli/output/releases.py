@@ -1,4 +1,4 @@
-"""The releases of etcdctl whose output there is, and what they add to it."""
+"""The etcdctl releases whose output can be reproduced, and the columns and fields they added."""
 
 from __future__ import annotations
 

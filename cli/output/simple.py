@@ -1,4 +1,4 @@
-"""Replies about keys in the format ``simple``: a line for each key and each value."""
+"""The ``simple`` output format for KV and watch responses: one line per key and per value."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ...protos.mvccpb import Event, KeyValue
 
 
 class Lines(Protocol):
-    """Where they go to."""
+    """The methods of ``Output`` that this format uses."""
 
     def line(self, text: str = "") -> None: ...
 
@@ -22,7 +22,7 @@ class Lines(Protocol):
 
 
 def write(out: Lines, reply: Message, *, only_values: bool = False) -> None:
-    """Write what a read, a write, a transaction or a watch has returned."""
+    """Write the response to a read, a write, a transaction or a watch."""
     match reply:
         case pb.RangeResponse():
             _key_values(out, reply.kvs, only_values)
@@ -43,7 +43,7 @@ def write(out: Lines, reply: Message, *, only_values: bool = False) -> None:
                 _key_values(out, [event.prev_kv] if event.HasField("prev_kv") else ())
                 _key_values(out, [event.kv])
         case _:
-            raise TypeError(f"{type(reply).__name__} is not about keys")
+            raise TypeError(f"{type(reply).__name__} is not a KV or watch response")
 
 
 def _key_values(out: Lines, kvs: Iterable[KeyValue], only_values: bool = False) -> None:

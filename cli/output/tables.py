@@ -1,4 +1,4 @@
-"""Tables of text, drawn as etcdctl draws them."""
+"""Text tables in etcdctl's style."""
 
 from __future__ import annotations
 
@@ -12,73 +12,78 @@ from .quoting import one_line
 
 
 class Frame(NamedTuple):
-    """The characters of a table's lines; ``top``: a left end, a crossing and a right end."""
+    """A table's line-drawing characters.
+
+    ``top``, ``middle`` and ``bottom`` each hold a left end, a junction and a right end.
+    """
 
     rule: str
-    wall: str
+    border: str
     top: str
     middle: str
     bottom: str
 
     def line(self, widths: Iterable[int], ends: str) -> str:
-        """Return a line above, between or below the rows."""
+        """Return a horizontal rule."""
         return ends[0] + ends[1].join(self.rule * (each + 2) for each in widths) + ends[2]
 
     def row(self, cells: Iterable[str]) -> str:
-        return f"{self.wall} " + f" {self.wall} ".join(cells) + f" {self.wall}"
+        return f"{self.border} " + f" {self.border} ".join(cells) + f" {self.border}"
 
 
 BOX: Final = Frame("─", "│", "┌┬┐", "├┼┤", "└┴┘")
 PLAIN: Final = Frame("-", "|", "+++", "+++", "+++")
-"""That of etcdctl before 3.7."""
+"""The frame that etcdctl used before 3.7."""
 
-TITLE_COLUMNS: Final = 18
-"""Longer titles take two lines at the side, so that three members fit into 80 columns."""
+_MAX_TITLE_COLUMNS: Final = 18
+"""Longer titles wrap in a transposed table, so that three members fit in 80 columns."""
 
 
-def drawn(
+def render(
     header: Sequence[str],
     rows: Sequence[Sequence[object]],
     *,
     right: bool = False,
     frame: Frame = BOX,
 ) -> Iterator[str]:
-    """Yield a table's lines: a centred header, numbers to the right, other text to the left.
+    """Yield a table's lines.
 
-    ``right``: text to the right, too.
+    Titles are centered and numbers are right-aligned. Text is left-aligned unless ``right`` is set.
     """
     cells = [[one_line(cell) for cell in row] for row in rows]
     titles = [title.upper() for title in header]
     columns = list(zip(titles, *cells, strict=True))
     widths = [max(map(width, column)) for column in columns]
     yield frame.line(widths, frame.top)
-    yield frame.row(_centred(title, width) for title, width in zip(titles, widths, strict=True))
+    yield frame.row(_centered(title, width) for title, width in zip(titles, widths, strict=True))
     yield frame.line(widths, frame.middle if rows else frame.bottom)
     for row, original in zip(cells, rows, strict=True):
-        to_right = (right or isinstance(cell, int | float) for cell in original)
-        yield frame.row(map(_aligned, row, to_right, widths))
+        is_right = (right or isinstance(cell, int | float) for cell in original)
+        yield frame.row(map(_aligned, row, is_right, widths))
     if rows:
         yield frame.line(widths, frame.bottom)
 
 
-def turned(header: Sequence[str], rows: Sequence[Sequence[object]], columns: int) -> Iterator[str]:
-    """Yield a table that is too wide, turned on its side: a line for each title.
+def transposed(
+    header: Sequence[str], rows: Sequence[Sequence[object]], columns: int
+) -> Iterator[str]:
+    """Yield the lines of a table with one line per title and one column per row.
 
-    What were rows stand side by side, as many as fit in so many columns; the others follow below.
+    Rows that do not fit in ``columns`` terminal columns continue in further tables.
     """
-    titles = [wrap(title.upper(), TITLE_COLUMNS) for title in header]
-    left = [[one_line(cell) for cell in row] for row in rows]
-    while left:
+    titles = [wrap(title.upper(), _MAX_TITLE_COLUMNS) for title in header]
+    remaining = [[one_line(cell) for cell in row] for row in rows]
+    while remaining:
         widths = [max(width(line) for title in titles for line in title)]
-        for row in left:
+        for row in remaining:
             needed = max(map(width, row))
             if len(widths) > 1 and sum(widths) + needed + 3 * len(widths) + 4 > columns:
                 break
             widths.append(needed)
-        beside, left = left[: len(widths) - 1], left[len(widths) - 1 :]
+        group, remaining = remaining[: len(widths) - 1], remaining[len(widths) - 1 :]
         yield BOX.line(widths, BOX.top)
-        for at, (title, *cells) in enumerate(zip(titles, *beside, strict=True)):
-            if at == 1:
+        for index, (title, *cells) in enumerate(zip(titles, *group, strict=True)):
+            if index == 1:
                 yield BOX.line(widths, BOX.middle)
             for line in title:
                 yield BOX.row(map(_aligned, (line, *cells), repeat(False), widths))
@@ -87,18 +92,18 @@ def turned(header: Sequence[str], rows: Sequence[Sequence[object]], columns: int
 
 
 def width(text: str) -> int:
-    """Return how many columns a terminal needs for a text; East Asian characters take two."""
+    """Return the width of a text in terminal columns. Wide East Asian characters count as two."""
     return sum(
         0 if unicodedata.combining(each) else 2 if unicodedata.east_asian_width(each) in "WF" else 1
         for each in text
     )
 
 
-def _centred(text: str, columns: int) -> str:
-    free = columns - width(text)
-    return " " * (free // 2) + text + " " * (free - free // 2)
+def _centered(text: str, columns: int) -> str:
+    padding = columns - width(text)
+    return " " * (padding // 2) + text + " " * (padding - padding // 2)
 
 
-def _aligned(text: str, to_right: bool, columns: int) -> str:
-    free = " " * (columns - width(text))
-    return free + text if to_right else text + free
+def _aligned(text: str, is_right: bool, columns: int) -> str:
+    padding = " " * (columns - width(text))
+    return padding + text if is_right else text + padding

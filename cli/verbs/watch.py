@@ -1,4 +1,4 @@
-"""``watch``: print changes of keys, or run a command for each."""
+"""``watch``: print changes to keys, and optionally run a command for each event."""
 
 from __future__ import annotations
 
@@ -31,42 +31,47 @@ from .watch_prompt import read_watches
 KEY, RANGE_END = "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"
 
 
-@click.command(cls=VerbWithCommand, short_help="Print changes of keys as they happen.")
+@click.command(cls=VerbWithCommand, short_help="Watch a key or a range for changes.")
 @click.argument("words", metavar="KEY [RANGE_END]", nargs=-1)
-@click.option("--prefix", is_flag=True, help="Watch the keys that start with KEY.")
-@click.option("--rev", type=INT64, default=0, help="Begin with the changes of this revision.")
-@click.option("--prev-kv", is_flag=True, help="Print the key as it was before, too.")
-@click.option("--progress-notify", is_flag=True, help="Print how far it is when nothing changes.")
+@click.option("--prefix", is_flag=True, help="Watch all keys that start with KEY.")
+@click.option("--rev", type=INT64, default=0, metavar="REVISION", help="Start at this revision.")
+@click.option("--prev-kv", is_flag=True, help="Also print the previous key and value.")
+@click.option("--progress-notify", is_flag=True, help="Print the revision periodically while idle.")
 @click.option("-i", "--interactive", is_flag=True, help="Read watches from standard input.")
 @with_session
 def watch(
-    session: Session, /, interactive: bool, command: tuple[str, ...] | None, **words_and_flags: Any
+    session: Session, /, interactive: bool, command: tuple[str, ...] | None, **arguments: Any
 ) -> None:
-    """Print changes of a key, or of the range from KEY to RANGE_END, until Ctrl-C.
+    """Watch a key or a range for changes.
 
-    With a command after --, it is run for each change, with the variables ETCD_WATCH_KEY,
-    ETCD_WATCH_VALUE, ETCD_WATCH_EVENT_TYPE and ETCD_WATCH_REVISION.
+    Print each change to KEY, or to the keys from KEY up to RANGE_END, until Ctrl-C.
+
+    A COMMAND runs once per event, with the variables ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
+    ETCD_WATCH_KEY and ETCD_WATCH_VALUE. The last three are quoted Go strings. The watch ends if the
+    command fails. If an event is too large for the environment (usually 128 KiB per variable on
+    Linux), the command is skipped with a warning.
 
     \b
-    pinwheel watch --prefix conf/ -- sh -c 'echo $ETCD_WATCH_KEY'
+    Example:
+      pinwheel watch --prefix conf/ -- printenv ETCD_WATCH_KEY
     """
     session.out.refuse_table()
     if interactive:
-        read_watches(partial(_begin, session))
-    with _made(session, **words_and_flags) as changes:
+        read_watches(partial(_start_in_background, session))
+    with _create_watch(session, **arguments) as changes:
         _follow(session, changes, command or ())
-    raise Failure("the watch has ended", WATCH_ENDED)
+    raise Failure("the watch ended", WATCH_ENDED)
 
 
-def _begin(session: Session, words: list[str]) -> ResponseWatch:
-    """Start a watch for a line of arguments, and follow it in the background."""
+def _start_in_background(session: Session, words: list[str]) -> ResponseWatch:
+    """Start the watch that an interactive line describes, and follow it in a thread."""
     with click.Context(watch, info_name=watch.name, obj={}) as context:
         watch.parse_args(context, words)
     flags: dict[str, Any] = context.params
     command = flags.pop("command") or ()
     if flags.pop("interactive"):
-        raise BadArguments("it is interactive already")
-    changes = _made(session, **flags).open()
+        raise BadArguments("--interactive cannot be nested")
+    changes = _create_watch(session, **flags).open()
 
     def follow() -> None:
         try:
@@ -84,7 +89,7 @@ def _begin(session: Session, words: list[str]) -> ResponseWatch:
     return changes
 
 
-def _made(
+def _create_watch(
     session: Session,
     words: tuple[str, ...],
     prefix: bool,
@@ -92,8 +97,8 @@ def _made(
     prev_kv: bool,
     progress_notify: bool,
 ) -> ResponseWatch:
-    """Return a watch for the command's arguments."""
-    key, *ends = _watched(words)
+    """Return an unopened watch for the command's arguments."""
+    key, *ends = _key_range(words)
     if ends and prefix:
         raise BadArguments("`range_end` and `--prefix` are mutually exclusive")
     try:
@@ -112,38 +117,38 @@ def _made(
     return changes
 
 
-def _watched(words: Sequence[str]) -> Sequence[str]:
-    """Return the key, and perhaps the end of a range, from the arguments or the variables."""
+def _key_range(words: Sequence[str]) -> Sequence[str]:
+    """Return the key and the optional range end, from the arguments or the environment."""
     key, end = os.environ.get(KEY), os.environ.get(RANGE_END)
     if end and not key:
-        raise BadArguments(f"{RANGE_END} is set, and {KEY} is not")
+        raise BadArguments(f"{RANGE_END} requires {KEY}")
     if key and words:
-        raise BadArguments(f"give the key either as an argument or as {KEY}")
+        raise BadArguments(f"the key is given both as an argument and in {KEY}; use only one")
     if key:
         return [key, end] if end else [key]
     if not 1 <= len(words) <= 2:
-        raise BadArguments("a key is needed, and perhaps the end of a range; a command follows --")
+        raise BadArguments("watch requires KEY and an optional RANGE_END; put a command after --")
     return words
 
 
 def _follow(session: Session, changes: ResponseWatch, command: Sequence[str]) -> None:
-    """Print a watch's changes until it ends, and run the command for each."""
+    """Print a watch's events until it ends, and run the command for each event."""
     try:
         for response in changes.responses():
             _show(session, response)
             for event in response.events:
                 if command:
-                    _run(command, event, response.header.revision)
-    except ClientClosed:  # at the end of an interactive one
+                    _run_command(command, event, response.header.revision)
+    except ClientClosed:  # the interactive session has ended
         pass
     except Compacted as error:
         if session.out.form != "simple":
             _show(session, _cancellation(session, error))
-        told = f"watch was canceled ({explained(error)})"
+        message = f"watch was canceled ({explained(error)})"
         raise Failure(
-            f"{told}; {error.compact_revision} is the oldest revision left"
+            f"{message}; the oldest available revision is {error.compact_revision}"
             if error.compact_revision
-            else told,
+            else message,
             WATCH_ENDED,
         ) from None
     except EtcdError as error:
@@ -151,9 +156,9 @@ def _follow(session: Session, changes: ResponseWatch, command: Sequence[str]) ->
 
 
 def _cancellation(session: Session, error: Compacted) -> WatchResponse:
-    """Return the response for programs that read how a watch has ended."""
+    """Build the final response of a compacted watch, for the machine-readable formats."""
     response = WatchResponse(canceled=True, compact_revision=error.compact_revision or 0)
-    with suppress(EtcdError):  # the user may not be allowed to
+    with suppress(EtcdError):  # the user may lack read permission
         found = session.etcd.call(KV_RANGE, RangeRequest(key=b"\0", count_only=True))
         response.header.CopyFrom(found.header)
         response.header.ClearField("revision")
@@ -176,7 +181,7 @@ def _show(session: Session, response: WatchResponse) -> None:
     session.out.reply(response, plain=as_json)
 
 
-def _run(command: Sequence[str], event: Event, revision: int) -> None:
+def _run_command(command: Sequence[str], event: Event, revision: int) -> None:
     """Run the command for an event, or warn and skip it if the event does not fit.
 
     Running it without the value would be worse: a script would take the value to be empty.

@@ -1,4 +1,4 @@
-"""``watch --interactive``: watches that are given line by line."""
+"""``watch --interactive``: read watch requests from standard input."""
 
 from __future__ import annotations
 
@@ -13,10 +13,14 @@ from ..watching import ResponseWatch
 from .txn_script import words_of
 
 
-def read_watches(begin: Callable[[list[str]], ResponseWatch]) -> None:
-    """Read lines like ``watch KEY --prefix`` and ``progress``; ``begin`` starts each watch.
+def read_watches(start: Callable[[list[str]], ResponseWatch]) -> None:
+    """Execute lines such as ``watch KEY --prefix`` and ``progress``.
 
-    Raises Failure at the end of the input.
+    Args:
+        start: Starts a watch for the words that follow ``watch``.
+
+    Raises:
+        Failure: The input has ended, which is an error in etcdctl too.
     """
     watches: list[ResponseWatch] = []
     for line in map(str.strip, input_lines()):
@@ -27,7 +31,7 @@ def read_watches(begin: Callable[[list[str]], ResponseWatch]) -> None:
                         if changes.established:
                             changes.request_progress()
                 case ["watch", *words]:
-                    watches.append(begin(words))
+                    watches.append(start(words))
                 case _:
                     raise Failure("watch and progress supported")
         except (Failure, click.UsageError) as error:

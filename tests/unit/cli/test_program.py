@@ -94,16 +94,16 @@ def test_keys_and_values_on_a_terminal(colours, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("columns", "for_people", "is_turned"),
+    ("columns", "decorate", "is_turned"),
     [(30, True, True), (60, True, False), (30, False, False)],
 )
-def test_tables_on_a_terminal(columns, for_people, is_turned, monkeypatch):
+def test_tables_on_a_terminal(columns, decorate, is_turned, monkeypatch):
     """One that is too wide is turned on its side, except under the name of etcdctl."""
     shown = io.BytesIO()
     monkeypatch.setenv("COLUMNS", str(columns))
     monkeypatch.setattr(sys, "stdout", Terminal(shown))
     header = ("endpoint", "is leader", "revision", "errors")
-    Output(for_people=for_people).etcdctl_table(header, [("a", True, 5, "")])
+    Output(decorate=decorate).etcdctl_table(header, [("a", True, 5, "")])
     _, first, *_ = shown.getvalue().decode().splitlines()
     assert ("IS LEADER" not in first) is is_turned
 

@@ -27,5 +27,5 @@ def test_in_a_pipe(capsys):
 
 
 def test_bars():
-    assert bar(0.5) == "[===============               ]  50 %"
-    assert bar(7) == f"[{'=' * 30}] 100 %"
+    assert bar(0.5) == "[===============               ]  50%"
+    assert bar(7) == f"[{'=' * 30}] 100%"

@@ -4,7 +4,7 @@ import pytest
 
 from etcd_pinwheel.cli.output import go_json
 from etcd_pinwheel.cli.output.quoting import for_terminal, hexadecimal, quoted, unquoted
-from etcd_pinwheel.cli.output.tables import PLAIN, drawn, turned
+from etcd_pinwheel.cli.output.tables import PLAIN, render, transposed
 from etcd_pinwheel.protos.etcdserverpb import PutResponse, ResponseOp, TxnResponse
 
 
@@ -47,7 +47,7 @@ ROWS = [("日本", 1), ("a\nb\x1b", 22)]
 
 def test_tables():
     assert (
-        "\n".join(drawn(("name", "size"), ROWS))
+        "\n".join(render(("name", "size"), ROWS))
         == """\
 ┌──────────┬──────┐
 │   NAME   │ SIZE │
@@ -59,7 +59,7 @@ def test_tables():
 
 
 def test_tables_of_former_releases():
-    assert [*drawn(("name", "size"), ROWS[:1], frame=PLAIN)][:3] == [
+    assert [*render(("name", "size"), ROWS[:1], frame=PLAIN)][:3] == [
         "+------+------+",
         "| NAME | SIZE |",
         "+------+------+",
@@ -69,7 +69,7 @@ def test_tables_of_former_releases():
 def test_a_table_that_is_too_wide():
     rows = [(f"10.0.0.{number}:2379", "follower", 5) for number in (1, 2, 3)]
     assert (
-        "\n".join(turned(("endpoint", "role", "raft term"), rows, 47))
+        "\n".join(transposed(("endpoint", "role", "raft term"), rows, 47))
         == """\
 ┌───────────┬───────────────┬───────────────┐
 │ ENDPOINT  │ 10.0.0.1:2379 │ 10.0.0.2:2379 │
@@ -87,7 +87,7 @@ def test_a_table_that_is_too_wide():
 
 
 def test_long_titles_take_two_lines_at_the_side():
-    lines = turned(("endpoint", "downgrade target version"), [("10.0.0.1:2379", "3.6.0")], 80)
+    lines = transposed(("endpoint", "downgrade target version"), [("10.0.0.1:2379", "3.6.0")], 80)
     assert [line.split("│")[1:3] for line in lines if "│" in line] == [
         [" ENDPOINT         ", " 10.0.0.1:2379 "],
         [" DOWNGRADE TARGET ", " 3.6.0         "],
@@ -95,8 +95,8 @@ def test_long_titles_take_two_lines_at_the_side():
     ]
 
 
-@pytest.mark.parametrize(("columns", "beside"), [(45, 2), (44, 1), (10, 1)])
-def test_as_many_as_fit_stand_side_by_side(columns, beside):
+@pytest.mark.parametrize(("columns", "per_table"), [(45, 2), (44, 1), (10, 1)])
+def test_as_many_as_fit_stand_side_by_side(columns, per_table):
     rows = [(f"10.0.0.{number}:2379", "follower", 5) for number in (1, 2, 3)]
-    first, *_ = turned(("endpoint", "role", "raft term"), rows, columns)
-    assert first.count("┬") == beside
+    first, *_ = transposed(("endpoint", "role", "raft term"), rows, columns)
+    assert first.count("┬") == per_table

@@ -2,14 +2,14 @@
 
 import pytest
 
-from etcd_pinwheel.cli.output.tables import drawn, width
+from etcd_pinwheel.cli.output.tables import render, width
 from etcd_pinwheel.cli.tools.screen import fitted
 
 
 @pytest.mark.parametrize("text", ["x" * 100_000, "日本語" * 100, "\x1b[31m" * 50])
 def test_the_last_column_is_shortened(text):
     header = ("name", "text")
-    lines = list(drawn(header, fitted(header, [("\x1ba", text)], 40)))
+    lines = list(render(header, fitted(header, [("\x1ba", text)], 40)))
     assert {width(line) for line in lines} <= {39, 40}
     assert "…" in lines[3]
 

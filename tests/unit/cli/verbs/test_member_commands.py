@@ -50,7 +50,7 @@ def test_the_leader_is_not_among_the_endpoints(pinwheel, cluster):
 
 def test_the_url_of_a_new_member_needs_its_flag(pinwheel):
     ended = pinwheel("member", "add", "b", "http://b:2380")
-    assert (ended.code, "is it --peer-urls=http://b:2380?" in ended.err) == (128, True)
+    assert (ended.code, "did you mean --peer-urls=http://b:2380?" in ended.err) == (128, True)
 
 
 def test_alarms(pinwheel, etcd_member):
