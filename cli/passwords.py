@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from ..client.arguments import is_text
+from ..escaping import escape_line
 from .exits import BadArguments
 from .output import stderr
 from .standard_input import input_lines
@@ -156,7 +157,7 @@ def _prompt(prompt: str, error_without_terminal: str) -> str:
     import getpass
 
     try:
-        return getpass.getpass(f"{prompt}: ")
+        return getpass.getpass(f"{escape_line(prompt)}: ")
     except EOFError:  # Ctrl-D
         problem = "no password was typed"
     except UnicodeDecodeError as error:
