@@ -49,6 +49,7 @@ FORMER_HOMES: Final = {
 
 MOVED_MODULES: Final = {
     "cli.load.figures": "cli.load.stats",
+    "cli.tools.cluster.orders": "cli.tools.cluster.parsing",
     "cli.tools.failover.figures": "loadgen.stats",
     "cli.tools.failover.open_loop": "loadgen.open_loop",
     "client.aio.drivers.background": "client.runtime.async_background",

@@ -1,5 +1,5 @@
-"""``cluster``: a local cluster to play with.
+"""``pinwheel cluster``: a local cluster for fault injection.
 
-command.py reads lines; orders.py says what they mean; playground.py does it, on a LocalCluster;
-view.py shows the members.
+command.py runs the shell, parsing.py parses its commands, and playground.py applies them to a
+``LocalCluster``. view.py builds the member table.
 """

@@ -1,4 +1,4 @@
-"""Starts a local cluster, and reads what to do to it, from a prompt or a pipe."""
+"""The ``cluster`` command and its shell, which reads from a terminal or a pipe."""
 
 from __future__ import annotations
 
@@ -26,83 +26,89 @@ from ...session import Session, with_session
 from ...signals import ENDING, ended_by_signals
 from ...standard_input import input_lines
 from ..screen import wants_json
-from .orders import ORDERS, BadOrder, Order, completions, understood
+from .parsing import ALIASES, VERBS, Command, CommandError, completions, parse
 from .playground import Playground
 from .view import HEADER, MemberView, summary
 
 MAX_SIZE: Final = 9
 _PROMPT: Final = "cluster> "
-_FOR_EVER: Final = 1e8
+_FOREVER_SECONDS: Final = 1e8
 
 
 @click.command(
     cls=Verb,
-    short_help="Start a local cluster to play with.",
-    epilog="Commands come from the terminal or a pipe, where the first that fails ends all:"
-    " echo 'kill leader' | pinwheel cluster",
+    short_help="Start a local cluster and inject faults into it.",
+    epilog="\b\nExample:\n  printf 'kill leader\\nput color blue\\n' | pinwheel cluster",
 )
-@click.option("--size", default=3, show_default=True, help="The number of members.")
-@click.option("--etcd", metavar="PATH", help="Run this etcd instead of the bundled server.")
 @click.option(
-    "--ports", metavar="PORT,...", help="The members' client ports.  [default: free ones]"
+    "--size", default=3, metavar="COUNT", show_default=True, help=f"Number of members, 1 to {MAX_SIZE}."
+)
+@click.option("--etcd", metavar="PATH", help="Run this etcd binary instead of the bundled server.")
+@click.option(
+    "--ports", metavar="PORT,...", help="Client ports of the members.  [default: free ports]"
 )
 @click.argument("flags", nargs=-1, metavar="[-- FLAGS]")
 @with_session
 def cluster(
     session: Session, size: int, etcd: str | None, ports: str | None, flags: tuple[str, ...]
 ) -> int:
-    """Start a cluster on this machine, and break it as you like.
+    """Start a local cluster and inject faults into it.
 
-    FLAGS are etcd's, for every member. The members and their data are gone at the end.
+    Type commands such as 'kill leader' at the prompt, where 'help' lists them, or pipe in a script.
+    A script stops at the first command that fails. The members and their data are deleted on exit.
+
+    FLAGS are etcd flags, which are passed to every member.
     """
-    wants_json(session.out)  # or else refuse the format before anything starts
+    wants_json(session.out)  # reject an unsupported format before starting anything
     if not 1 <= size <= MAX_SIZE:
-        raise BadArguments(f"--size: 1 to {MAX_SIZE} members, not {size}")
-    client_ports = _numbers(ports) if ports else []
+        raise BadArguments(f"--size must be between 1 and {MAX_SIZE}; got {size}")
+    client_ports = _parse_ports(ports) if ports else []
     if len(client_ports) > size:
-        raise BadArguments(f"--ports: {len(client_ports)} ports, but {size} member(s)")
+        raise BadArguments(
+            f"--ports takes at most one port per member; got {len(client_ports)} for --size={size}"
+        )
     local = partial(
         LocalCluster, processes=True, partitions=True, own_groups=True, client_ports=client_ports
     )
     try:
         with server_code(), ended_by_signals(), local(*flags, size=size, binary=etcd) as members:
-            return Console(Playground(members), session.out).run()
+            return Shell(Playground(members), session.out).run()
     except LocalMemberError as error:
         raise Failure(str(error)) from None
 
 
-def _numbers(ports: str) -> list[int]:
+def _parse_ports(ports: str) -> list[int]:
     try:
         numbers = [int(each) for each in ports.split(",")]
     except ValueError:
         numbers = []
     if not numbers or len(set(numbers)) < len(numbers):
-        raise BadArguments(f"--ports: different numbers with commas between them, not {ports!r}")
+        raise BadArguments(f"--ports must be distinct, comma-separated port numbers; got {ports!r}")
     return numbers
 
 
-def is_another_command(line: str) -> bool:
-    """Return whether a line is another command of pinwheel, such as ``put colour blue``."""
+def is_regular_command(line: str) -> bool:
+    """Return whether a line is a regular ``pinwheel`` command, such as ``put color blue``."""
     first, *rest = line.split() or [""]
-    if not first or (first in ORDERS and not (first == "help" and rest)):
+    if first in ALIASES or (first in VERBS and not (first == "help" and rest)):
         return False
     return any(name.startswith(first) for names in COMMANDS.values() for name in names)
 
 
 @contextmanager
 def _interruptible() -> Iterator[None]:
-    """Let Ctrl-C end only the block, and not the cluster."""
+    """Make Ctrl-C interrupt only the block, and leave the cluster running."""
     before = {each: signal.getsignal(each) for each in ENDING}
     signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         yield
     finally:
-        for number, handler in before.items():  # a command may have set others, too
+        for number, handler in before.items():  # a command may have replaced any of them
             signal.signal(number, handler)
 
 
-class Console:
-    """Reads commands, and shows what comes of them."""
+class Shell:
+    """The loop that reads commands, executes them and prints the members."""
 
     def __init__(self, playground: Playground, out: Output) -> None:
         self._playground = playground
@@ -111,53 +117,57 @@ class Console:
         self._has_input = False
 
     def run(self) -> int:
-        """Do what is asked, until the end of the input; return the exit code."""
-        self._greet()
-        self._show(self._playground.settled())
+        """Execute commands until the input ends, and return the exit code."""
+        self._print_banner()
+        self._show(self._playground.wait_until_settled())
         for each in self._lines():
             self._has_input = True
-            line = each.lstrip().removeprefix("pinwheel ")  # as people paste it
+            line = each.lstrip().removeprefix("pinwheel ")  # accept pasted command lines
             try:
-                if is_another_command(line):
-                    code = self._run_other(shlex.split(line))
+                if is_regular_command(line):
+                    code = self._run_regular(shlex.split(line))
                     if code and not self._is_interactive:
                         return code
                     continue
-                order = understood(line, self._playground.members())
-                if order.verb == "quit":
+                command = parse(line, self._playground.members(), self._playground.partitioned)
+                if command.verb == "quit":
                     return 0
-                self._obey(order)
-            except (BadOrder, LocalMemberError, ValueError) as error:
+                self._execute(command)
+            except (CommandError, LocalMemberError, ValueError) as error:
                 if not self._is_interactive:
                     raise Failure(f"{line.strip()}: {error}") from None
                 stderr.error(str(error))
         if not self._has_input and not self._is_interactive:
-            hint = "to keep it until Ctrl-C: echo wait | pinwheel cluster"
-            stderr.notice(f"There were no commands, so the cluster has ended; {hint}")
+            stderr.notice("Stopping the cluster because standard input is empty.")
+            stderr.notice("To keep it running until Ctrl-C: echo wait | pinwheel cluster")
         return 0
 
-    def _greet(self) -> None:
+    def _print_banner(self) -> None:
         if self._out.form == "json":
             return
-        self._out.line("The cluster runs. To reach it from another terminal:\n")
+        self._out.line("The cluster is running. To connect from another terminal:\n")
         self._out.line(f"  export ETCDCTL_ENDPOINTS={','.join(self._playground.endpoints)}")
-        self._out.line("  export ETCD_PINWHEEL_ENDPOINTS=$ETCDCTL_ENDPOINTS  # for Python programs")
-        self._out.line("  pinwheel put colour blue\n")
+        self._out.line(
+            "  export ETCD_PINWHEEL_ENDPOINTS=$ETCDCTL_ENDPOINTS  # for the Python client"
+        )
+        self._out.line("  pinwheel put color blue\n")
         if self._is_interactive:
-            self._out.line("Or type here: put colour blue, kill leader, get colour, help.\n")
+            self._out.line(
+                "Or type commands here. Try 'put color blue', 'kill leader' or 'help'.\n"
+            )
 
     def _lines(self) -> Iterator[str]:
         if not self._is_interactive:
             yield from input_lines()
             return
-        self._complete_words()
+        self._enable_readline()
         with suppress(EOFError):
             while True:
                 yield input(_PROMPT)
         self._out.line()
 
-    def _complete_words(self) -> None:
-        """Give the prompt a history, cursor keys, and Tab to complete words."""
+    def _enable_readline(self) -> None:
+        """Enable history, line editing and tab completion, if readline is available."""
         try:
             import readline
         except ImportError:
@@ -170,45 +180,47 @@ class Console:
         readline.set_completer(complete)
         readline.parse_and_bind("tab: complete")
 
-    def _run_other(self, words: list[str]) -> int:
-        """Run another command of pinwheel against this cluster; Ctrl-C ends only that."""
-        # With the scheme, because certificates in ETCDCTL_... would otherwise mean TLS
+    def _run_regular(self, words: list[str]) -> int:
+        """Run a regular command against this cluster. Ctrl-C interrupts only that command."""
+        # Without a scheme, certificates in the ETCDCTL_* variables would enable TLS.
         endpoints = ",".join(f"http://{each}" for each in self._playground.endpoints)
         form = ["-w", "json"] if wants_json(self._out) else []
         with _interruptible():
             return run(["--endpoints", endpoints, *form, *words], "pinwheel")
 
     def _wait(self, seconds: float) -> None:
-        """Do nothing. At a prompt Ctrl-C ends only this, in a script everything."""
+        """Sleep. Ctrl-C interrupts only the wait at a prompt, but stops a whole script."""
         if not self._is_interactive:
             return time.sleep(seconds)
         try:
             with _interruptible():
-                self._out.line("Ctrl-C ends the wait.")
+                self._out.line("Press Ctrl-C to stop waiting.")
                 time.sleep(seconds)
         except KeyboardInterrupt:
             self._out.line()
         return None
 
-    def _obey(self, order: Order) -> None:
-        if order.verb == "help":
+    def _execute(self, command: Command) -> None:
+        if command.verb == "help":
             return self._help()
-        if order.verb == "wait":
-            return self._wait(_FOR_EVER if order.seconds is None else order.seconds)
-        if order.verb == "status":
+        if command.verb == "wait":
+            return self._wait(_FOREVER_SECONDS if command.seconds is None else command.seconds)
+        if command.verb == "status":
             return self._show(self._playground.members())
-        said = self._playground.carry_out(order)
-        if said:
-            self._out.line(said)
-        if order.verb != "log":
-            self._show(self._playground.settled())
-        return None
+        message = self._playground.execute(command)
+        if command.verb == "log":
+            return self._out.line(message)
+        if message and self._out.form == "json":
+            stderr.notice(message)  # keep standard output parsable
+        elif message:
+            self._out.line(message)
+        return self._show(self._playground.wait_until_settled())
 
     def _help(self) -> None:
-        for verb, (arguments, text) in ORDERS.items():
-            self._out.line(f"  {f'{verb} {arguments}':<20}{text}")
-        self._out.line("\nMEMBER is a name, leader, follower, learner or all.")
-        self._out.line("pinwheel's other commands work here, too: put colour blue")
+        for verb, (arguments, text) in VERBS.items():
+            self._out.line(f"  {f'{verb} {arguments}':<21}{text}")
+        self._out.line("\nMEMBER is a member's name, or leader, follower, learner or all.")
+        self._out.line("Other pinwheel commands work here too, such as 'put color blue'.")
 
     def _show(self, members: list[MemberView]) -> None:
         if self._out.form == "json":

@@ -1,4 +1,4 @@
-"""Does to a local cluster what it is told."""
+"""Execution of the playground's commands on a ``LocalCluster``."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from typing import Final
 from ....server_stub.local.base_member import AnyMember
 from ....server_stub.local.calls import MemberStatus
 from ....server_stub.local.cluster import LocalCluster
-from .orders import BadOrder, Order
+from .parsing import Command, CommandError
 from .view import (
-    CUT_OFF,
     DOWN,
+    PARTITIONED,
     PAUSED,
     RUNNING,
     MemberFacts,
@@ -25,29 +25,31 @@ from .view import (
 
 STATUS_SECONDS: Final = 0.5
 SETTLE_SECONDS: Final = 10.0
-"""How long to wait for a new leader, or for a member to serve."""
-HOPELESS_SECONDS: Final = 1.0
-"""The same for a member that waits for a leader which nobody can elect."""
+"""The timeout for an election, or for a started member to become ready."""
+NO_QUORUM_SECONDS: Final = 1.0
+"""The timeout for a started member if there is no quorum, which it needs to become ready."""
 CHANGE_SECONDS: Final = 20.0
+"""The timeout for a membership change."""
 _POLL_SECONDS: Final = 0.05
-_SHOWN_LINES: Final = 15
+_LOG_LINES: Final = 15
 
 
 class Playground:
-    """A cluster, and what was done to its members."""
+    """A local cluster and the faults that were injected into it."""
 
     def __init__(self, cluster: LocalCluster) -> None:
         self._cluster = cluster
         self._paused: set[str] = set()
-        self._cut: set[str] = set()
+        self.partitioned: set[str] = set()
+        """The names of the partitioned members, including those that are down or paused."""
         self._learners: set[str] = set()
-        self._do: Mapping[str, Callable[[Sequence[AnyMember]], str]] = {
+        self._handlers: Mapping[str, Callable[[Sequence[AnyMember]], str]] = {
             "kill": self._kill,
             "stop": self._stop,
             "start": self._start,
             "pause": self._pause,
             "resume": self._resume,
-            "cut": self._cut_off,
+            "partition": self._partition,
             "heal": self._heal,
             "learner": self._add_learner,
             "promote": self._promote,
@@ -64,7 +66,7 @@ class Playground:
         return [member.name for member in self._cluster]
 
     def members(self) -> list[MemberView]:
-        """Ask all members how they stand."""
+        """Fetch the status of all members."""
         statuses = self._cluster.statuses(STATUS_SECONDS)
         for name, status in statuses.items():
             (self._learners.add if status.is_learner else self._learners.discard)(name)
@@ -81,8 +83,8 @@ class Playground:
             return facts
         return replace(
             facts,
-            answers=True,
-            claims_to_lead=status.is_leader,
+            responds=True,
+            claims_leadership=status.is_leader,
             has_leader=bool(status.leader_id),
             revision=status.revision,
             term=status.term,
@@ -93,46 +95,51 @@ class Playground:
             return DOWN
         if member.name in self._paused:
             return PAUSED
-        return CUT_OFF if member.name in self._cut else RUNNING
+        return PARTITIONED if member.name in self.partitioned else RUNNING
 
-    def settled(self, seconds: float = SETTLE_SECONDS) -> list[MemberView]:
-        """Wait until there is a leader again, if there can be one, and return the members."""
+    def wait_until_settled(self, seconds: float = SETTLE_SECONDS) -> list[MemberView]:
+        """Wait for a leader, unless there is no quorum, and return the members."""
         deadline = time.monotonic() + seconds
         while not is_settled(members := self.members()) and time.monotonic() < deadline:
             time.sleep(_POLL_SECONDS)
         return members
 
-    def carry_out(self, order: Order) -> str:
-        """Do it; return what there is to say. Raises BadOrder and LocalMemberError."""
-        chosen = [member for member in self._cluster if member.name in order.members]
-        return self._do[order.verb](chosen)
+    def execute(self, command: Command) -> str:
+        """Execute a command, and return its message, which may be empty.
+
+        Raises:
+            CommandError: A member is in the wrong state for the command.
+            LocalMemberError: A member failed to start, or the cluster rejected the change.
+        """
+        chosen = [member for member in self._cluster if member.name in command.members]
+        return self._handlers[command.verb](chosen)
 
     def _kill(self, members: Sequence[AnyMember]) -> str:
-        for member in _running(members):
+        for member in _require_running(members):
             member.kill()
             self._paused.discard(member.name)
         return ""
 
     def _stop(self, members: Sequence[AnyMember]) -> str:
-        for member in _running(members):
+        for member in _require_running(members):
             member.stop()
             self._paused.discard(member.name)
         return ""
 
     def _start(self, members: Sequence[AnyMember]) -> str:
         if running := [member.name for member in members if member.is_alive]:
-            raise BadOrder(f"{' '.join(running)}: running already")
+            raise CommandError(f"already running: {', '.join(running)}")
         for member in members:
             member.launch()
-        seconds = SETTLE_SECONDS if has_quorum(self.members()) else HOPELESS_SECONDS
-        late = [member for member in members if not member.is_ready_in(seconds)]
-        if ended := next((member for member in late if not member.is_alive), None):
-            raise ended.given_up("has ended")
-        names = " ".join(member.name for member in late)
-        return f"{names}: started; not ready yet, for that takes a leader." if late else ""
+        seconds = SETTLE_SECONDS if has_quorum(self.members()) else NO_QUORUM_SECONDS
+        pending = [member for member in members if not member.is_ready_in(seconds)]
+        if exited := next((member for member in pending if not member.is_alive), None):
+            raise exited.given_up("exited")
+        names = ", ".join(member.name for member in pending)
+        return f"Started, but waiting for a leader: {names}." if pending else ""
 
     def _pause(self, members: Sequence[AnyMember]) -> str:
-        for member in _running(members):
+        for member in _require_running(members):
             member.pause()
             self._paused.add(member.name)
         return ""
@@ -143,24 +150,24 @@ class Playground:
             self._paused.discard(member.name)
         return ""
 
-    def _cut_off(self, members: Sequence[AnyMember]) -> str:
+    def _partition(self, members: Sequence[AnyMember]) -> str:
         for member in members:
             self._cluster.isolate(member)
-            self._cut.add(member.name)
+            self.partitioned.add(member.name)
         return ""
 
     def _heal(self, members: Sequence[AnyMember]) -> str:
-        self._cut -= {member.name for member in members}
+        self.partitioned -= {member.name for member in members}
         self._cluster.heal()
         for member in self._cluster:
-            if member.name in self._cut:
+            if member.name in self.partitioned:
                 self._cluster.isolate(member)
         return ""
 
     def _add_learner(self, _: Sequence[AnyMember]) -> str:
         learner = self._cluster.add_learner(timeout_seconds=CHANGE_SECONDS)
         self._learners.add(learner.name)
-        return f"{learner.name} receives everything and does not vote, until 'promote'."
+        return f"Added {learner.name} as a learner. Type 'promote' to make it a voter."
 
     def _promote(self, members: Sequence[AnyMember]) -> str:
         (learner,) = members
@@ -172,15 +179,16 @@ class Playground:
         (member,) = members
         self._resume(members)
         self._cluster.remove(member, CHANGE_SECONDS)
-        self._cut.discard(member.name)
+        self.partitioned.discard(member.name)
         return ""
 
     def _log(self, members: Sequence[AnyMember]) -> str:
         (member,) = members
-        return "\n".join(member.output.rstrip("\n").split("\n")[-_SHOWN_LINES:])
+        return "\n".join(member.output.rstrip("\n").split("\n")[-_LOG_LINES:])
 
 
-def _running(members: Sequence[AnyMember]) -> Sequence[AnyMember]:
+def _require_running(members: Sequence[AnyMember]) -> Sequence[AnyMember]:
+    """Return the members, or raise ``CommandError`` if any of them is down."""
     if down := [member.name for member in members if not member.is_alive]:
-        raise BadOrder(f"{' '.join(down)}: down already")
+        raise CommandError(f"already down: {', '.join(down)}")
     return members

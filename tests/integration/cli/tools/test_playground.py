@@ -17,13 +17,13 @@ import fcntl, os, sys, termios
 fcntl.ioctl(0, termios.TIOCSCTTY, 0)
 os.execv(sys.argv[1], sys.argv[1:])
 """
-"""Gives a program the terminal, so that Ctrl-C there reaches it."""
+"""A launcher that makes stdin the controlling terminal, so that Ctrl-C reaches the program."""
 
 pytestmark = pytest.mark.process
 
 
 @pytest.mark.parametrize("make", ["ours", "etcd"])
-def test_a_script_drives_it(make):
+def test_a_script_injects_faults(make):
     command = [*COMMAND, *(["--etcd", str(ETCD)] if make == "etcd" else [])]
     lines = "pinwheel put k v\nkill leader\nstart\ncut leader\nheal\nget k\n"
     script = lines.replace("\n", "\r\n").encode("utf-16")  # as PowerShell writes it
@@ -44,34 +44,41 @@ def test_a_script_drives_it(make):
     assert sorted(each["role"] for each in healed) == ["follower", "follower", "leader"]
 
 
+def test_json_output_has_no_notices():
+    command = [*COMMAND, "--size", "1"]
+    ended = subprocess.run(command, input="learner\n", capture_output=True, text=True, timeout=60)
+    assert [len(json.loads(line)["members"]) for line in ended.stdout.splitlines()] == [1, 2]
+    assert "Added m2 as a learner." in ended.stderr
+
+
 def leader_of(members):
     (leader,) = (each["name"] for each in members if each["role"] == "leader")
     return leader
 
 
-def test_a_command_that_fails_ends_it():
+def test_a_failed_command_stops_the_script():
     command = [*COMMAND, "--size", "1"]
     ended = subprocess.run(command, input="kill m7\n", capture_output=True, text=True, timeout=60)
     assert ended.returncode == 1
-    assert "kill m7: there is no member 'm7'" in ended.stderr
+    assert "kill m7: unknown member 'm7'" in ended.stderr
 
 
 @pytest.mark.parametrize(
-    ("ports", "complaint"),
+    ("ports", "message"),
     [
-        ("2379;2380", "numbers with commas"),
-        ("2379,2379", "different numbers"),
-        ("2379,2381", "2 ports, but 1 member"),
+        ("2379;2380", "comma-separated"),
+        ("2379,2379", "distinct"),
+        ("2379,2381", "got 2 for --size=1"),
     ],
 )
-def test_ports_that_do_not_fit(ports, complaint):
+def test_invalid_ports_are_rejected(ports, message):
     command = [*COMMAND, "--size", "1", "--ports", ports]
     ended = subprocess.run(command, input="", capture_output=True, text=True, timeout=60)
     assert ended.returncode == 128
-    assert complaint in ended.stderr
+    assert message in ended.stderr
 
 
-def test_an_empty_script():
+def test_empty_input_prints_a_hint():
     command = [*COMMAND, "--size", "1"]
     ended = subprocess.run(command, input="", capture_output=True, text=True, timeout=60)
     assert ended.returncode == 0
@@ -79,7 +86,7 @@ def test_an_empty_script():
 
 
 def test_ctrl_c_at_the_prompt(tmp_path):
-    """It ends what runs at the prompt, and not the members; at the prompt itself, everything."""
+    """Ctrl-C interrupts a running command. At an idle prompt, it stops the cluster."""
     terminal, end = os.openpty()
     command = [*COMMAND[:-2], "--size", "1"]
     environment = {"TMPDIR": str(tmp_path), "TERM": "dumb"}
@@ -95,11 +102,11 @@ def test_ctrl_c_at_the_prompt(tmp_path):
         screen.write(b"\x03")
         read_until(screen, b"cluster> ")
         screen.write(b"wait\n")
-        read_until(screen, b"Ctrl-C ends the wait.")
+        read_until(screen, b"Press Ctrl-C to stop waiting.")
         screen.write(b"\x03")
         read_until(screen, b"cluster> ")
         screen.write(b"status\n")
-        assert b"m1 leads." in read_until(screen, b"cluster> ")
+        assert b"m1 is the leader." in read_until(screen, b"cluster> ")
         screen.write(b"\x03")
         assert process.wait(20) == -signal.SIGINT
     assert not list(tmp_path.iterdir())
@@ -112,8 +119,8 @@ def read_until(screen, text):
     return seen
 
 
-def test_nothing_stays_behind(tmp_path):
-    """SIGTERM, as a supervisor sends it, ends the member and removes its directory."""
+def test_sigterm_stops_the_member_and_deletes_its_data(tmp_path):
+    """Supervisors stop a process with SIGTERM."""
     process = subprocess.Popen(
         [*COMMAND, "--size", "1"],
         stdin=subprocess.PIPE,
