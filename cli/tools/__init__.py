@@ -1,1 +1,1 @@
-"""The commands that etcdctl does not have."""
+"""Commands that have no etcdctl equivalent."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
+from textwrap import fill, indent
 from typing import Final
 
 import click
@@ -19,7 +20,10 @@ FAULTS: Final = (
     "rolling-defrag, hang-idle, black-hole-idle, partition-idle, pause-leader, stall, "
     "partition-serializable, zones, zones-far-leader, lag-idle"
 )
-"""For ``--help``, which must work without the ``bench`` extra. A test compares it with the code."""
+"""The fault names for ``--help``, which must work without the ``bench`` extra.
+
+A test compares this list with the benchmark's catalog.
+"""
 
 
 @click.group(cls=Verbs, short_help="Run a benchmark on local clusters.")
@@ -27,20 +31,25 @@ def bench() -> None:
     """Run a benchmark on temporary local clusters."""
 
 
-@bench.command(short_help="Compare the balancing policies while a member fails.")
+@bench.command(
+    short_help="Compare the balancing policies while a member fails.",
+    # "\b" stops click from rewrapping the list, which would break the names at their hyphens.
+    epilog="\b\nFaults:\n" + indent(fill(FAULTS, 74, break_on_hyphens=False), "  "),
+)
 @click.option(
     "--fault",
     "faults",
     multiple=True,
     metavar="NAME",
-    help=f"A fault to inject: {FAULTS}. Repeatable.  [default: the first three]",
+    help="Fault to inject. Repeatable.  [default: hang, partition, kill-leader]",
 )
 @click.option(
     "--balancer",
     "balancers",
     multiple=True,
     metavar="NAME",
-    help="A policy to run: a name or module:attribute. Repeatable.  [default: all four]",
+    help="Policy to run, as a name or module:attribute. Repeatable."
+    "  [default: all four built-in policies]",
 )
 @click.option(
     "--config", type=FILE, metavar="FILE", help="Use the client settings in this TOML file."
@@ -51,9 +60,11 @@ def bench() -> None:
     "--output",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help="Where to write the chart and the JSON.  [default: results/failover-<time>]",
+    help="Directory for the chart and the JSON results.  [default: results/failover-<time>]",
 )
-@click.option("--claims", is_flag=True, help="Check all claims under all faults (minutes).")
+@click.option(
+    "--claims", is_flag=True, help="Check the documented failover claims. Takes several minutes."
+)
 def failover(
     faults: tuple[str, ...],
     balancers: tuple[str, ...],

@@ -1,4 +1,4 @@
-"""Says what is wrong."""
+"""``pinwheel doctor``: diagnostics for a cluster and for the client's configuration."""
 
 from __future__ import annotations
 
@@ -27,61 +27,61 @@ from ..output.quoting import one_line
 from ..session import Session, with_session
 from .screen import COLUMNS, wants_json
 
-_COLOURS: Final = {Severity.PROBLEM: "red", Severity.WARNING: "yellow", Severity.NOTE: "blue"}
+_COLORS: Final = {Severity.PROBLEM: "red", Severity.WARNING: "yellow", Severity.NOTE: "blue"}
 _INDENT: Final = " " * 9
 
 
-@click.command(
-    cls=Verb,
-    short_help="Find out what is wrong with a cluster or your settings.",
-    epilog="Exit code: 0 if nothing is wrong, notes aside; 1 if there are problems or warnings.",
-)
+@click.command(cls=Verb, short_help="Diagnose problems with a cluster or the client settings.")
 @click.option(
     "--hashes/--no-hashes",
     default=None,
-    help="Compare the members' data, which reads all of it.  [default: up to 256 MiB]",
+    help="Compare hashes of the members' data, which makes each member read all of it."
+    "  [default: only if no member stores more than 256 MiB]",
 )
 @with_session
 def doctor(session: Session, hashes: bool | None) -> int:
-    """Ask all endpoints how they are, and say what is wrong and what to do.
+    """Diagnose problems with a cluster or the client settings.
 
-    It changes nothing. It also connects to the addresses that the members advertise.
+    Findings come with a suggested fix. The checks are read-only. They connect to every endpoint, and to the client URLs that the
+    members advertise.
+
+    The exit code is 1 if there are problems or warnings, and 0 otherwise.
     """
     as_json = wants_json(session.out)
     seen = Observations(())
     try:
         etcd = session.etcd
         if sys.stderr.isatty():
-            stderr.notice("Asking the endpoints...")
+            stderr.notice("Checking the endpoints...")
         examined = examine(etcd, with_hashes=hashes)
     except InvalidArgument as error:
-        findings = [problem("A setting of the client is wrong.", "{reason}", reason=str(error))]
+        findings = [problem("A client setting is invalid.", "{reason}", reason=str(error))]
     except DiscoveryFailed as error:
         findings = [
             problem(
-                "The members cannot be discovered.",
+                "DNS discovery failed.",
                 "{reason}",
-                "Correct the domain of --discovery-srv, or give --endpoints.",
+                "Check the domain in --discovery-srv, or pass --endpoints.",
                 reason=str(error),
             )
         ]
     else:
         seen = examined.seen
-        findings = by_severity([*examined.findings, *_contradictions(session.flags)])
+        findings = by_severity([*examined.findings, *_conflicting_settings(session.flags)])
     if as_json:
-        session.out.json({"findings": [asdict(each) for each in findings], "seen": _plain(seen)})
+        session.out.json({"findings": [asdict(each) for each in findings], "seen": _to_json(seen)})
     else:
         for finding in findings:
-            session.out.styled(told(finding, coloured=session.out.has_colours))
+            session.out.styled(format_finding(finding, colored=session.out.has_colours))
         session.out.text(summary(findings, seen))
     return int(needs_action(findings))
 
 
-def _contradictions(flags: Mapping[str, Any]) -> Iterator[Finding]:
-    """Compare the flags, the variables and the file, each by itself."""
+def _conflicting_settings(flags: Mapping[str, Any]) -> Iterator[Finding]:
+    """Find settings on which the flags, the environment and the configuration file disagree."""
     variables = dict(os.environ)
-    named = variables.pop(CONFIG_VARIABLE, None)
-    file = flags.get("config") or named
+    from_environment = variables.pop(CONFIG_VARIABLE, None)
+    file = flags.get("config") or from_environment
     sources: dict[str, Callable[[], Config]] = {
         Text("the flags or ETCDCTL_ variables"): lambda: resolve_config(
             arguments=settings_of(flags), environ={}
@@ -92,15 +92,15 @@ def _contradictions(flags: Mapping[str, Any]) -> Iterator[Finding]:
         sources[Text("the file {file}", file=file)] = lambda: resolve_config(file=file, environ={})
     given = []
     for name, read in sources.items():
-        with suppress(ConfigError):  # it may be complete only together with the others
+        with suppress(ConfigError):  # a source may be valid only in combination with the others
             given.append((name, client_settings.given(read())))
     yield from client_settings.contradictions(given)
 
 
-def told(finding: Finding, *, coloured: bool) -> str:
-    """Return a finding as a paragraph."""
+def format_finding(finding: Finding, *, colored: bool) -> str:
+    """Format a finding as a labeled, wrapper paragraph."""
     label = f"{finding.severity:<9}"
-    wrapped = TextWrapper(
+    wrapper = TextWrapper(
         COLUMNS,
         initial_indent=_INDENT,
         subsequent_indent=_INDENT,
@@ -108,26 +108,26 @@ def told(finding: Finding, *, coloured: bool) -> str:
         break_long_words=False,
     )
     texts = (finding.what, finding.why, finding.advice and f"-> {finding.advice}")
-    lines = [wrapped.fill(one_line(text)) for text in texts if text]
-    if coloured:
-        label = click.style(label, fg=_COLOURS[finding.severity], bold=True)
+    lines = [wrapper.fill(one_line(text)) for text in texts if text]
+    if colored:
+        label = click.style(label, fg=_COLORS[finding.severity], bold=True)
     return label + "\n".join(lines).removeprefix(_INDENT) + "\n"
 
 
 def summary(findings: list[Finding], seen: Observations) -> str:
-    """Return the last line: how many findings, or what is well."""
+    """Return the last line, which counts the findings or describes the healthy cluster."""
     counts = Counter(finding.severity for finding in findings if finding.severity != Severity.NOTE)
     if counts:
         return ", ".join(f"{n} {kind}{'s' if n > 1 else ''}" for kind, n in counts.items())
-    told = [status.version for _, status in seen.answering]
-    told += [each.page_version or "unknown version" for each in seen.endpoints if each.is_for_root]
-    versions, count = sorted(set(told)), len(told)
-    return (
-        f"Nothing is wrong: {count} member{'s' if count > 1 else ''} of etcd {', '.join(versions)}."
-    )
+    versions = [status.version for _, status in seen.answering]
+    versions += [
+        each.page_version or "(unknown version)" for each in seen.endpoints if each.is_for_root
+    ]
+    members = f"{len(versions)} member{'s' if len(versions) > 1 else ''}"
+    return f"No problems found: {members} running etcd {', '.join(sorted(set(versions)))}."
 
 
-def _plain(seen: Observations) -> dict[str, Any]:
+def _to_json(seen: Observations) -> dict[str, Any]:
     return {
         "endpoints": [asdict(each) for each in seen.endpoints],
         "members": [asdict(each) for each in seen.members],

@@ -1,4 +1,4 @@
-"""What the commands of this folder share: their two formats, and tables that fit the terminal."""
+"""Output helpers for the tools: format selection, and tables that fit the terminal."""
 
 from __future__ import annotations
 
@@ -14,54 +14,57 @@ from ..output.quoting import one_line
 from ..output.tables import width
 
 COLUMNS: Final = 79
-"""Where lines of text are wrapped."""
+"""The width at which text is wrapped."""
 
 
 def wants_json(out: Output) -> bool:
-    """Whether to write JSON; else text and tables. Raises Failure for other formats."""
+    """Return True for JSON and False for text. Raise ``Failure`` for any other format."""
     if out.form not in ("simple", "table", "json"):
-        raise Failure(f"this command writes text or JSON, not {out.form}", BAD_FEATURE)
+        raise Failure(
+            f"--write-out must be simple, table or json for this command; got {out.form!r}",
+            BAD_FEATURE,
+        )
     return out.form == "json"
 
 
 def table(
     out: Output, header: Sequence[str], rows: Sequence[Sequence[object]], *, empty: str
 ) -> None:
-    """Write a table, or the line ``empty`` if it has no rows.
+    """Print a table, or the message ``empty`` if there are no rows.
 
-    On a terminal its last column is shortened, so that the lines fit.
+    On a terminal, the last column is truncated to fit the width.
     """
     if not rows:
         out.line(one_line(empty))
         return
     if sys.stdout.isatty():
-        rows = fitted(header, rows, get_terminal_size().columns)
+        rows = fit_rows(header, rows, get_terminal_size().columns)
     out.table(header, rows)
 
 
-def fitted(
+def fit_rows(
     header: Sequence[str], rows: Sequence[Sequence[object]], columns: int
 ) -> Sequence[Sequence[object]]:
-    """Shorten the last column so that a table has at most so many columns, if that is enough."""
+    """Truncate the last column to fit the table into ``columns``, down to a minimum width."""
     *others, _ = zip(header, *rows, strict=True)
-    taken = sum(max(width(one_line(cell)) for cell in column) + 3 for column in others)
-    left = max(columns - taken - 4, len(header[-1]), 10)
+    used = sum(max(width(one_line(cell)) for cell in column) + 3 for column in others)
+    available = max(columns - used - 4, len(header[-1]), 10)
     return [
-        (*row, last if isinstance(last, int | float) else shortened(one_line(last), left))
+        (*row, last if isinstance(last, int | float) else truncate(one_line(last), available))
         for *row, last in rows
     ]
 
 
-def shortened(text: str, columns: int) -> str:
-    """Return text that takes at most so many columns, with an ellipsis for what is missing."""
+def truncate(text: str, columns: int) -> str:
+    """Truncate text to a display width of ``columns``, ending it with an ellipsis."""
     if width(text) <= columns:
         return text
-    text = text[:columns]  # a long one would take long, character by character
+    text = text[:columns]  # the loop alone would be slow for a long text
     while width(text) >= columns:
         text = text[:-1]
     return f"{text}…"
 
 
 def clock() -> str:
-    """Return the time of day, for lines that appear as things happen."""
+    """Return the local time as a timestamp for progress and event lines."""
     return datetime.now().strftime("%H:%M:%S")

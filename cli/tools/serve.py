@@ -1,4 +1,4 @@
-"""``serve``: the bundled server."""
+"""``pinwheel serve``: the bundled server."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ import click
 
 
 @click.command(
-    short_help="Run the bundled server, with etcd's flags.",
+    short_help="Run the bundled server, which accepts etcd's flags.",
     context_settings={"ignore_unknown_options": True, "help_option_names": []},
 )
 @click.argument("flags", nargs=-1, type=click.UNPROCESSED)
 def serve(flags: tuple[str, ...]) -> int:
-    """Run the bundled server. It has etcd's flags: pinwheel serve --help lists them."""
+    """Run the bundled server. It accepts etcd's flags, which 'pinwheel serve --help' lists."""
     from ...server_stub.__main__ import main
 
     return main(flags)

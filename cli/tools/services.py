@@ -1,4 +1,4 @@
-"""``services``: what is registered, now and as it changes."""
+"""``pinwheel services``: a listing and a watch of service registrations."""
 
 from __future__ import annotations
 
@@ -19,36 +19,46 @@ from ..session import Session, with_session
 from .screen import clock, table, wants_json
 
 
-@click.command(cls=Verb, short_help="Show the services that are registered.")
+@click.command(cls=Verb, short_help="List registered services and their instances.")
 @click.argument("service", required=False)
-@click.option("--watch", is_flag=True, help="Go on, and show every change.")
+@click.option("--watch", is_flag=True, help="Keep running, and print each change.")
 @click.option(
     "--layout",
     type=click.Choice(FORMATS),
     default="own",
     show_default=True,
-    help="Whose format the registrations have.",
+    help="Key and value format of the registrations.",
 )
-@click.option("--root", help="What their keys begin with, if not as usual.")
+@click.option(
+    "--root", metavar="PREFIX", help="Key prefix of the registrations.  [default: set by --layout]"
+)
 @with_session
 def services(
     session: Session, service: str | None, watch: bool, layout: str, root: str | None
 ) -> None:
-    """List the services, or the instances of SERVICE."""
+    """List the registered services, or the instances of SERVICE.
+
+    With --watch, each change is reported as registered, changed, left (deregistered gracefully) or
+    vanished (the key was deleted, usually because its lease expired).
+    """
     if layout == "go-zero" and root is not None:
-        raise BadArguments("--root: go-zero's keys begin with the service's name")
+        raise BadArguments(
+            "--root does not apply to go-zero, whose keys start with the service name"
+        )
     form = format_of(layout, root)
     if service is not None:
         check_service(service)
     elif not form.prefix:
-        raise BadArguments(f"{layout} has no common prefix: name the service")
+        raise BadArguments(
+            f"SERVICE is required with --layout={layout}, which has no common prefix"
+        )
     as_json = wants_json(session.out)
     catalog = Catalog(form, service)
     found = session.etcd.range(catalog.prefix, prefix=True)
     catalog.load(found.kvs)
-    _show(session, catalog, service)
-    for key, why in catalog.unreadable.items():
-        stderr.notice(f"{one_line(key)} is no registration: {one_line(why)}")
+    _print_catalog(session, catalog, service)
+    for key, reason in catalog.unreadable.items():
+        stderr.notice(f"Skipped the invalid registration {key}: {reason}")
     if not watch:
         return
     start = found.revision + 1
@@ -57,25 +67,27 @@ def services(
             is_put = event.type is EventType.PUT
             change = catalog.put(event.kv) if is_put else catalog.delete(event.key)
             if change is not None and as_json:
-                session.out.json({"event": change.event, **_plain(change.registration)})
+                session.out.json({"event": change.event, **_to_json(change.registration)})
             elif change is not None:
-                session.out.line(_told(change))
+                session.out.line(_format_change(change))
 
 
-def _show(session: Session, catalog: Catalog, service: str | None) -> None:
+def _print_catalog(session: Session, catalog: Catalog, service: str | None) -> None:
     found = catalog.registrations()
     if wants_json(session.out):
-        session.out.json([_plain(each) for each in found])
+        session.out.json([_to_json(each) for each in found])
     elif service is None:
         rows = list(catalog.services().items())
-        table(session.out, ("service", "instances"), rows, empty="No service is registered.")
+        table(session.out, ("service", "instances"), rows, empty="No services are registered.")
     else:
-        empty = f"No instance of {service!r} is registered."
-        table(session.out, *_table(found), empty=empty)
+        empty = f"No instances of {service!r} are registered."
+        table(session.out, *_instance_table(found), empty=empty)
 
 
-def _table(found: Sequence[Registration]) -> tuple[Sequence[str], Sequence[Sequence[object]]]:
-    """Return header and rows, with the ids if they are not just the addresses."""
+def _instance_table(
+    found: Sequence[Registration],
+) -> tuple[Sequence[str], Sequence[Sequence[object]]]:
+    """Return the header and the rows. Omit the ID column if every ID equals its address."""
     has_ids = any(each.instance.id != each.instance.address for each in found)
     header = ("id", "address", "weight", "version", "revision", "labels")
     rows = [
@@ -92,7 +104,7 @@ def _table(found: Sequence[Registration]) -> tuple[Sequence[str], Sequence[Seque
     return (header, rows) if has_ids else (header[1:], [row[1:] for row in rows])
 
 
-def _plain(registration: Registration) -> dict[str, Any]:
+def _to_json(registration: Registration) -> dict[str, Any]:
     instance = registration.instance
     return {
         "service": registration.service,
@@ -103,10 +115,10 @@ def _plain(registration: Registration) -> dict[str, Any]:
     }
 
 
-def _told(change: Change) -> str:
+def _format_change(change: Change) -> str:
     each = change.registration
     instance = each.instance
     name = "" if instance.id == instance.address else instance.id
-    facts = (name, instance.address, f"weight {instance.weight}", each.version, each.shown_labels)
-    told = "  ".join(fact for fact in facts if fact)
-    return one_line(f"{clock()}  {change.event:<10}  {each.service}  {told}")
+    fields = (name, instance.address, f"weight {instance.weight}", each.version, each.shown_labels)
+    details = "  ".join(filter(None, fields))
+    return one_line(f"{clock()}  {change.event:<10}  {each.service}  {details}")

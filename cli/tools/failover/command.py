@@ -22,7 +22,7 @@ from ...output import stderr
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ...signals import Terminated
-from ..screen import COLUMNS, shortened, wants_json
+from ..screen import COLUMNS, truncate, wants_json
 from .incidents import most_telling
 from .load import READ, Load, Plan, Results
 
@@ -108,9 +108,7 @@ async def _show_live(load: Load, plan: Plan) -> None:
     stderr.notice("Now break something: restart a member, pause it, cut it off.")
     while True:
         line = live_line(load.results, load.now, plan.seconds)
-        click.echo(
-            f"\r\033[K{shortened(line, get_terminal_size().columns - 1)}", nl=False, err=True
-        )
+        click.echo(f"\r\033[K{truncate(line, get_terminal_size().columns - 1)}", nl=False, err=True)
         await asyncio.sleep(LIVE_SECONDS)
 
 

@@ -166,9 +166,9 @@ export default {
   'it accepts connections but does not respond': '它接受连接，但不应答',
   'No response within {seconds:g} s': '{seconds} 秒内没有应答',
 
-  'A setting of the client is wrong.': '客户端的某项设置有误。',
-  'The members cannot be discovered.': '无法找到集群的成员。',
-  'Correct the domain of --discovery-srv, or give --endpoints.':
+  'A client setting is invalid.': '客户端的某项设置有误。',
+  'DNS discovery failed.': 'DNS 服务发现失败。',
+  'Check the domain in --discovery-srv, or pass --endpoints.':
     '请更正 --discovery-srv 的域名，或者给出 --endpoints。',
   'the flags or ETCDCTL_ variables': '命令行参数或 ETCDCTL_ 变量',
   'the ETCD_PINWHEEL_ variables': 'ETCD_PINWHEEL_ 变量',

@@ -15,7 +15,7 @@ from tests.support.secured.newer_status import guarded_status
 
 BINARIES = {"ours": None, "etcd": ETCD}
 STABLE_LEADER = "--election-timeout=4000"
-PATIENT = ("--command-timeout=30s", "--dial-timeout=15s")
+LONG_TIMEOUTS = ("--command-timeout=30s", "--dial-timeout=15s")
 """The doctor warns if a timeout is short compared with the latency that it measures."""
 
 pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", BINARIES)]
@@ -23,22 +23,22 @@ pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", BINARIES)]
 
 @pytest.fixture
 def doctor(capfd, monkeypatch):
-    """Run it; return its exit code and its text on one line."""
+    """Return a function that runs the doctor and returns its exit code and unwrapped output."""
     monkeypatch.setattr(reaching, "SLOW_SECONDS", 5.0)  # a busy machine is not a finding here
 
-    def run_it(*arguments):
+    def run_doctor(*arguments):
         code = run(["doctor", *map(str, arguments)], "pinwheel")
         return code, " ".join(capfd.readouterr().out.split())
 
-    return run_it
+    return run_doctor
 
 
 def test_a_cluster_that_loses_a_member(doctor, make):
     with LocalCluster(STABLE_LEADER, binary=BINARIES[make], processes=True) as cluster:
         leader = cluster.wait_for_leader()
         given = ("--endpoints", ",".join(cluster.endpoints))
-        code, text = doctor(*given, *PATIENT)
-        assert (code, text[:31]) == (0, "Nothing is wrong: 3 members of "), text
+        code, text = doctor(*given, *LONG_TIMEOUTS)
+        assert (code, text.startswith("No problems found: 3 members running")) == (0, True), text
         victim = next(member for member in cluster if member is not leader)
         victim.kill()
         code, text = doctor(*given)
@@ -57,7 +57,7 @@ def test_a_hung_member_gets_one_explanation_whichever_timeout_expires(make, conn
     assert finding.advice.startswith("The member is hung")
 
 
-def test_wrong_addresses(doctor, make):
+def test_a_peer_port_and_a_wrong_scheme(doctor, make):
     with LocalMember(binary=BINARIES[make]) as member:
         peers = f"127.0.0.1:{member.peer_port}"
         _, text = doctor("--endpoints", f"{member.endpoint},{peers}")
@@ -89,8 +89,8 @@ def test_certificates_and_users(doctor, make, tmp_path):
         assert "rejected" not in doctor(*given, "--user", "root:secret")[1]
 
 
-def test_a_user_without_the_role_root(doctor, make):
-    """A front plays the releases that tell their status only to root; 3.7.4 tells every user."""
+def test_a_user_without_the_root_role(doctor, make):
+    """Proxies imitate the releases that report their status only to root, unlike 3.7.4."""
     with LocalCluster("--bcrypt-cost=4", STABLE_LEADER, binary=BINARIES[make], size=3) as cluster:
         cluster.wait_for_leader()
         with Client(cluster.endpoints) as etcd:
@@ -99,16 +99,16 @@ def test_a_user_without_the_role_root(doctor, make):
             etcd.auth.grant_role("root", "root")
             etcd.auth.enable()
         given = ("--endpoints", ",".join(cluster.endpoints), "--user", "ann:secret")
-        code, text = doctor(*given, *PATIENT)
-        assert (code, "Nothing is wrong: 3 members of etcd" in text) == (0, True), text
+        code, text = doctor(*given, *LONG_TIMEOUTS)
+        assert (code, "No problems found: 3 members running etcd" in text) == (0, True), text
         assert "User 'ann' lacks the root role" in text
         assert "Only root can read a hash of their data." in text
         with ExitStack() as stack:
-            fronts = [
+            proxies = [
                 stack.enter_context(guarded_status(each, for_root_alone=True))[0]
                 for each in cluster.endpoints
             ]
-            code, text = doctor("--endpoints", ",".join(fronts), "--user", "ann:secret")
+            code, text = doctor("--endpoints", ",".join(proxies), "--user", "ann:secret")
         assert "cannot be reached" not in text
         assert "Only root can read the status of members." in text
 
@@ -116,7 +116,7 @@ def test_a_user_without_the_role_root(doctor, make):
 def test_advertised_addresses(doctor, make):
     with LocalMember(binary=BINARIES[make]) as other:
         ports = ReservedPorts(2)
-        for advertised, told in (
+        for advertised, expected in (
             (f"http://0.0.0.0:{ports.numbers[0]}", "a wildcard address"),
             (f"http://{other.endpoint}", "The URL belongs to another cluster"),
             (f"https://127.0.0.1:{ports.numbers[0]}", "The server uses http://"),
@@ -126,4 +126,4 @@ def test_advertised_addresses(doctor, make):
                 code, text = doctor("--endpoints", member.endpoint)
                 assert code == 1
                 assert f"advertises {advertised}" in text
-                assert told in text
+                assert expected in text

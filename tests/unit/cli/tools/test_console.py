@@ -21,7 +21,7 @@ from tests.support.certificates import sign
         ("--listen 127.0.0.1 --https-cert a.pem --https-key b.pem", "a.pem: No such file"),
         ("--demo --listen 127.0.0.1 --https-cert a.pem --https-key b.pem", "it has no users"),
         ("--demo --endpoints 10.0.0.1:2379", "leave out --endpoints"),
-        ("-w fields", "text or JSON"),
+        ("-w fields", "must be simple, table or json"),
     ],
 )
 def test_flags_that_do_not_fit(capfd, flags, complaint):

@@ -139,7 +139,7 @@ def test_a_cluster_that_does_not_answer(pinwheel):
         (["--for", "5h"], "--for: up to 1h"),
         (["--rate", "1e9"], "--rate: up to 500"),
         (["--balancer", "nope"], "nope"),
-        (["-w", "fields"], "text or JSON"),
+        (["-w", "fields"], "must be simple, table or json"),
     ],
 )
 def test_bad_flags(pinwheel, flags, problem):
