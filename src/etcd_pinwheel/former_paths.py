@@ -50,6 +50,8 @@ FORMER_HOMES: Final = {
 MOVED_MODULES: Final = {
     "cli.load.figures": "cli.load.stats",
     "cli.tools.cluster.orders": "cli.tools.cluster.parsing",
+    "cli.tools.console.shop.breakdowns": "cli.tools.console.shop.faults",
+    "cli.tools.console.shop.goods": "cli.tools.console.shop.data",
     "cli.tools.failover.figures": "loadgen.stats",
     "cli.tools.failover.open_loop": "loadgen.open_loop",
     "client.aio.drivers.background": "client.runtime.async_background",

@@ -1,5 +1,5 @@
-"""``console``: etcd in the browser.
+"""``pinwheel console``: the web console as a standalone server.
 
-command.py reads the flags; server.py serves the page, and browser.py opens it. shop/ is what
-``--demo`` shows.
+command.py handles the flags, server.py serves the page, and browser.py opens it. shop/ generates
+the data for ``--demo``.
 """

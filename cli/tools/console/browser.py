@@ -1,4 +1,4 @@
-"""Opens the browser without showing anybody else the address."""
+"""A browser launcher that keeps the console's token off the command line."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-PAGE: Final = """<!doctype html>
+REDIRECT_PAGE: Final = """<!doctype html>
 <meta charset="utf-8">
 <meta http-equiv="refresh" content="0; url={url}">
 <title>pinwheel console</title>
@@ -23,21 +23,21 @@ PAGE: Final = """<!doctype html>
 
 @contextmanager
 def opened(url: str) -> Iterator[None]:
-    """Open an address in the browser; until the block ends, a file of the user's has it.
+    """Open a URL through a private redirect page, which is deleted when the block ends.
 
-    Other users of the machine see the command line of a browser, and so would see the address.
+    The URL contains the access token, and other local users can read the browser's command line.
     """
-    with TemporaryDirectory(prefix="pinwheel-") as folder:  # which only this user can open
-        page = Path(folder) / "console.html"
-        page.write_text(PAGE.format(url=escape(url)), encoding="utf-8")
-        # Some browsers only return when they are closed
-        work = threading.Thread(target=webbrowser.open, args=(page.as_uri(),), daemon=True)
-        work.start()
+    with TemporaryDirectory(prefix="pinwheel-") as directory:  # mode 0700
+        page = Path(directory) / "console.html"
+        page.write_text(REDIRECT_PAGE.format(url=escape(url)), encoding="utf-8")
+        # With some browsers, webbrowser.open blocks until the browser exits.
+        thread = threading.Thread(target=webbrowser.open, args=(page.as_uri(),), daemon=True)
+        thread.start()
         yield
 
 
-def is_there() -> bool:
-    """Return whether a browser would have a window: one in the terminal would take that away."""
+def is_available() -> bool:
+    """Return whether a graphical browser is likely. A text browser would take over the terminal."""
     if os.name == "nt" or sys.platform == "darwin":
         return True
     return any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")))

@@ -1,4 +1,4 @@
-"""Reads the flags of ``pinwheel console``."""
+"""The flags and the startup of ``pinwheel console``."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ....client.errors import CallError
 from ....extras import install
 from ....server_stub.local.errors import LocalMemberError
 from ...exits import BadArguments, Failure
-from ...flags import FILE, Verb, connection_flags_in
+from ...flags import FILE, Verb, typed_connection_flags
 from ...output.logs import EscapingFormatter
 from ...output.output import Output
 from ...server_code import server_code
@@ -28,17 +28,15 @@ from . import browser
 if TYPE_CHECKING:
     from .server import Server
 
-HERE: Final = "127.0.0.1"
-EVERYWHERE: Final = frozenset({"0.0.0.0", "::"})
-"""Addresses that stand for all of a machine's."""
-
-CLUSTERS: Final = frozenset({"config", "discovery-srv", "endpoints"})
-"""Flags that name a cluster."""
+LOOPBACK: Final = "127.0.0.1"
+WILDCARD_ADDRESSES: Final = frozenset({"0.0.0.0", "::"})
+CLUSTER_FLAGS: Final = frozenset({"config", "discovery_srv", "endpoints"})
+"""The parameters that select a cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """The command's own flags."""
+    """The flags of the command, without the connection flags."""
 
     write: bool
     name: str | None
@@ -52,120 +50,151 @@ class Options:
     https_key: str | None
 
     def check(self) -> None:
-        """Raise BadArguments if they do not fit together."""
+        """Raise ``BadArguments`` if the flags conflict or are incomplete."""
         if not self.listen and (self.https_cert or self.https_key):
-            raise BadArguments("--https-cert and --https-key are for other machines: add --listen")
+            raise BadArguments("--https-cert and --https-key require --listen")
         if self.listen and not (self.https_cert and self.https_key):
             raise BadArguments(
-                "--listen: passwords and settings travel to other machines only with TLS:"
-                " --https-cert and --https-key are needed"
+                "--listen requires --https-cert and --https-key, so that passwords and data are"
+                " not sent in plaintext"
             )
-        if self.listen in EVERYWHERE and not self.allowed_host:
+        if self.listen in WILDCARD_ADDRESSES and not self.allowed_host:
             raise BadArguments(
-                f"--listen {self.listen}: the name in the browsers is needed, too: --allowed-host"
+                f"--listen={self.listen} requires --allowed-host with the host name that users open"
             )
         if self.demo and self.listen:
-            raise BadArguments("--demo is for this machine: it has no users")
-        given = connection_flags_in(click.get_current_context())
-        if self.demo and (of_another := next(filter(CLUSTERS.__contains__, given), None)):
-            raise BadArguments(f"--demo has a cluster of its own: leave out --{of_another}")
+            raise BadArguments("--demo cannot be combined with --listen, because it has no logins")
+        conflicting = CLUSTER_FLAGS & typed_connection_flags(click.get_current_context())
+        if self.demo and conflicting:
+            flag = min(conflicting).replace("_", "-")
+            raise BadArguments(f"--demo starts a local cluster; remove --{flag}")
 
 
-@click.command(cls=Verb, short_help="Show a cluster in the browser, at any moment.")
-@click.option("--write", is_flag=True, help="Let people change things, not only look.")
-@click.option("--name", help="What the cluster is called.  [etcd]")
-@click.option("--production", is_flag=True, help="Have its name typed before a deletion.")
-@click.option("--demo", is_flag=True, help="Show a shop, on a local cluster of its own.")
-@click.option("--port", type=click.IntRange(0, 65535), help="[2378, or a free one]")
-@click.option("--no-browser", is_flag=True, help="Only print the address.")
-@click.option("--allowed-host", multiple=True, metavar="NAME", help="Another name to answer for.")
-@click.option("--listen", metavar="ADDRESS", help="Serve other machines, too. It needs TLS:")
-@click.option("--https-cert", type=FILE, help="the console's certificate, a PEM file,")
-@click.option("--https-key", type=FILE, help="and its key.")
+@click.command(cls=Verb, short_help="Open the web console for a cluster.")
+@click.option("--write", is_flag=True, help="Allow changes.  [default: read-only]")
+@click.option("--name", metavar="NAME", help="Display name of the cluster.  [default: etcd]")
+@click.option(
+    "--production", is_flag=True, help="Require typing the cluster's name to confirm a deletion."
+)
+@click.option("--demo", is_flag=True, help="Start a local cluster with a sample shop.")
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    metavar="PORT",
+    help="Port to listen on.  [default: 2378, or a free port if it is taken]",
+)
+@click.option("--no-browser", is_flag=True, help="Print the URL without opening a browser.")
+@click.option(
+    "--allowed-host",
+    multiple=True,
+    metavar="NAME",
+    help="Additional host name to accept, such as a proxy's. Repeatable.",
+)
+@click.option(
+    "--listen",
+    metavar="ADDRESS",
+    help="Accept remote connections on this address. Requires --https-cert and --https-key.",
+)
+@click.option(
+    "--https-cert", type=FILE, metavar="FILE", help="TLS certificate of the console, in PEM format."
+)
+@click.option(
+    "--https-key", type=FILE, metavar="FILE", help="Private key for --https-cert, in PEM format."
+)
 @with_session
 def console(session: Session, /, **flags: Any) -> None:
-    """Show settings, services, keys, locks and members in the browser.
+    """Open the web console for a cluster.
 
-    The line of time below them leads to any earlier moment. Ctrl-C ends the console. On other
-    machines everybody logs in, with an own user of etcd.
+    The console shows settings, services, keys, locks and members, at any revision since the last
+    compaction. It accepts only local connections by default. With --listen, everyone must log in as
+    an etcd user.
     """
     options = Options(**flags)
     options.check()
-    wants_json(session.out)  # or else refuse the format before anything starts
+    wants_json(session.out)  # reject an unsupported format before starting anything
     _check_installed("pydantic", "starlette", "uvicorn")
     session.log()
     with ended_by_signals():
         if options.demo:
-            _show_shop(session.out, options)
+            _serve_demo(session.out, options)
         else:
-            _show_cluster(session, options)
+            _serve_cluster(session, options)
 
 
 def _check_installed(*modules: str) -> None:
-    """Raise Failure if the console cannot run without more packages."""
+    """Raise ``Failure`` with the install command if one of the modules is missing."""
     for name in modules:
         try:
             import_module(name)
         except ModuleNotFoundError as missing:
-            raise Failure(f"{name} is missing: {install('console')}") from missing
+            raise Failure(f"the console needs {name}: {install('console')}") from missing
 
 
-def _show_cluster(session: Session, options: Options) -> None:
-    """Serve the cluster that the flags about the connection name."""
+def _serve_cluster(session: Session, options: Options) -> None:
+    """Serve the console for the cluster that the connection flags select."""
     from ....console.access.sessions import asks_for_users
     from ....console.api import Place
     from ....console.notes import Notes
     from ....console.notes_file import notes_folder
-    from .server import Certificate, Server, listening
+    from .server import Certificate, Server, listen
 
     certificate = None
     if options.https_cert and options.https_key:
         certificate = Certificate(Path(options.https_cert), Path(options.https_key))
         certificate.context()  # fails early if a file is unusable
         try:
-            has_users = asyncio.run(asks_for_users(session.config))
-        except CallError:  # etcd is away; each login asks again
-            has_users = True
-        if not has_users:
+            has_auth = asyncio.run(asks_for_users(session.config))
+        except CallError:  # etcd is unreachable; each login repeats the check
+            has_auth = True
+        if not has_auth:
             raise Failure(
-                "this etcd has no authentication, so everybody who reaches the console could do"
-                " everything. Other machines may reach it after: pinwheel auth enable"
+                "--listen requires authentication in etcd, or anyone who reaches the console would"
+                " have full access; run 'pinwheel auth enable' first"
             )
-    names = options.allowed_host
-    if options.listen and options.listen not in EVERYWHERE:
-        names = (*names, f"[{options.listen}]" if ":" in options.listen else options.listen)
+    hosts = options.allowed_host
+    if options.listen and options.listen not in WILDCARD_ADDRESSES:
+        hosts = (*hosts, f"[{options.listen}]" if ":" in options.listen else options.listen)
     place = Place(options.name or "etcd", options.production, options.write, {})
-    at = listening(options.listen or HERE, options.port)
+    listener = listen(options.listen or LOOPBACK, options.port)
     notes = Notes(notes_folder())
-    server = Server(place, session.config, notes, at=at, names=names, certificate=certificate)
+    server = Server(
+        place,
+        session.config,
+        notes,
+        listener=listener,
+        allowed_hosts=hosts,
+        certificate=certificate,
+    )
     _run(server, session.out, with_browser=not (options.no_browser or certificate))
 
 
-def _show_shop(out: Output, options: Options) -> None:
-    """Start a cluster and a shop, and serve them."""
+def _serve_demo(out: Output, options: Options) -> None:
+    """Start a local cluster with the sample shop, and serve the console for it."""
     from ....client.config import Config
     from ....client.endpoints import Endpoint
     from ....console.api import Place
     from ....console.notes import Notes
     from ....server_stub.local.cluster import LocalCluster
-    from .server import Server, listening
-    from .shop.breakdowns import breakdowns
+    from .server import Server, listen
+    from .shop.faults import periodic_faults
     from .shop.models import MODELS
     from .shop.shop import Shop
 
     place = Place(options.name or "shop", options.production, may_write=True, models=MODELS)
-    at = listening(HERE, options.port)
+    listener = listen(LOOPBACK, options.port)
     try:
         with (
             server_code(),
             LocalCluster(processes=True, own_groups=True) as cluster,
-            breakdowns(cluster),
+            periodic_faults(cluster),
         ):
             config = Config(endpoints=tuple(map(Endpoint, cluster.endpoints)))
-            notes = Notes()  # in no file: the shop is gone afterwards
+            notes = Notes()  # not saved, because the cluster is temporary
             notes.note(revision=1)
-            server = Server(place, config, notes, at=at, names=options.allowed_host)
-            _run(server, out, with_browser=not options.no_browser, beside=Shop(config))
+            server = Server(
+                place, config, notes, listener=listener, allowed_hosts=options.allowed_host
+            )
+            _run(server, out, with_browser=not options.no_browser, workload=Shop(config))
     except LocalMemberError as error:
         raise Failure(str(error)) from None
 
@@ -175,21 +204,23 @@ def _run(
     out: Output,
     *,
     with_browser: bool,
-    beside: AbstractAsyncContextManager[object] | None = None,
+    workload: AbstractAsyncContextManager[object] | None = None,
 ) -> None:
-    """Say where the console is, and serve it until a signal ends it."""
-    writes = logging.getLogger("etcd_pinwheel.console")
-    writes.setLevel(logging.INFO)
-    writes.addHandler(handler := logging.StreamHandler())
+    """Print the URL, and serve until a signal arrives. ``workload`` runs in the meantime."""
+    audit_log = logging.getLogger("etcd_pinwheel.console")
+    audit_log.setLevel(logging.INFO)
+    audit_log.addHandler(handler := logging.StreamHandler())
     handler.setFormatter(EscapingFormatter("%(asctime)s  %(message)s", "%H:%M:%S"))
     if wants_json(out):
         out.json({"address": server.address})
     else:
-        out.line(f"{server.address}\n\nCtrl-C ends the console.")
+        out.line(f"{server.address}\n\nPress Ctrl-C to stop the console.")
 
     async def serve() -> None:
-        async with beside or nullcontext():
+        async with workload or nullcontext():
             await server.serve_until_signal()
 
-    with browser.opened(server.address) if with_browser and browser.is_there() else nullcontext():
+    with (
+        browser.opened(server.address) if with_browser and browser.is_available() else nullcontext()
+    ):
         asyncio.run(serve())

@@ -1,10 +1,9 @@
-"""Serves the console, until a signal ends it."""
+"""The console's HTTP server and its listening socket."""
 
 from __future__ import annotations
 
 import errno
 import logging
-import os
 import socket
 import ssl
 from collections.abc import Collection
@@ -23,20 +22,20 @@ from ....console.standalone import standalone
 from ....pem_files import Pem, PemError, load_key_pair
 from ...exits import Failure
 
-PORT: Final = 2378
-"""The same one each time, if it is free: browsers keep language and colours by address."""
-LAST_ANSWERS_SECONDS: Final = 1
+DEFAULT_PORT: Final = 2378
+"""The preferred port. It is fixed because browsers store the language and theme per origin."""
+SHUTDOWN_SECONDS: Final = 1
 
 
 @dataclass(frozen=True, slots=True)
 class Certificate:
-    """What browsers on other machines are shown: two PEM files."""
+    """The paths of the console's TLS certificate and private key, in PEM format."""
 
     cert: Path
     key: Path
 
     def context(self) -> ssl.SSLContext:
-        """Return a server context with the certificate. Raises Failure if a file is unusable."""
+        """Return a server context with the certificate. Raise ``Failure`` if a file is unusable."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         try:
             cert, key = Pem.read("--https-cert", self.cert), Pem.read("--https-key", self.key)
@@ -46,24 +45,38 @@ class Certificate:
         return context
 
 
-def listening(host: str, port: int | None) -> socket.socket:
-    """Return a socket that listens. ``port``: None: the usual one, or else a free one.
+def listen(host: str, port: int | None) -> socket.socket:
+    """Open a listening socket, or raise ``Failure``.
 
-    Raises Failure.
+    If ``port`` is None, use ``DEFAULT_PORT``, or a free port if that one is taken.
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    number = DEFAULT_PORT if port is None else port
     try:
-        return socket.create_server((host, PORT if port is None else port), family=family)
+        return socket.create_server((host, number), family=family)
     except OSError as error:
         if port is None and error.errno == errno.EADDRINUSE:
-            return listening(host, 0)
-        problem = os.strerror(error.errno) if error.errno else error
-        told = f"the console cannot listen at {host}, port {PORT if port is None else port}"
-        raise Failure(f"{told}: {problem}; --port chooses another one") from None
+            return listen(host, 0)
+        # create_server appends the address, and turns a resolver error into a plain OSError.
+        reason = (error.strerror or str(error)).partition(" (while attempting")[0]
+        fix = "set --listen to an address of this machine"
+        if error.errno in (errno.EADDRINUSE, errno.EACCES):
+            fix = "choose another port with --port"
+        raise Failure(f"cannot listen on {host}, port {number}: {reason}; {fix}") from None
 
 
 class Server(uvicorn.Server):
-    """The console at a socket."""
+    """A uvicorn server that serves the console on an open socket.
+
+    Args:
+        place: The console's name, write mode and settings models.
+        config: The client configuration.
+        notes: The record of revision timestamps and member roles.
+        listener: The listening socket.
+        allowed_hosts: Host names to accept in addition to the loopback names.
+        certificate: The certificate for remote access, where every user must log in. Without it,
+            the console is local, and the token in ``address`` grants access.
+    """
 
     def __init__(
         self,
@@ -71,22 +84,18 @@ class Server(uvicorn.Server):
         config: Config,
         notes: Notes,
         *,
-        at: socket.socket,
-        names: Collection[str] = (),
+        listener: socket.socket,
+        allowed_hosts: Collection[str] = (),
         certificate: Certificate | None = None,
     ) -> None:
-        """``names``: other ones than this machine's own that it answers for.
-
-        ``certificate``: for other machines, whose people all log in; None: it is for this one.
-        """
-        self._socket = at
-        host, port = at.getsockname()[:2]
+        self._socket = listener
+        host, port = listener.getsockname()[:2]
         is_shared = certificate is not None
         sessions = Sessions(config, notes, place.models, port=port, is_shared=is_shared)
-        hosts = LOCAL_HOSTS | {name.lower() for name in names}
+        hosts = LOCAL_HOSTS | {name.lower() for name in allowed_hosts}
         app = standalone(sessions, place, hosts)
         if is_shared:
-            self.address = f"https://{next(iter(names), host)}:{port}/"
+            self.address = f"https://{next(iter(allowed_hosts), host)}:{port}/"
         else:
             self.address = f"http://{host}:{port}/enter?token={sessions.token}"
         super().__init__(
@@ -95,10 +104,10 @@ class Server(uvicorn.Server):
                 ws="none",
                 lifespan="on",
                 log_config=None,
-                access_log=False,  # it would have the token
+                access_log=False,  # it would contain the token
                 proxy_headers=False,
                 ssl_context_factory=(lambda *_: certificate.context()) if certificate else None,
-                timeout_graceful_shutdown=LAST_ANSWERS_SECONDS,
+                timeout_graceful_shutdown=SHUTDOWN_SECONDS,
             )
         )
 
@@ -106,6 +115,6 @@ class Server(uvicorn.Server):
         await self.serve([self._socket])
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """Stop. What is cut off then is no error, and so not logged."""
+        """Shut down without logging the interrupted requests as errors."""
         logging.getLogger("uvicorn.error").setLevel(logging.CRITICAL)
         await super().shutdown(sockets)

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 from playwright.sync_api import expect
 
-from etcd_pinwheel.cli.tools.console.shop.goods import ENV, PROMOTION, PROMOTION_KEYS
+from etcd_pinwheel.cli.tools.console.shop.data import ENV, PROMOTION, PROMOTION_KEYS
 from etcd_pinwheel.cli.tools.console.shop.models import MODELS
 from etcd_pinwheel.cli.tools.console.shop.shop import Shop
 from tests.support.console.served_console import ServedConsole, steady_cluster
@@ -114,7 +114,7 @@ def test_a_newcomer_publishes_a_setting_and_brings_a_folder_back(open_page, etcd
     page.get_by_role("link", name="mail").click()
     expect(page.get_by_role("heading", name="Mail uses release 1.")).to_be_visible()
     page.get_by_role("button", name="Change settings").click()
-    page.get_by_label("Mails a minute", exact=True).fill("60")
+    page.get_by_label("Emails per minute", exact=True).fill("60")
     page.get_by_label("Why?").fill("Slower still")
     page.get_by_role("button", name="Publish").click()
     title = page.get_by_role("heading", level=1)
@@ -152,7 +152,7 @@ def test_the_same_with_the_keyboard_alone(open_page, etcd):
     press(page, "mail", "link")
     expect(page.get_by_role("heading", name="Mail uses release 1.")).to_be_visible()
     press(page, "Change settings")
-    tab_to(page, page.get_by_label("Mails a minute", exact=True))
+    tab_to(page, page.get_by_label("Emails per minute", exact=True))
     page.keyboard.type("60")
     tab_to(page, page.get_by_label("Why?"))
     page.keyboard.type("Slower still")

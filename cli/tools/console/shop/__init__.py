@@ -1,5 +1,5 @@
-"""A shop that does not exist, on a cluster that does: what ``pinwheel console --demo`` shows.
+"""The fictional shop that generates the data for ``pinwheel console --demo``.
 
-models.py has its settings, goods.py its keys, instance.py one running program. shop.py opens it and
-keeps it busy; breakdowns.py lets members of the cluster fail.
+models.py defines its settings, data.py its initial keys and history, and instance.py its service
+instances. shop.py writes the history and runs the workload, while faults.py makes members fail.
 """

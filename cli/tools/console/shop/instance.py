@@ -1,21 +1,21 @@
-"""One running program of the shop."""
+"""The shop's simulated service instances."""
 
 from __future__ import annotations
 
 from typing import Any, Final
 
 from .....client.aio.client import AsyncClient
-from .goods import ENV
+from .data import ENV
 from .models import MODELS, SmallCheckout
 
-SERVICES: Final = {"checkout": 12, "catalogue": 8, "billing": 4, "mail": 2, "search": 3}
-"""How many instances each has."""
-SMALL: Final = "checkout-12"
-"""It cannot use every release."""
+SERVICES: Final = {"checkout": 12, "catalog": 8, "billing": 4, "mail": 2, "search": 3}
+"""The number of instances of each service."""
+SMALL_INSTANCE: Final = "checkout-12"
+"""The instance whose stricter model rejects some releases."""
 
 
 class Instance:
-    """An instance of a service: it registers, and runs with the settings of its application."""
+    """A service instance that registers itself and follows its application's settings."""
 
     def __init__(self, etcd: AsyncClient, service: str, number: int) -> None:
         self.name = f"{service}-{number}"
@@ -27,7 +27,7 @@ class Instance:
 
     async def start(self) -> None:
         zone = "abc"[self._number % 3]
-        model = SmallCheckout if self.name == SMALL else MODELS.get(self._service)
+        model = SmallCheckout if self.name == SMALL_INSTANCE else MODELS.get(self._service)
         if model is not None:
             self._settings = self._etcd.settings(
                 self._service,
@@ -48,21 +48,21 @@ class Instance:
         await self._registration.open()
 
     async def stop(self) -> None:
-        """Say goodbye, and end."""
+        """Deregister gracefully and stop."""
         await self._registration.close()
         if self._settings is not None:
             await self._settings.close()
 
     async def crash(self) -> None:
-        """Vanish without a word, as when a machine loses its power."""
-        own = f"services/{self._service}/{self._registration.instance.id}/"
-        for kv in await self._etcd.range(own, prefix=True):
+        """Simulate a crash by revoking the lease without deregistering."""
+        prefix = f"services/{self._service}/{self._registration.instance.id}/"
+        for kv in await self._etcd.range(prefix, prefix=True):
             await self._etcd.leases.revoke(kv.lease)
         await self.stop()
 
 
 def all_instances(etcd: AsyncClient) -> list[Instance]:
-    """Return the instances of all services, not started yet."""
+    """Create the instances of all services without starting them."""
     return [
         Instance(etcd, service, number)
         for service, count in SERVICES.items()

@@ -1,4 +1,4 @@
-"""The settings of the shop's programs, with labels, units and limits."""
+"""The shop's settings models, with labels, units and limits."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ class Delivery(BaseModel):
 
 
 class Payment(BaseModel):
-    invoice: bool = Field(title="Allow paying by invoice")
+    invoice: bool = Field(title="Allow payment by invoice")
     page: Literal["classic", "one step"] = Field(title="Payment page")
 
 
 class Sale(BaseModel):
-    banner: str = Field(title="Text on the sale banner", max_length=80)
-    discount: int = Field(title="Discount in the sale", ge=0, le=60, json_schema_extra=PERCENT)
+    banner: str = Field(title="Sale banner text", max_length=80)
+    discount: int = Field(title="Sale discount", ge=0, le=60, json_schema_extra=PERCENT)
 
 
 class Database(BaseModel):
-    pool_size: int = Field(title="Connections to the database", ge=1, le=100)
-    password: str = Field(title="Password of the database")
+    pool_size: int = Field(title="Database pool size", ge=1, le=100)
+    password: str = Field(title="Database password")
 
 
 class Storefront(BaseModel):
@@ -42,36 +42,36 @@ class Checkout(Storefront):
 
 
 class SmallDatabase(Database):
-    pool_size: int = Field(title="Connections to the database", ge=1, le=30)
+    pool_size: int = Field(title="Database pool size", ge=1, le=30)
 
 
 class SmallCheckout(Storefront):
-    """What an instance on a small machine takes: not every release is for it."""
+    """The model of an instance on a small machine, which rejects a large connection pool."""
 
     db: SmallDatabase
 
 
 class Search(BaseModel):
-    results: int = Field(title="Results on a page", ge=1, le=100)
-    typos: bool = Field(title="Forgive typing errors")
+    results: int = Field(title="Results per page", ge=1, le=100)
+    typos: bool = Field(title="Tolerate typos")
 
 
 class Images(BaseModel):
-    quality: int = Field(title="Quality of pictures", ge=1, le=100, json_schema_extra=PERCENT)
+    quality: int = Field(title="Image quality", ge=1, le=100, json_schema_extra=PERCENT)
 
 
-class Catalogue(BaseModel):
+class Catalog(BaseModel):
     search: Search
     images: Images
 
 
 class Invoice(BaseModel):
     due_days: int = Field(title="Days until an invoice is due", ge=1, le=90)
-    footer: str = Field(title="Text under each invoice")
+    footer: str = Field(title="Invoice footer")
 
 
 class Tax(BaseModel):
-    rate: int = Field(title="Tax", ge=0, le=40, json_schema_extra=PERCENT)
+    rate: int = Field(title="Tax rate", ge=0, le=40, json_schema_extra=PERCENT)
 
 
 class Billing(BaseModel):
@@ -81,13 +81,13 @@ class Billing(BaseModel):
 
 class Mail(BaseModel):
     sender: str = Field(title="Sender")
-    per_minute: int = Field(title="Mails a minute", ge=1, le=1000)
+    per_minute: int = Field(title="Emails per minute", ge=1, le=1000)
 
 
 MODELS: Final[Mapping[str, type[BaseModel]]] = {
     "checkout": Checkout,
-    "catalogue": Catalogue,
+    "catalog": Catalog,
     "billing": Billing,
     "mail": Mail,
 }
-"""By application, as the console takes them."""
+"""The model of each application, for the console's ``models`` argument."""

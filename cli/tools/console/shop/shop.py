@@ -1,4 +1,4 @@
-"""Opens the shop, and keeps it busy."""
+"""The shop's workload: a scripted history followed by random activity."""
 
 from __future__ import annotations
 
@@ -16,37 +16,39 @@ from .....client.aio.client import AsyncClient
 from .....client.config import Config
 from .....client.errors import EtcdError
 from .....client.operations.txn import Txn, put
-from .goods import ENV, FIRST_KEYS, HISTORY, OPENING, PROMOTION_KEYS, Published, Written
-from .instance import SMALL, all_instances
+from .data import ENV, HISTORY, INITIAL_KEYS, INITIAL_RELEASES, PROMOTION_KEYS, Publish, Write
+from .instance import SMALL_INSTANCE, all_instances
 from .models import MODELS
 
 CARTS: Final = 2_000
-THINGS: Final = ("boots", "coat", "scarf", "gloves", "hat")
+PRODUCTS: Final = ("boots", "coat", "scarf", "gloves", "hat")
 MAX_TXN_OPS: Final = 100
 """Operations per transaction. etcd's default limit is 128."""
 
-Habit: TypeAlias = Callable[[Random], Awaitable[None]]
+Activity: TypeAlias = Callable[[Random], Awaitable[None]]
 
 
 class Shop:
-    """A shop that writes to a cluster; use it in ``async with``.
+    """An async context manager that runs the shop's workload against a cluster.
 
-    What it does is decided by its seed; when exactly, also by how busy the machine is.
+    Args:
+        config: The client configuration.
+        seed: Determines the activity. Its exact timing also depends on the machine's load.
+        pause_seconds: The delay between history steps, which separates them on the timeline.
     """
 
     def __init__(self, config: Config, *, seed: int = 0, pause_seconds: float = 0.2) -> None:
-        """``pause_seconds``: between the steps of its history, so that they can be told apart."""
-        # A member may fail while it writes
+        # A member may fail during a write.
         self._etcd = AsyncClient(config=replace(config, retry="at_least_once", timeout=30))
         self._seed = seed
         self._pause_seconds = pause_seconds
         self._instances = all_instances(self._etcd)
-        self._living: asyncio.Task[None] | None = None
+        self._task: asyncio.Task[None] | None = None
         self.has_history = asyncio.Event()
-        """Set when all is written that it begins with."""
+        """Set once the scripted history has been written."""
 
     async def __aenter__(self) -> Self:
-        self._living = asyncio.ensure_future(self._live())
+        self._task = asyncio.ensure_future(self._run())
         return self
 
     async def __aexit__(
@@ -55,45 +57,45 @@ class Shop:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        assert self._living is not None
-        self._living.cancel()
+        assert self._task is not None
+        self._task.cancel()
         try:
             with suppress(asyncio.CancelledError):
-                await self._living
+                await self._task
         finally:
             await self._etcd.close()
 
-    async def _live(self) -> None:
-        await self._open()
+    async def _run(self) -> None:
+        await self._write_history()
         async with asyncio.TaskGroup() as tasks:
-            for name, (seconds, habit) in self._habits().items():
-                tasks.create_task(self._repeat(name, seconds, habit))
+            for name, (seconds, activity) in self._activities().items():
+                tasks.create_task(self._repeat(name, seconds, activity))
 
-    def _habits(self) -> Mapping[str, tuple[float, Habit]]:
-        """Return what it does all day, and how many seconds lie between two times."""
+    def _activities(self) -> Mapping[str, tuple[float, Activity]]:
+        """Return the recurring activities by name, each with its mean interval in seconds."""
         backup, stock = "locks/nightly-backup", "locks/stock-count"
         return {
             "cart": (0.15, self._fill_cart),
             "price": (9, self._change_price),
-            "instance": (20, self._replace_instance),
+            "instance": (20, self._restart_instance),
             **{f"backup-{n}": (5, partial(self._hold, backup, f"backup-{n}", 25)) for n in (1, 2)},
             **{f"worker-{n}": (2, partial(self._hold, stock, f"worker-{n}", 6)) for n in (1, 2, 3)},
             **{f"timer-{n}": (9, partial(self._lead, f"timer-{n}", 90)) for n in (1, 2)},
         }
 
-    # What it begins with
+    # Scripted history
 
-    async def _open(self) -> None:
-        """Write the history, step by step."""
-        for each in OPENING:
+    async def _write_history(self) -> None:
+        """Write the initial data, start the instances and replay the history."""
+        for each in INITIAL_RELEASES:
             await self._publish(each)
-        await self._put(FIRST_KEYS)
+        await self._put(INITIAL_KEYS)
         await asyncio.gather(*(instance.start() for instance in self._instances))
         await self._put({_cart(n): _contents(Random(n)) for n in range(CARTS)})
         await self._put(PROMOTION_KEYS)
         for step in HISTORY:
             await asyncio.sleep(self._pause_seconds)
-            await (self._publish(step) if isinstance(step, Published) else self._write(step))
+            await (self._publish(step) if isinstance(step, Publish) else self._write(step))
         self.has_history.set()
 
     async def _put(self, keys: Mapping[str, str]) -> None:
@@ -101,49 +103,49 @@ class Shop:
         for start in range(0, len(puts), MAX_TXN_OPS):
             await self._etcd.commit(Txn().then(*puts[start : start + MAX_TXN_OPS]))
 
-    async def _write(self, step: Written) -> None:
+    async def _write(self, step: Write) -> None:
         if step.value is None:
             await self._etcd.delete(step.key, prefix=step.key.endswith("/"))
         else:
             await self._etcd.put(step.key, step.value)
 
-    async def _publish(self, step: Published) -> None:
+    async def _publish(self, step: Publish) -> None:
         releases = self._etcd.releases(step.app, MODELS[step.app], env=ENV)
         publish = releases.publish
         if step.percent < 100:
             publish = partial(releases.start_trial, percent=step.percent)
         await publish(step.values, author=step.author, comment=step.comment)
 
-    # What it does all day
+    # Recurring activities
 
-    async def _repeat(self, name: str, seconds: float, habit: Habit) -> None:
+    async def _repeat(self, name: str, seconds: float, activity: Activity) -> None:
         random = Random(f"{self._seed} {name}")
         while True:
-            with suppress(EtcdError):  # the cluster is ill: the next time it may work
-                await habit(random)
+            with suppress(EtcdError):  # expected during a fault; the next round retries
+                await activity(random)
             await asyncio.sleep(random.uniform(0.5, 1.5) * seconds)
 
     async def _fill_cart(self, random: Random) -> None:
         await self._etcd.put(_cart(random.randrange(CARTS)), _contents(random))
 
     async def _change_price(self, random: Random) -> None:
-        thing = random.choice(THINGS)
-        await self._etcd.put(f"shop/prices/{thing}", f"{random.randrange(19, 199)}.00")
+        product = random.choice(PRODUCTS)
+        await self._etcd.put(f"shop/prices/{product}", f"{random.randrange(19, 199)}.00")
 
-    async def _replace_instance(self, random: Random) -> None:
-        """Have an instance end, with a word or without, and come back later."""
-        instance = random.choice([each for each in self._instances if each.name != SMALL])
+    async def _restart_instance(self, random: Random) -> None:
+        """Stop or crash a random instance, and restart it later."""
+        instance = random.choice([each for each in self._instances if each.name != SMALL_INSTANCE])
         await (instance.stop() if random.random() < 0.5 else instance.crash())
         await asyncio.sleep(random.uniform(10, 30))
         await instance.start()
 
-    async def _hold(self, lock: str, who: str, seconds: float, random: Random) -> None:
-        """Wait for a lock, and hold it for about so long."""
-        async with self._etcd.lock(lock, ttl=30, value=who):
+    async def _hold(self, lock: str, owner: str, seconds: float, random: Random) -> None:
+        """Acquire a lock and hold it for about ``seconds``."""
+        async with self._etcd.lock(lock, ttl=30, value=owner):
             await asyncio.sleep(random.uniform(0.5, 1.5) * seconds)
 
-    async def _lead(self, who: str, seconds: float, random: Random) -> None:
-        async with self._etcd.election("leaders/timer").campaign(who, ttl=10):
+    async def _lead(self, owner: str, seconds: float, random: Random) -> None:
+        async with self._etcd.election("leaders/timer").campaign(owner, ttl=10):
             await asyncio.sleep(random.uniform(0.5, 1.5) * seconds)
 
 
@@ -152,5 +154,5 @@ def _cart(number: int) -> str:
 
 
 def _contents(random: Random) -> str:
-    things = random.choices(THINGS, k=random.randint(1, 3))
-    return json.dumps({"customer": random.randrange(1_000, 91_000), "items": things})
+    products = random.choices(PRODUCTS, k=random.randint(1, 3))
+    return json.dumps({"customer": random.randrange(1_000, 91_000), "items": products})

@@ -16,12 +16,12 @@ from etcd_pinwheel.server_stub.local.cluster import LocalCluster
 from tests.support.certificates import sign
 from tests.support.cli.running_console import console
 
-NOWHERE = "http://127.0.0.1:1"
+UNREACHABLE = "http://127.0.0.1:1"
 
 
 @pytest.mark.process
 @pytest.mark.parametrize(("number", "code"), [("SIGINT", -signal.SIGINT), ("SIGTERM", 143)])
-def test_signals_end_it_while_a_page_is_open(etcd_member, tmp_path, number, code):
+def test_a_signal_stops_the_console_while_a_page_is_open(etcd_member, tmp_path, number, code):
     flags = ("--endpoints", etcd_member.endpoint)
     with console(*flags, XDG_STATE_HOME=str(tmp_path)) as running:
         running.enter()
@@ -33,22 +33,22 @@ def test_signals_end_it_while_a_page_is_open(etcd_member, tmp_path, number, code
 
 
 @pytest.mark.process
-def test_without_etcd_the_page_says_what_is_wrong(tmp_path):
+def test_the_page_reports_an_unreachable_cluster(tmp_path):
     with console(
-        "--endpoints", NOWHERE, "--command-timeout=3s", XDG_STATE_HOME=str(tmp_path)
+        "--endpoints", UNREACHABLE, "--command-timeout=3s", XDG_STATE_HOME=str(tmp_path)
     ) as running:
         running.enter()
-        told = json.load(running.ask("/api/keys"))
-        assert told["trouble"]["kind"] == "away"
-        assert told["trouble"]["text"] == "127.0.0.1:1: Connection refused"
+        response = json.load(running.ask("/api/keys"))
+        assert response["trouble"]["kind"] == "away"
+        assert response["trouble"]["text"] == "127.0.0.1:1: Connection refused"
 
 
 @pytest.mark.process
-def test_only_the_user_can_read_the_address_that_the_browser_gets(tmp_path):
+def test_the_redirect_page_is_private_and_temporary(tmp_path):
     browser, seen = tmp_path / "browser", tmp_path / "seen"
     browser.write_text(f'#!/bin/sh\necho "$@" > {seen}.part; mv {seen}.part {seen}\n')
     browser.chmod(0o700)
-    with console("--endpoints", NOWHERE, BROWSER=str(browser), TMPDIR=str(tmp_path)) as running:
+    with console("--endpoints", UNREACHABLE, BROWSER=str(browser), TMPDIR=str(tmp_path)) as running:
         while not seen.exists():
             assert running.process.poll() is None
             time.sleep(0.02)
@@ -61,7 +61,7 @@ def test_only_the_user_can_read_the_address_that_the_browser_gets(tmp_path):
 
 
 @pytest.mark.process
-def test_people_on_other_machines_log_in(tmp_path):
+def test_remote_users_must_log_in(tmp_path):
     signed = sign(tmp_path, "console")
     signed.key_file.write_bytes(signed.key_file.read_text().encode("utf-16"))  # as in PowerShell
     tls = (f"--https-cert={signed.certificate_file}", f"--https-key={signed.key_file}")

@@ -1,4 +1,4 @@
-"""The shop that ``pinwheel console --demo`` shows."""
+"""The sample shop of ``pinwheel console --demo``."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from collections import Counter
 import pytest
 
 from etcd_pinwheel import AsyncClient, ClientClosed, EventType
-from etcd_pinwheel.cli.tools.console.shop.goods import ENV, PROMOTION, PROMOTION_KEYS
-from etcd_pinwheel.cli.tools.console.shop.instance import SERVICES, SMALL, Instance
+from etcd_pinwheel.cli.tools.console.shop.data import ENV, PROMOTION, PROMOTION_KEYS
+from etcd_pinwheel.cli.tools.console.shop.instance import SERVICES, SMALL_INSTANCE, Instance
 from etcd_pinwheel.cli.tools.console.shop.shop import Shop
 from etcd_pinwheel.client.config import Config
 from tests.support.cli.running_console import console
@@ -24,14 +24,14 @@ def config(etcd_member):
 
 
 class IdleShop(Shop):
-    """Its instances do not come and go."""
+    """A shop without recurring activities, so that its instances stay up."""
 
-    def _habits(self):
+    def _activities(self):
         return {}
 
 
-async def test_its_history(config):
-    """A sale was deleted, and a release is tried that one instance cannot use."""
+async def test_the_scripted_history(config):
+    """A promotion was deleted, a canary is running, and one instance rejects the new releases."""
     async with AsyncClient(config=config) as etcd, IdleShop(config, pause_seconds=0) as shop:
         await shop.has_history.wait()
         async with etcd.watch(PROMOTION, prefix=True, start_revision=1) as watch:
@@ -44,15 +44,15 @@ async def test_its_history(config):
         reports = {}
         while Counter(each.releases[f"checkout/{ENV}"] for each in reports.values()) != wanted:
             await asyncio.sleep(0.05)
-            reports = {user.instance: user for user in await releases.users()}  # a second later
-        while not reports[SMALL].trouble:
+            reports = {user.instance: user for user in await releases.users()}
+        while not reports[SMALL_INSTANCE].trouble:
             await asyncio.sleep(0.05)
             reports = {user.instance: user for user in await releases.users()}
-        assert "pool_size" in reports[SMALL].trouble
+        assert "pool_size" in reports[SMALL_INSTANCE].trouble
 
 
 class BrokenShop(Shop):
-    async def _open(self):
+    async def _write_history(self):
         await self._put({"key": "value"})
         self.has_history.set()
         raise RuntimeError("the shop failed")
@@ -66,15 +66,15 @@ async def test_a_shop_that_failed_closes_its_client(config):
         await shop._put({"key": "value"})
 
 
-async def test_an_instance_that_crashes_says_no_goodbye(config):
+async def test_a_crashed_instance_does_not_deregister(config):
     async with AsyncClient(config=config) as etcd:
         instance = Instance(etcd, "search", 1)
         async with etcd.watch("services/", prefix=True, prev_kv=True) as watch:
             await instance.start()
             await instance.crash()
-            came, gone = await watch.next_event(), await watch.next_event()
-        assert (came.type, gone.type) == (EventType.PUT, EventType.DELETE)
-        assert "leaving" not in gone.prev_kv.text
+            registered, deleted = await watch.next_event(), await watch.next_event()
+        assert (registered.type, deleted.type) == (EventType.PUT, EventType.DELETE)
+        assert "leaving" not in deleted.prev_kv.text
 
 
 @pytest.mark.process
@@ -86,8 +86,8 @@ def test_the_demo(tmp_path):
         missing = None
         while missing != len(PROMOTION_KEYS):
             time.sleep(0.1)
-            told = json.load(running.ask(f"/api/keys?thing={PROMOTION}"))
-            missing = told.get("view", {}).get("missing")
+            response = json.load(running.ask(f"/api/keys?thing={PROMOTION}"))
+            missing = response.get("view", {}).get("missing")
         running.process.send_signal(signal.SIGTERM)
         assert running.process.wait(20) == 128 + signal.SIGTERM
         assert not running.process.stderr.read().strip()
