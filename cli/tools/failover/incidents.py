@@ -1,73 +1,71 @@
-"""What clients did about failures: ejections, lost connections, calls that moved. No I/O."""
+"""A timeline of the clients' reactions to failures, built from their log events (sans-I/O)."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-TOGETHER_SECONDS: Final = 2.0
-"""Equal incidents of one client within this time are told as one."""
+MERGE_SECONDS: Final = 2.0
+"""Identical incidents of one client are merged if they are at most this far apart."""
 
 
 @dataclass(frozen=True, slots=True)
 class Incident:
-    """Something that a client did, or noticed."""
+    """An event such as an ejection or a retry. The field names are part of the JSON output."""
 
     at: float
-    """In seconds since the load began."""
+    """The first occurrence, in seconds since the load started."""
     client: str
     what: str
     until: float = 0.0
+    """The last occurrence."""
     times: int = 1
 
     @property
-    def told(self) -> str:
-        """What, and how often."""
+    def description(self) -> str:
+        """The event, followed by its count if it repeated."""
         return self.what if self.times == 1 else f"{self.what} ({self.times} times)"
 
 
-def incident(at: float, client: str, event: str, facts: Mapping[str, Any]) -> Incident | None:
-    """Return what an event of a client means; None: nothing for this purpose."""
-    who = _short(facts.get("endpoint"))
+def from_event(at: float, client: str, event: str, fields: Mapping[str, Any]) -> Incident | None:
+    """Convert a log event to an incident, or return None if it is unrelated to failover."""
+    address = _address_of(fields.get("endpoint"))
     match event:
         case "endpoint_ejected":
-            why, _, _ = str(facts.get("why")).partition(": a call on ")  # which made it notice
-            what = f"{who} gets no calls: {why}"
+            # Drop the detail about the request that triggered the ejection.
+            reason, _, _ = str(fields.get("why")).partition(": a call on ")
+            what = f"{address} ejected: {reason}"
         case "endpoint_came_back":
-            what = f"{who} gets calls again"
+            what = f"{address} back in rotation"
         case "endpoint_disconnected":
-            what = f"{who} disconnected: {facts.get('reason')}"
+            what = f"{address} disconnected: {fields.get('reason')}"
         case "endpoint_failing":
-            what = f"{who} cannot be reached: {facts.get('reason')}"
+            what = f"{address} unreachable: {fields.get('reason')}"
         case "endpoint_connected":
-            what = f"{who} connected"
+            what = f"{address} connected"
         case "pin_changed":
-            what = f"all calls go to {_short(facts.get('to')) or 'no member'}"
+            what = f"pinned to {_address_of(fields.get('to')) or 'no member'}"
         case "call_moved":
-            what = f"call moved from {_short(facts.get('from'))} to {_short(facts.get('to'))}"
+            source, target = _address_of(fields.get("from")), _address_of(fields.get("to"))
+            what = f"request failed over from {source} to {target}"
         case _:
             return None
     return Incident(at, client, what, until=at)
 
 
-def _short(url: Any) -> str:
+def _address_of(url: Any) -> str:
     return urlsplit(str(url)).netloc or str(url) if url else ""
 
 
 def add(incidents: list[Incident], new: Incident) -> None:
-    """Add one, or count it with an equal one of a moment ago."""
+    """Append an incident, or merge it into a recent identical one."""
     for position in range(len(incidents) - 1, -1, -1):
         earlier = incidents[position]
-        if new.at - earlier.until > TOGETHER_SECONDS:
+        if new.at - earlier.until > MERGE_SECONDS:
             break
         if (earlier.client, earlier.what) == (new.client, new.what):
             incidents[position] = replace(earlier, until=new.at, times=earlier.times + 1)
             return
     incidents.append(new)
-
-
-def most_telling(incidents: Sequence[Incident], most: int) -> tuple[Sequence[Incident], int]:
-    """Return at most so many, from the beginning, and how many are left out."""
-    return incidents[:most], max(len(incidents) - most, 0)

@@ -1,4 +1,4 @@
-"""A run: a client for each balancer, the calls that they make, and what they log meanwhile."""
+"""The load of a failover run: one client per balancer, its requests and its log events."""
 
 from __future__ import annotations
 
@@ -19,51 +19,51 @@ from ....client.results import PutResult, RangeResult
 from ....client.runtime import events
 from ....loadgen.open_loop import OpenLoop
 from ....loadgen.stats import Call
-from .incidents import Incident, add, incident
+from .incidents import Incident, add, from_event
 
 READ, WRITE = "read", "write"
 VALUE: Final = b"v" * 64
-LEFT_SECONDS: Final = 120
-"""After a run its keys are deleted, or else expire in this time."""
+LEASE_MARGIN_SECONDS: Final = 120
+"""The time after a run at which its keys expire, in case the cleanup fails."""
 
 _balancer: ContextVar[str] = ContextVar("balancer")
-"""Whose client is at work: all tasks and callbacks of a client inherit it."""
+"""The balancer of the running client, which its tasks and callbacks inherit."""
 
 
-def told_whose(
+def create_labeled_task(
     loop: asyncio.AbstractEventLoop,
-    work: Any,  # a coroutine; the type of a task factory allows generators too, that of a task not
+    coroutine: Any,  # a task factory's type also allows generators, but Task's does not
     **options: Any,
 ) -> asyncio.Task[Any]:
-    """Make a task that knows its balancer, also in the empty context of a client's own tasks."""
+    """Create a task that inherits ``_balancer``, even if the client gives it an empty context."""
     if (context := options.get("context")) is not None:
         context.run(_balancer.set, _balancer.get(""))
-    return asyncio.Task(work, loop=loop, **options)
+    return asyncio.Task(coroutine, loop=loop, **options)
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What to do, for how long."""
+    """The parameters of a run."""
 
     balancers: Sequence[str]
     seconds: float
     rate: float
-    """Reads in a second, for each balancer; and as many writes."""
+    """Reads per second for each balancer. Writes, if enabled, use the same rate."""
     key: str
-    """What is read; writes have keys that begin with it."""
+    """The key to read, which is also the prefix of the written keys."""
     writes: bool
 
 
 @dataclass
 class Results:
-    """What has happened so far."""
+    """The measurements of a run, updated while it is in progress."""
 
     calls: dict[tuple[str, str], list[Call]] = field(default_factory=dict)
-    """By balancer and kind of call."""
+    """The finished requests, by balancer and by ``READ`` or ``WRITE``."""
     incidents: list[Incident] = field(default_factory=list)
     seconds: float = 0.0
     late_seconds: float = 0.0
-    """How late a call started, at most: then this machine was too busy."""
+    """The longest delay in starting a request. It is high if this machine was overloaded."""
 
 
 class Load:
@@ -75,32 +75,34 @@ class Load:
         self._configs = configs
         """The settings of each client, by balancer."""
         self._plan = plan
-        self._began = 0.0
+        self._started_at = 0.0
 
     async def run(self) -> Results:
-        """Connect, call until the time is over or ``stopped`` is set, and return the results."""
-        asyncio.get_running_loop().set_task_factory(told_whose)
+        """Connect, and send requests until the time is up or ``stopped`` is set."""
+        asyncio.get_running_loop().set_task_factory(create_labeled_task)
         async with AsyncExitStack() as closing:
-            closing.enter_context(self._incidents_noted())
+            closing.enter_context(self._recording_incidents())
             clients = {}
             for name in self._plan.balancers:
-                etcd = await asyncio.create_task(self._connected(name))  # in a context of its own
+                etcd = await asyncio.create_task(self._connect(name))  # in a separate context
                 closing.push_async_callback(etcd.close)
                 clients[name] = etcd
             lease = 0
             if self._plan.writes:
                 first = next(iter(clients.values()))
-                lease = (await first.leases.grant(round(self._plan.seconds) + LEFT_SECONDS)).id
+                lease = (
+                    await first.leases.grant(round(self._plan.seconds) + LEASE_MARGIN_SECONDS)
+                ).id
                 closing.push_async_callback(self._clean_up, first, lease)
             loops = {name: [*self._loops(name, etcd, lease)] for name, etcd in clients.items()}
-            self._began = time.monotonic()
-            await self._until_stopped(asyncio.create_task(self._call(loops)))
+            self._started_at = time.monotonic()
+            await self._until_stopped(asyncio.create_task(self._send_requests(loops)))
             self.results.seconds = self.now
             self.results.late_seconds = max(each.late_seconds for each in chain(*loops.values()))
         return self.results
 
     async def _until_stopped(self, calls: asyncio.Task[None]) -> None:
-        """Wait for the answers to all calls, or until ``stopped`` is set."""
+        """Wait for all responses, or cancel the requests once ``stopped`` is set."""
         stopping = asyncio.ensure_future(self.stopped.wait())
         try:
             await asyncio.wait({calls, stopping}, return_when=asyncio.FIRST_COMPLETED)
@@ -111,17 +113,17 @@ class Load:
             await calls
 
     async def _clean_up(self, etcd: AsyncClient, lease: int) -> None:
-        """Revoke the lease, and so delete what was written; else both end by themselves."""
+        """Revoke the lease to delete the written keys. If that fails, the lease expires."""
         with suppress(EtcdError):
             await etcd.leases.revoke(lease)
 
     @property
     def now(self) -> float:
-        """Seconds since the load began."""
-        return time.monotonic() - self._began if self._began else 0.0
+        """The seconds since the load started, or 0 while the clients are connecting."""
+        return time.monotonic() - self._started_at if self._started_at else 0.0
 
-    async def _connected(self, balancer: str) -> AsyncClient:
-        """Return a client that is connected. Raises what its first read raises."""
+    async def _connect(self, balancer: str) -> AsyncClient:
+        """Create a client and check it with a read, whose error propagates."""
         _balancer.set(balancer)
         etcd = AsyncClient(config=self._configs[balancer])
         try:
@@ -132,7 +134,7 @@ class Load:
         return etcd
 
     def _loops(self, balancer: str, etcd: AsyncClient, lease: int) -> Iterator[OpenLoop]:
-        """Yield a loop for each kind of call."""
+        """Yield the read loop, and the write loop if writes are enabled."""
 
         async def read(_number: int) -> str:
             return _member_of(await etcd.range(self._plan.key))
@@ -147,18 +149,20 @@ class Load:
             self.results.calls[balancer, kind] = loop.calls
             yield loop
 
-    async def _call(self, loops: Mapping[str, Sequence[OpenLoop]]) -> None:
-        """Make the calls of all balancers, and wait for their answers."""
+    async def _send_requests(self, loops: Mapping[str, Sequence[OpenLoop]]) -> None:
+        """Send the requests of all balancers, and wait for the responses."""
         async with asyncio.TaskGroup() as running:
-            for balancer, own in loops.items():
+            for balancer, client_loops in loops.items():
                 _balancer.set(balancer)
-                for loop in own:
-                    running.create_task(loop.run(self._began, self._plan.seconds, self.stopped))
+                for loop in client_loops:
+                    running.create_task(
+                        loop.run(self._started_at, self._plan.seconds, self.stopped)
+                    )
 
     @contextmanager
-    def _incidents_noted(self) -> Iterator[None]:
-        """Note what the clients log."""
-        handler = _Noting(self)
+    def _recording_incidents(self) -> Iterator[None]:
+        """Record the clients' log events as incidents while the block runs."""
+        handler = _IncidentHandler(self)
         log = logging.getLogger(events.NAME)
         level, propagate = log.level, log.propagate
         log.setLevel(logging.INFO)
@@ -173,19 +177,19 @@ class Load:
             log.propagate = propagate
 
 
-class _Noting(logging.Handler):
+class _IncidentHandler(logging.Handler):
     def __init__(self, load: Load) -> None:
         super().__init__()
         self._load = load
 
     def emit(self, record: logging.LogRecord) -> None:
         name = str(getattr(record, "event", ""))
-        if not self._load.now:  # the connections before the load
+        if not self._load.now:  # ignore the initial connections
             return
-        found = incident(self._load.now, _balancer.get(""), name, vars(record))
+        found = from_event(self._load.now, _balancer.get(""), name, vars(record))
         if found is not None:
             add(self._load.results.incidents, found)
 
 
-def _member_of(answer: RangeResult | PutResult) -> str:
-    return f"{answer.header.member_id:x}"
+def _member_of(response: RangeResult | PutResult) -> str:
+    return f"{response.header.member_id:x}"

@@ -1,4 +1,4 @@
-"""``pinwheel failover``: what came of many calls, and a run against a member."""
+"""``pinwheel failover``: statistics, events, and a run against a member."""
 
 import asyncio
 import time
@@ -9,15 +9,15 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.cli.tools.failover import load
-from etcd_pinwheel.cli.tools.failover.command import _end, live_line
-from etcd_pinwheel.cli.tools.failover.incidents import add, incident, most_telling
-from etcd_pinwheel.cli.tools.failover.load import READ, WRITE, Plan, Results, told_whose
+from etcd_pinwheel.cli.tools.failover.command import _stop, progress_line
+from etcd_pinwheel.cli.tools.failover.incidents import add, from_event
+from etcd_pinwheel.cli.tools.failover.load import READ, WRITE, Plan, Results, create_labeled_task
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.loadgen.open_loop import OpenLoop
 from etcd_pinwheel.loadgen.stats import Call, cut_short, figures
 
 
-def test_figures():
+def test_statistics():
     calls = [Call(0, 0.01), Call(1, 1.5), Call(2, 3, "TimedOut"), Call(3, 3.02)]
     found = figures(calls, seconds=4)
     assert (found.calls, found.failed, found.slow) == (4, 1, 1)
@@ -27,12 +27,12 @@ def test_figures():
     assert found.errors == {"TimedOut": 1}
 
 
-def test_figures_without_a_success():
+def test_statistics_without_a_success():
     found = figures([Call(0, 1, "NotSent")], seconds=4)
     assert (found.p50_ms, found.longest_gap_ms) == (None, 4000)
 
 
-def test_what_counts_of_calls_that_ctrl_c_has_cancelled():
+def test_a_canceled_request_fails_only_if_it_was_already_slow():
     assert cut_short(due=9.0, now=9.1) is None
     assert cut_short(due=5.0, now=9.0) == Call(5.0, 9.0, "Unanswered")
 
@@ -43,81 +43,84 @@ class Run:
     stopped: asyncio.Event = field(default_factory=asyncio.Event)
 
 
-def test_ctrl_c_ends_the_calls_or_else_the_attempt_to_connect():
+def test_ctrl_c_stops_the_load_or_interrupts_the_setup():
     with pytest.raises(KeyboardInterrupt):
-        _end(Run(now=0.0), KeyboardInterrupt)
+        _stop(Run(now=0.0), KeyboardInterrupt)
     run = Run(now=3.0)
-    _end(run, KeyboardInterrupt)
+    _stop(run, KeyboardInterrupt)
     assert run.stopped.is_set()
 
 
 async def test_ctrl_c_waits_for_the_calls_of_every_balancer():
-    begun = asyncio.Barrier(3)
+    started = asyncio.Barrier(3)
 
-    def never_answered(turns):
+    def hanging_loop(turns):
         async def call(_number):
             try:
-                await begun.wait()
+                await started.wait()
                 await asyncio.Event().wait()
             finally:
-                for _ in range(turns):  # some calls take longer than others to end
+                for _ in range(turns):  # some calls take longer than others to cancel
                     await asyncio.sleep(0)
 
         return OpenLoop(call, every_seconds=1)
 
-    loops = {"round_robin": [never_answered(0)], "health_aware": [never_answered(9)]}
+    loops = {"round_robin": [hanging_loop(0)], "health_aware": [hanging_loop(9)]}
     run = load.Load({}, Plan(tuple(loops), seconds=1, rate=1, key="", writes=False))
-    run._began = time.monotonic() - 10
-    calls = asyncio.create_task(run._call(loops))
-    await begun.wait()
+    run._started_at = time.monotonic() - 10
+    calls = asyncio.create_task(run._send_requests(loops))
+    await started.wait()
     run.stopped.set()
     await run._until_stopped(calls)
     assert [each.error for (loop,) in loops.values() for each in loop.calls] == ["Unanswered"] * 2
 
 
-def test_a_clients_own_tasks_tell_whose_they_are():
+def test_a_task_with_an_empty_context_inherits_the_balancer():
     async def balancer_in_a_task():
         loop = asyncio.get_running_loop()
-        loop.set_task_factory(told_whose)
+        loop.set_task_factory(create_labeled_task)
         load._balancer.set("round_robin")
-        return await loop.create_task(whose(), context=Context())
+        return await loop.create_task(current_balancer(), context=Context())
 
-    async def whose():
+    async def current_balancer():
         return load._balancer.get()
 
     assert asyncio.run(balancer_in_a_task()) == "round_robin"
 
 
-def test_equal_incidents_are_told_as_one():
+def test_identical_incidents_are_merged():
     found = []
     moved = {"from": "http://10.0.0.1:2379", "to": "http://10.0.0.2:2379"}
     for at in (1.0, 1.5, 3.0, 9.0):
-        add(found, incident(at, "round_robin", "call_moved", moved))
-        add(found, incident(at, "health_aware", "call_moved", moved))
+        add(found, from_event(at, "round_robin", "call_moved", moved))
+        add(found, from_event(at, "health_aware", "call_moved", moved))
     assert [(each.at, each.times) for each in found] == [(1.0, 3), (1.0, 3), (9.0, 1), (9.0, 1)]
-    assert found[0].told == "call moved from 10.0.0.1:2379 to 10.0.0.2:2379 (3 times)"
-    assert most_telling(found, 1) == (found[:1], 3)
+    assert (
+        found[0].description == "request failed over from 10.0.0.1:2379 to 10.0.0.2:2379 (3 times)"
+    )
 
 
-def test_why_an_endpoint_gets_no_calls():
+def test_an_ejection_shows_its_reason():
     why = "silent for 0.26 s: a call on http://10.0.0.2:2379 ended: answered"
-    told = incident(1.0, "x", "endpoint_ejected", {"endpoint": "http://10.0.0.1:2379", "why": why})
-    assert told.what == "10.0.0.1:2379 gets no calls: silent for 0.26 s"
+    ejection = from_event(
+        1.0, "x", "endpoint_ejected", {"endpoint": "http://10.0.0.1:2379", "why": why}
+    )
+    assert ejection.what == "10.0.0.1:2379 ejected: silent for 0.26 s"
 
 
-def test_events_that_say_nothing_about_failures():
-    assert incident(1.0, "round_robin", "endpoint_health_changed", {}) is None
+def test_unrelated_events_are_ignored():
+    assert from_event(1.0, "round_robin", "endpoint_health_changed", {}) is None
 
 
-def test_the_live_line():
+def test_the_progress_line():
     calls = [Call(0, 0.1), Call(0, 1, "TimedOut")]
     results = Results({("round_robin", READ): calls, ("round_robin", WRITE): calls[:1]})
-    assert live_line(results, 4.2, 30) == "  4 of 30 s  round_robin 1 of 3 failed"
+    assert progress_line(results, 4.2, 30) == "  4 of 30 s  round_robin 1 of 3 failed"
 
 
 @pytest.mark.parametrize("flags", [[], ["--writes"]])
-def test_a_run(pinwheel, etcd_member, monkeypatch, flags):
-    monkeypatch.setattr(events, "_throttle", events._throttle)  # to have it back afterwards
+def test_a_run_leaves_no_keys_or_leases(pinwheel, etcd_member, monkeypatch, flags):
+    monkeypatch.setattr(events, "_throttle", events._throttle)  # restored after the test
     short = ("--for", "500ms", "--rate", 20, "-w", "json", *flags)
     found = pinwheel("failover", "--balancer", "round_robin", *short).json
     assert [each["calls"] for each in found["balancers"]] == [10] * (1 + len(flags))
@@ -127,22 +130,22 @@ def test_a_run(pinwheel, etcd_member, monkeypatch, flags):
         assert not etcd.leases.list()
 
 
-def test_a_cluster_that_does_not_answer(pinwheel):
+def test_an_unreachable_cluster(pinwheel):
     ended = pinwheel("failover", "--endpoints", "127.0.0.1:1", "--command-timeout", "100ms")
     assert ended.code == 1
-    assert "'pinwheel doctor' says more" in ended.err
+    assert "run 'pinwheel doctor' for details" in ended.err
 
 
 @pytest.mark.parametrize(
     ("flags", "problem"),
     [
-        (["--for", "5h"], "--for: up to 1h"),
-        (["--rate", "1e9"], "--rate: up to 500"),
+        (["--for", "5h"], "at most 1h; got 18000s"),
+        (["--rate", "1e9"], "at most 500; got 1e+09"),
         (["--balancer", "nope"], "nope"),
         (["-w", "fields"], "must be simple, table or json"),
     ],
 )
-def test_bad_flags(pinwheel, flags, problem):
+def test_invalid_flags_are_rejected(pinwheel, flags, problem):
     ended = pinwheel("failover", *flags)
     assert ended.code
     assert problem in ended.err
