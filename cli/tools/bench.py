@@ -41,7 +41,7 @@ def bench() -> None:
     "faults",
     multiple=True,
     metavar="NAME",
-    help="Fault to inject. Repeatable.  [default: hang, partition, kill-leader]",
+    help="Fault from the list below. Repeatable.  [default: hang, partition, kill-leader]",
 )
 @click.option(
     "--balancer",

@@ -71,7 +71,7 @@ class Cluster:
         reason = NotYet("no member has started")
         for voter in self.voters:
             try:
-                self.members = self.ask(voter, rpcs.CLUSTER_MEMBER_LIST, _LIST).members
+                self.members = self.send(voter, rpcs.CLUSTER_MEMBER_LIST, _LIST).members
                 return
             except NotYet as not_yet:
                 reason = not_yet
@@ -90,7 +90,7 @@ class Cluster:
     def health(self) -> Health:
         """Fetch the status of every started member. Raise ``NotYet`` if any is unhealthy."""
         started = [member for member in self.members if member.name]
-        statuses = self._of_each(started, rpcs.MAINTENANCE_STATUS, pb.StatusRequest())
+        statuses = self._send_to_all(started, rpcs.MAINTENANCE_STATUS, pb.StatusRequest())
         leaders = {status.leader for status in statuses.values()}
         leader = next((member for member in started if {member.ID} == leaders), None)
         if leader is None:
@@ -107,7 +107,7 @@ class Cluster:
         The leader's own check is weaker. It promotes a learner that has 90% of the log, even if
         that learner is still converting a snapshot.
         """
-        status = self.ask(learner, rpcs.MAINTENANCE_STATUS, pb.StatusRequest())
+        status = self.send(learner, rpcs.MAINTENANCE_STATUS, pb.StatusRequest())
         behind = health.statuses[health.leader.ID].raftIndex - status.raftAppliedIndex
         if behind > 0:
             raise NotYet(f"{learner.name} is {behind} entries behind")
@@ -118,7 +118,9 @@ class Cluster:
         Such a member can still follow. As the leader, it could not renew leases for the clients of
         other members.
         """
-        if not any(map(_listens, learner.peerURLs)) and any(map(_listens, health.leader.peerURLs)):
+        if not any(map(_accepts_connections, learner.peerURLs)) and any(
+            map(_accepts_connections, health.leader.peerURLs)
+        ):
             raise NotYet(
                 f"{learner.name} is unreachable at {', '.join(learner.peerURLs)}; check its"
                 " --listen-peer-urls, or pass --no-peer-check if only members can connect there"
@@ -135,7 +137,7 @@ class Cluster:
         """
         revision = min(health.statuses[each.ID].header.revision for each in self.voters)
         request = pb.HashKVRequest(revision=revision)
-        found = self._of_each(self.voters, rpcs.MAINTENANCE_HASH_KV, request, HASH_SECONDS)
+        found = self._send_to_all(self.voters, rpcs.MAINTENANCE_HASH_KV, request, HASH_SECONDS)
         if len({each.compact_revision for each in found.values()}) > 1:
             raise NotYet("the members have compacted to different revisions")
         if len({each.hash for each in found.values()}) > 1:
@@ -153,7 +155,7 @@ class Cluster:
         voters = (member for member in self.members if member.name and not member.isLearner)
         return sorted(voters, key=lambda member: member.name)
 
-    def ask(
+    def send(
         self,
         member: pb.Member,
         rpc: Rpc[Request, Reply],
@@ -184,7 +186,7 @@ class Cluster:
             reason = f"{member.name} advertises {url}, but another {other} responds there"
         raise NotYet(reason)
 
-    def _of_each(
+    def _send_to_all(
         self,
         members: Sequence[pb.Member],
         rpc: Rpc[Request, Reply],
@@ -192,15 +194,15 @@ class Cluster:
         timeout_seconds: float | None = None,
     ) -> Mapping[int, Reply]:
         self._current_client()  # create the client before the threads share it
-        ask: Callable[..., Reply] = self.ask
+        send: Callable[..., Reply] = self.send
         with threads(len(members)) as pool:
-            asked = {
-                each.ID: pool.submit(ask, each, rpc, request, timeout_seconds) for each in members
+            futures = {
+                each.ID: pool.submit(send, each, rpc, request, timeout_seconds) for each in members
             }
-            return {member_id: future.result() for member_id, future in asked.items()}
+            return {member_id: future.result() for member_id, future in futures.items()}
 
 
-def _listens(peer_url: str) -> bool:
+def _accepts_connections(peer_url: str) -> bool:
     url = urlsplit(peer_url)
     if url.scheme in ("http", "https"):
         with suppress(OSError, ValueError):

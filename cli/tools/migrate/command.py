@@ -47,7 +47,7 @@ _RESUME: Final = "To resume, run the same command with --endpoints set to a rema
 @click.command(
     cls=Verb,
     short_help="Replace members one at a time, with no downtime.",
-    epilog=f"Example: pinwheel migrate a b {EXAMPLE}",
+    epilog=f"\b\nExample:\n  pinwheel migrate a b {EXAMPLE}",
 )
 @click.argument("old", nargs=-1, metavar="MEMBER...")
 @click.option(
@@ -63,14 +63,20 @@ _RESUME: Final = "To resume, run the same command with --endpoints set to a rema
     show_default=True,
     help="Timeout for each step, including the wait for you to start a member.",
 )
-@click.option("--hashes/--no-hashes", default=True, help="Compare the members' data between steps.")
 @click.option(
-    "--peer-check/--no-peer-check", default=True, help="Connect to each new member's peer URL."
+    "--hashes/--no-hashes",
+    default=True,
+    help="Compare the members' data between steps.  [default: on]",
+)
+@click.option(
+    "--peer-check/--no-peer-check",
+    default=True,
+    help="Check that each new member's peer URL accepts connections.  [default: on]",
 )
 @click.option(
     "--confirm/--no-confirm",
     default=None,
-    help="Wait for Enter before each removal. This is the default in a terminal.",
+    help="Wait for Enter before each removal.  [default: on in a terminal]",
 )
 @with_session
 def migrate(
@@ -83,7 +89,9 @@ def migrate(
     peer_check: bool,
     confirm: bool | None,
 ) -> None:
-    """Replace members, to move between etcd and the bundled server or to other machines.
+    """Replace members one at a time, with no downtime.
+
+    Use this command to move a cluster to other machines, or between etcd and the bundled server.
 
     For each member, the command adds a learner, waits for you to start it, promotes it and removes
     the old member. Removing a member cannot be undone. Every step requires all members to be
@@ -145,7 +153,7 @@ class Migration:
         """The step that was announced last."""
         self._since = time.monotonic()
         """When the migration last made progress."""
-        self._waits_for = ""
+        self._last_reason = ""
 
     def show_plan(self) -> None:
         """Print the remaining steps and the flags that must match."""
@@ -160,7 +168,7 @@ class Migration:
             self._check(self._cluster.health())
         except NotYet as reason:
             raise Failure(f"the cluster is not ready: {reason}") from None
-        self._say("Dry run. Nothing was changed.")
+        self._report("Dry run. Nothing was changed.")
 
     def run(self, timeout_seconds: float) -> None:
         """Execute the remaining steps. Raise ``Failure`` if a step exceeds ``timeout_seconds``."""
@@ -172,9 +180,9 @@ class Migration:
                 except NotYet as reason:
                     self._wait(str(reason), timeout_seconds)
         except KeyboardInterrupt:
-            self._say(f"Interrupted. {_RESUME}")
+            self._report(f"Interrupted. {_RESUME}")
             raise
-        self._say("Done. The endpoints are now:")
+        self._report("Done. The endpoints are now:")
         urls = (url for voter in self._cluster.voters for url in voter.clientURLs)
         self._out.line(one_line(",".join(urls)))
 
@@ -185,9 +193,9 @@ class Migration:
         if waited_seconds > timeout_seconds:
             raise Failure(f"timed out after {timeout_seconds:g} s: {reason}\n{_RESUME}")
         subject = "".join(each for each in reason if not each.isdigit())  # ignore changing counts
-        if waited_seconds > _QUIET_SECONDS and subject != self._waits_for:
-            self._waits_for = subject
-            self._say(f"Waiting: {reason}.")
+        if waited_seconds > _QUIET_SECONDS and subject != self._last_reason:
+            self._last_reason = subject
+            self._report(f"Waiting: {reason}.")
         time.sleep(_POLL_SECONDS)
 
     def _advance(self) -> bool:
@@ -206,7 +214,7 @@ class Migration:
         if step != self._step:
             if step.action in (Action.ADD, Action.MOVE_LEADER, Action.REMOVE):
                 self._check(health)
-            self._step, self._since, self._waits_for = step, time.monotonic(), ""
+            self._step, self._since, self._last_reason = step, time.monotonic(), ""
             self._announce(step, health)
         self._execute(step, health)
         return True
@@ -217,17 +225,17 @@ class Migration:
         old, new = replacement.old_in(members), replacement.new_in(members)
         assert old is not None
         assert new is not None
-        self._say(
+        self._report(
             f"{new.name} is now a voter. Add its endpoint to your applications before {old.name} is"
             f" removed: {', '.join(new.clientURLs)}"
         )
         for warning in removal_warnings(old, members, health.statuses):
-            self._say(warning)
+            self._report(warning)
         if self._confirm:
             if (remaining := len(self._cluster.voters) - 1) % 2 == 0:
-                self._say(f"Removing {old.name} leaves an even number of voters: {remaining}.")
+                self._report(f"Removing {old.name} leaves an even number of voters: {remaining}.")
             prompt = f"Press Enter to remove {old.name}, or Ctrl-C to stop."
-            if not wait_for_enter(lambda: self._say(prompt)):
+            if not wait_for_enter(lambda: self._report(prompt)):
                 raise Failure(f"the removal of {old.name} was not confirmed\n{_RESUME}")
         self._handed_over.add(replacement)
         self._since = time.monotonic()
@@ -239,7 +247,7 @@ class Migration:
         if self._with_hashes:
             same = f", with the same data at revision {cluster.compare(health)}"
         names = ", ".join(each.name for each in cluster.voters)
-        self._say(f"Healthy: {names}{same}; the leader is {health.leader.name}.")
+        self._report(f"Healthy: {names}{same}; the leader is {health.leader.name}.")
 
     def _announce(self, step: Step, health: Health) -> None:
         old, new = step.of.old, step.of.name
@@ -250,7 +258,7 @@ class Migration:
             Action.MOVE_LEADER: f"Moving leadership from {old} to {new}.",
             Action.REMOVE: f"Removing {old}. It will shut down; do not restart it.",
         }
-        self._say(texts[step.action])
+        self._report(texts[step.action])
         members = self._cluster.members
         if step.action is Action.AWAIT_START and (added := step.of.new_in(members)):
             urls = ",".join(step.of.peer_urls)
@@ -261,18 +269,20 @@ class Migration:
         old, new = step.of.old_in(cluster.members), step.of.new_in(cluster.members)
         if new is None:
             added = pb.MemberAddRequest(peerURLs=step.of.peer_urls, isLearner=True)
-            cluster.ask(leader, rpcs.CLUSTER_MEMBER_ADD, added)
+            cluster.send(leader, rpcs.CLUSTER_MEMBER_ADD, added)
         elif step.action is Action.AWAIT_START:
             raise NotYet(f"{step.of.name} has not started")
         elif step.action is Action.PROMOTE:
             cluster.check_caught_up(new, health)
             if self._with_peer_check:
                 cluster.check_peer_urls(new, health)
-            cluster.ask(leader, rpcs.CLUSTER_MEMBER_PROMOTE, pb.MemberPromoteRequest(ID=new.ID))
+            cluster.send(leader, rpcs.CLUSTER_MEMBER_PROMOTE, pb.MemberPromoteRequest(ID=new.ID))
         elif step.action is Action.MOVE_LEADER:
-            cluster.ask(leader, rpcs.MAINTENANCE_MOVE_LEADER, pb.MoveLeaderRequest(targetID=new.ID))
+            cluster.send(
+                leader, rpcs.MAINTENANCE_MOVE_LEADER, pb.MoveLeaderRequest(targetID=new.ID)
+            )
         elif old is not None:
-            cluster.ask(leader, rpcs.CLUSTER_MEMBER_REMOVE, pb.MemberRemoveRequest(ID=old.ID))
+            cluster.send(leader, rpcs.CLUSTER_MEMBER_REMOVE, pb.MemberRemoveRequest(ID=old.ID))
 
-    def _say(self, text: str) -> None:
+    def _report(self, text: str) -> None:
         self._out.line("\n".join(wrap(text, f"{clock()}  ")))

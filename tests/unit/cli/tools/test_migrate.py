@@ -22,8 +22,8 @@ from etcd_pinwheel.protos.etcdserverpb import Member, StatusResponse
 PLAN = replacements(["a", "2"], "d=http://d:1,e=http://e:1, e=https://e:2,")
 
 
-def members(written):
-    """Each word is a member: its name, with ? if it has not started, with - if it is a learner."""
+def members(spec):
+    """Build one member per word. ``?`` marks an unstarted member, and ``-`` a learner."""
     return [
         Member(
             ID=ord(word[0]) - 96,
@@ -31,12 +31,12 @@ def members(written):
             peerURLs=[f"http://{word[0]}:1"],
             isLearner="-" in word,
         )
-        for word in written.split()
+        for word in spec.split()
     ]
 
 
 @pytest.mark.parametrize(
-    ("there", "leader", "expected"),
+    ("cluster", "leader", "expected"),
     [
         ("a b c", 1, (Action.ADD, "d")),
         ("a b c d?-", 1, (Action.AWAIT_START, "d")),
@@ -48,15 +48,15 @@ def members(written):
         ("c d e", 4, None),
     ],
 )
-def test_the_next_step_follows_from_the_members(there, leader, expected):
-    check_plan(PLAN, members(there))
-    check_size(PLAN, members(there))
-    step = next_step(PLAN, members(there), leader)
+def test_the_next_step_follows_from_the_members(cluster, leader, expected):
+    check_plan(PLAN, members(cluster))
+    check_size(PLAN, members(cluster))
+    step = next_step(PLAN, members(cluster), leader)
     assert (step and (step.action, step.of.name)) == expected
 
 
 @pytest.mark.parametrize(
-    ("old", "to", "there", "text"),
+    ("old", "to", "cluster", "text"),
     [
         ("", "", "a", "got 0 old and 0 new"),
         ("a b", "d=http://d:1", "a b", "got 2 old and 1 new"),
@@ -75,28 +75,28 @@ def test_the_next_step_follows_from_the_members(there, leader, expected):
         ("a", "b=http://b:1", "a b c", "b is already a voter, so removing a would leave 2"),
     ],
 )
-def test_a_plan_that_does_not_fit_is_refused(old, to, there, text):
+def test_an_invalid_plan_is_rejected(old, to, cluster, text):
     def check():
         plan = replacements(old.split(), to)
-        check_plan(plan, members(there))
-        check_size(plan, members(there))
+        check_plan(plan, members(cluster))
+        check_size(plan, members(cluster))
 
     with pytest.raises(Failure, match=text):
         check()
 
 
-def shown(there, versions):
+def plan_text(cluster, versions):
     statuses = {
         member.ID: StatusResponse(version=f"{version}.0", dbSizeQuota=8 << 30)
-        for member, version in zip(members(there), versions.split(), strict=False)
+        for member, version in zip(members(cluster), versions.split(), strict=False)
     }
-    lines = list(plan_lines(PLAN, members(there), statuses))
+    lines = list(plan_lines(PLAN, members(cluster), statuses))
     assert max(map(len, lines)) < 80
     return " ".join(" ".join(lines).split())
 
 
 def test_the_plan_lists_the_steps_in_order_and_the_flags_to_match():
-    text = shown("a b c", "3.7 3.7 3.7")
+    text = plan_text("a b c", "3.7 3.7 3.7")
     parts = (
         *("1. Add d", "start d", "Promote d", "endpoint of d", "5. Remove a"),
         *("Cannot be undone: a can only rejoin", "6. Add e", "Cannot be undone: b can only rejoin"),
@@ -106,13 +106,13 @@ def test_the_plan_lists_the_steps_in_order_and_the_flags_to_match():
 
 
 def test_the_plan_omits_completed_steps():
-    text = shown("b c d e-", "3.7 3.7 3.7 3.7")
+    text = plan_text("b c d e-", "3.7 3.7 3.7 3.7")
     assert "d has already replaced a. 1. Promote e" in text
     assert "--auth-token" not in text
 
 
 @pytest.mark.parametrize(
-    ("there", "versions", "expected"),
+    ("cluster", "versions", "expected"),
     [
         ("a b", "3.6 3.6", ["b 3.6"]),
         ("a b c", "3.5 3.6 3.7", ["a 3.5", "b 3.6"]),
@@ -121,13 +121,15 @@ def test_the_plan_omits_completed_steps():
         ("a b", "3.7 3.7", []),
     ],
 )
-def test_the_plan_says_when_the_cluster_version_rises(there, versions, expected):
-    found = re.findall(r"undone: (\w) is the last member on etcd (\d\.\d)", shown(there, versions))
+def test_the_plan_says_when_the_cluster_version_rises(cluster, versions, expected):
+    found = re.findall(
+        r"undone: (\w) is the last member on etcd (\d\.\d)", plan_text(cluster, versions)
+    )
     assert list(map(" ".join, found)) == expected
 
 
 def test_the_plan_warns_about_the_cluster_version_when_versions_are_unknown():
-    assert "raises the cluster version" in shown("a b", "")
+    assert "raises the cluster version" in plan_text("a b", "")
 
 
 @pytest.mark.parametrize(("typed", "is_confirmed"), [(b"\n", True), (b"\x04", False)])
