@@ -55,7 +55,7 @@ def bench() -> None:
     "--config", type=FILE, metavar="FILE", help="Use the client settings in this TOML file."
 )
 @click.option("--etcd", type=FILE, help="Run this etcd binary instead of the bundled server.")
-@click.option("--repeats", default=1, metavar="N", show_default=True, help="Runs per fault.")
+@click.option("--repeats", default=1, metavar="COUNT", show_default=True, help="Runs per fault.")
 @click.option(
     "--output",
     type=click.Path(path_type=Path),
@@ -63,7 +63,7 @@ def bench() -> None:
     help="Directory for the chart and the JSON results.  [default: results/failover-<time>]",
 )
 @click.option(
-    "--claims", is_flag=True, help="Check the documented failover claims. Takes several minutes."
+    "--claims", is_flag=True, help="Test the documented claims about each policy. Takes minutes."
 )
 def failover(
     faults: tuple[str, ...],

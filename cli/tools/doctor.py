@@ -42,8 +42,8 @@ _INDENT: Final = " " * 9
 def doctor(session: Session, hashes: bool | None) -> int:
     """Diagnose problems with a cluster or the client settings.
 
-    Findings come with a suggested fix. The checks are read-only. They connect to every endpoint, and to the client URLs that the
-    members advertise.
+    Findings come with a suggested fix. The checks are read-only. They connect to every endpoint,
+    and to the client URLs that the members advertise.
 
     The exit code is 1 if there are problems or warnings, and 0 otherwise.
     """

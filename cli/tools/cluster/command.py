@@ -41,7 +41,11 @@ _FOREVER_SECONDS: Final = 1e8
     epilog="\b\nExample:\n  printf 'kill leader\\nput color blue\\n' | pinwheel cluster",
 )
 @click.option(
-    "--size", default=3, metavar="COUNT", show_default=True, help=f"Number of members, 1 to {MAX_SIZE}."
+    "--size",
+    default=3,
+    metavar="COUNT",
+    show_default=True,
+    help=f"Number of members, 1 to {MAX_SIZE}.",
 )
 @click.option("--etcd", metavar="PATH", help="Run this etcd binary instead of the bundled server.")
 @click.option(

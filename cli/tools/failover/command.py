@@ -54,7 +54,7 @@ MAX_LATE_SECONDS: Final = 0.1
 @click.option(
     "--rate",
     default=20.0,
-    metavar="N",
+    metavar="RATE",
     help=f"Reads per second for each balancer, up to {MAX_RATE:g}.  [default: 20]",
 )
 @click.option(
@@ -64,11 +64,14 @@ MAX_LATE_SECONDS: Final = 0.1
 def failover(
     session: Session, balancers: tuple[str, ...], seconds: float, rate: float, writes: bool
 ) -> None:
-    """Measure client failover on your cluster while you restart or partition a member.
+    """Measure client failover while you inject a fault.
 
-    Each balancer gets a separate client with your settings, which reads a nonexistent key at a
-    fixed rate. Nothing is written without --writes. A request counts as slow if it takes more than
-    250 ms. Press Ctrl-C to stop early and print the results so far.
+    Start the command against your cluster, then restart, pause or partition a member. Each balancer
+    gets a separate client with your settings, which reads a nonexistent key at a fixed rate.
+    Nothing is written without --writes.
+
+    A request counts as slow if it takes more than 250 ms. Press Ctrl-C to stop early and print the
+    results so far.
     """
     if not 0 < seconds <= MAX_SECONDS:
         raise BadArguments(f"--for must be more than 0s and at most 1h; got {seconds:g}s")
