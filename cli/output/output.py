@@ -173,11 +173,11 @@ class Output:
         if self.since("3.6"):
             for field in found:
                 if not isinstance(field[1], fields.Revision) or field[1]:
-                    self.line(fields.line(field, as_hex=self.as_hex))
+                    self.text(fields.line(field, as_hex=self.as_hex))
         else:
             for field in found:
                 if field[0] not in FIELDS_SINCE_3_6:
-                    self.line(fields.line(field))
+                    self.text(fields.line(field))
 
     def json(self, value: Any) -> None:
         """Write a value as one line of JSON."""

@@ -14,6 +14,7 @@ import pytest
 from etcd_pinwheel import Client, cli
 from etcd_pinwheel.cli import __main__, passwords, program
 from etcd_pinwheel.cli.exits import Failure
+from etcd_pinwheel.cli.output.fields import Bare
 from etcd_pinwheel.cli.output.logs import enable_debug_logs
 from etcd_pinwheel.cli.output.output import FORMATS, Output
 from etcd_pinwheel.cli.output.progress import Progress
@@ -86,6 +87,16 @@ def test_commands_in_every_format(open_terminal):
         assert listed["name"] == UNTRUSTED
         assert "title" in shown_by("migrate", "nobody", "--to=d=http://127.0.0.1:1")
         assert "title" in shown_by("get", f"--{UNTRUSTED}")
+
+
+def test_multiline_text_on_a_terminal(open_terminal):
+    """Only values and the program's own text, such as a member's log, keep their newlines."""
+    terminal, out = open_terminal(), Output()
+    out.line("a\x1b\n\tb")
+    out.data(b"a\x1b\n\tb")
+    assert terminal.take() == "a\\x1b\n\tb\n" * 2
+    out.fields([("Errors", Bare(UNTRUSTED))])
+    assert terminal.take() == f'"Errors" : {ESCAPED}\n'
 
 
 def test_pipes_get_the_exact_bytes(capfdbinary):
