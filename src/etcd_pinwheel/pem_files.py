@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import re
 import ssl
-import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -185,6 +184,8 @@ def key_file(secret: bytes) -> Iterator[str]:
             file.write(secret)
             yield f"/proc/self/fd/{file.fileno()}"
     else:
+        import tempfile  # slow to import, and rarely needed
+
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder, "key")
             path.write_bytes(secret)
