@@ -1,4 +1,4 @@
-"""The client's settings that etcdctl's flags about the connection stand for."""
+"""Translation of etcdctl's connection flags into client settings."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ..client.config import Config
 from ..client.config_sources.srv import dns_resolver, srv_names
 from ..client.endpoints import Endpoint, Tls, is_connection_url, split_endpoints
 
-_NAMES: Final = {
+_SETTING_BY_FLAG: Final = {
     "command_timeout": "timeout",
     "dial_timeout": "connect_timeout",
     "keepalive_timeout": "keepalive_timeout",
@@ -19,18 +19,18 @@ _NAMES: Final = {
     "discovery_srv": "discovery_srv",
     "discovery_srv_name": "discovery_srv_name",
 }
-_TLS_NAMES: Final = {"cacert": "ca", "cert": "cert", "key": "key"}
+_TLS_SETTING_BY_FLAG: Final = {"cacert": "ca", "cert": "cert", "key": "key"}
 
-SHORTEST_KEEPALIVE_SECONDS: Final = 10.0
-"""What grpc makes of shorter ones, etcdctl's default of 2 seconds included."""
+MIN_KEEPALIVE_SECONDS: Final = 10.0
+"""gRPC raises shorter keepalive intervals to this value, including etcdctl's default of 2 s."""
 
 
 def settings_of(flags: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the client's settings that these flags stand for."""
-    settings = _renamed(flags, _NAMES)
+    """Return the client settings for the given flags."""
+    settings = _renamed(flags, _SETTING_BY_FLAG)
     if (seconds := flags.get("keepalive_time")) is not None:
-        settings["keepalive_time"] = max(seconds, SHORTEST_KEEPALIVE_SECONDS) if seconds else None
-    tls = _renamed(flags, _TLS_NAMES)
+        settings["keepalive_time"] = max(seconds, MIN_KEEPALIVE_SECONDS) if seconds else None
+    tls = _renamed(flags, _TLS_SETTING_BY_FLAG)
     if not flags.get("endpoints"):
         return settings | tls
     if is_connection_url(flags["endpoints"]):
@@ -40,9 +40,9 @@ def settings_of(flags: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def with_tls(config: Config, flags: Mapping[str, Any]) -> Config:
-    """Return settings with TLS for addresses without a scheme, if a flag asks for it.
+    """Enable TLS for the endpoints without a scheme, if a flag implies TLS.
 
-    The addresses may be from elsewhere: a variable of the client's, its file, or the usual one.
+    This also applies to endpoints from the environment or a configuration file, and to the default.
     """
     if not (flags.get("insecure_skip_tls_verify") or flags.get("insecure_transport") is False):
         return config
@@ -54,7 +54,7 @@ def with_tls(config: Config, flags: Mapping[str, Any]) -> Config:
 
 
 def with_secure_discovery(config: Config) -> Config:
-    """Return settings that take only those addresses from DNS that have TLS."""
+    """Restrict DNS discovery to the SRV records of TLS endpoints."""
     if config.discovery_srv is None:
         return config
     resolve = config.srv_resolver or dns_resolver(config.connect_timeout)
@@ -67,5 +67,5 @@ def _renamed(flags: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, An
 
 
 def _endpoint(url: str, tls: Tls | None) -> Endpoint:
-    """Return an endpoint. Its scheme decides about TLS; without one, the other flags do."""
+    """Build an endpoint. Its scheme selects TLS or plaintext. Without a scheme, the flags do."""
     return Endpoint(url, None if url.startswith(("http://", "unix:")) else tls)

@@ -1,8 +1,7 @@
-"""Flags as etcdctl takes them: Go's spelling, and the flags that every command has.
+"""Go-style flag syntax and the global options, as in etcdctl.
 
-etcdctl accepts ``--prefix=true``, ``-w=json``, and the flags about the connection before or after
-the command. click does not by itself, so the commands here are of click's classes with
-:class:`GoFlags`.
+etcdctl accepts ``--prefix=true`` and ``-w=json``, and takes global options before or after the
+command. click does neither, so every command derives from :class:`GoFlags`.
 """
 
 from __future__ import annotations
@@ -19,16 +18,16 @@ from .exits import BadArguments
 from .output.releases import LATEST, RELEASES
 
 ETCDCTL: Final = "etcdctl"
-"""The name under which the program takes etcdctl's place."""
+"""The program name under which the CLI acts as a drop-in replacement for etcdctl."""
 
 if TYPE_CHECKING:
     _SecondsType = click.ParamType[float]
 else:
-    _SecondsType = click.ParamType  # older versions of click cannot be told the type
+    _SecondsType = click.ParamType  # not generic in older versions of click
 
 
 class Duration(_SecondsType):
-    """Go's durations, e.g. ``1m30s`` or ``500ms``, as seconds."""
+    """A Go duration such as ``1m30s`` or ``500ms``, converted to seconds."""
 
     name = "duration"
 
@@ -44,7 +43,7 @@ class Duration(_SecondsType):
         except ValueError:
             seconds = -1.0
         if seconds < 0:
-            self.fail(f"{value!r} is no duration: write it as 5s, 500ms or 1m30s", param, ctx)
+            self.fail(f"must be a duration such as 5s, 500ms or 1m30s; got {value!r}", param, ctx)
         return seconds
 
 
@@ -52,12 +51,12 @@ DURATION: Final = Duration()
 
 
 class Int64(IntParamType):
-    """A whole number as etcd has them, which Python's may exceed."""
+    """A signed 64-bit integer, as in etcd's API."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         number: int = super().convert(value, param, ctx)
         if not -(2**63) <= number < 2**63:
-            self.fail(f"{value} has more than 64 bits", param, ctx)
+            self.fail(f"must be a 64-bit integer; got {value}", param, ctx)
         return number
 
 
@@ -65,7 +64,7 @@ INT64: Final = Int64()
 
 
 class Size(IntParamType):
-    """The most bytes that a message may have; 0, as for etcdctl: any number."""
+    """A message size limit in bytes. As in etcdctl, 0 means no limit."""
 
     name = "size"
 
@@ -77,98 +76,132 @@ class Size(IntParamType):
 SIZE: Final = Size()
 
 FILE: Final = click.Path(readable=False)
-"""The path of a file or directory, for completion: the commands themselves look what is there."""
+"""A path, for shell completion. It is not validated, because each command does that itself."""
 
 
-def _formats(ctx: click.Context, param: click.Parameter, begun: str) -> list[str]:
+def _complete_format(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """Complete the name of an output format."""
     from .output.output import FORMATS
 
-    return [each for each in FORMATS if each.startswith(begun)]
+    return [each for each in FORMATS if each.startswith(incomplete)]
 
 
 def completing(*words: str) -> Callable[[click.Context, click.Parameter, str], list[str]]:
-    """Return what completes a value that is one of these words."""
-    return lambda ctx, param, begun: [each for each in words if each.startswith(begun)]
+    """Return a shell completion callback that offers these words."""
+    return lambda ctx, param, incomplete: [each for each in words if each.startswith(incomplete)]
 
 
 _flag = partial(click.Option, is_flag=True)
 _option = partial(click.Option, type=str)
-_file = partial(click.Option, type=FILE)
+_file = partial(click.Option, type=FILE, metavar="FILE")
+_duration = partial(click.Option, type=DURATION)
+_size = partial(click.Option, type=SIZE, metavar="BYTES")
 
 
-def _joined(ctx: click.Context, param: click.Parameter, lists: Sequence[str]) -> str | None:
-    """Join lists that were given one by one, each after the flag's name."""
+def _join_repeated(ctx: click.Context, param: click.Parameter, lists: Sequence[str]) -> str | None:
+    """Join the values of a repeated flag into one comma-separated list."""
     return ",".join(lists) or None
 
 
 def connection_flags() -> list[click.Option]:
-    """Return the flags that every command has; a variable ``ETCDCTL_<FLAG>`` sets them, too."""
-    made = [
-        _option(
-            ["--endpoints"],
-            multiple=True,
-            callback=_joined,
-            help="Comma-separated client addresses, or an etcd:// connection URL.",
-        ),
-        _file(["--config"], help="A TOML file with the client's settings."),
-        _file(["--cacert"], help="The certificate authorities to trust, a PEM file."),
-        _file(["--cert"], help="The client's certificate, a PEM file."),
-        _file(["--key"], help="Its key, a PEM file."),
-        _flag(
-            ["--insecure-skip-tls-verify"],
-            help="Trust the servers' certificates unchecked: for tests only.",
-        ),
-        _flag(["--insecure-transport"], help="=false: with TLS, also without a certificate."),
-        _option(["--user"], help="The user, as name or name:password; else the password is asked."),
-        _option(["--password"], help="The user's password."),
-        _option(["--auth-jwt-token"], help="A ready token, in place of a user and a password."),
-        click.Option(["--command-timeout"], type=DURATION, help="For short commands.  [5s]"),
-        click.Option(["--dial-timeout"], type=DURATION, help="For a connection.  [3s]"),
-        click.Option(
-            ["--keepalive-time"], type=DURATION, help="How often to ping a member, from 10s on."
-        ),
-        click.Option(["--keepalive-timeout"], type=DURATION, help="For its answer.  [5s]"),
-        click.Option(["--max-request-bytes"], type=SIZE, help="The largest request to send."),
-        click.Option(["--max-recv-bytes"], type=SIZE, help="The largest answer to take."),
-        _option(["-d", "--discovery-srv"], help="The domain whose SRV records list the members."),
-        _option(["--discovery-srv-name"], help="The suffix of the service's name in them."),
-        _flag(["--insecure-discovery"], help="=false: use only those with TLS."),
-        _option(
-            ["-w", "--write-out"],
-            shell_complete=_formats,
-            help="The output format: simple, table, json, fields or protobuf.",
-        ),
-        _flag(["--hex"], help="Print keys, values and ids as hexadecimal numbers."),
-        click.Option(
-            ["--output-version"],
-            type=click.Choice(RELEASES),
-            help=f"Print what etcdctl of this release prints.  [{LATEST}]",
-        ),
-        _flag(["--debug"], help="Log what the client does."),
-    ]
-    for option in made:
+    """Return the global options. Each can also be set with an ``ETCDCTL_<FLAG>`` variable."""
+    options = [*_endpoint_options(), *_security_options(), *_limit_options(), *_output_options()]
+    for option in options:
         assert option.name is not None
         option.envvar = f"ETCDCTL_{option.name.upper()}"
         option.allow_from_autoenv = True
-    return made
+    return options
 
 
-_DENIED: Final = "etcd_pinwheel.denied"
+def _endpoint_options() -> list[click.Option]:
+    return [
+        _option(
+            ["--endpoints"],
+            multiple=True,
+            callback=_join_repeated,
+            metavar="URLS",
+            help="Comma-separated endpoints, or an etcd:// connection URL.",
+        ),
+        _file(["--config"], help="TOML file with the client configuration."),
+        _option(
+            ["-d", "--discovery-srv"],
+            metavar="DOMAIN",
+            help="Discover the endpoints from this domain's SRV records.",
+        ),
+        _option(["--discovery-srv-name"], metavar="NAME", help="Suffix of the SRV service name."),
+        _flag(["--insecure-discovery"], help="Set to false to discover only TLS endpoints."),
+    ]
+
+
+def _security_options() -> list[click.Option]:
+    return [
+        _file(["--cacert"], help="CA certificates to trust (PEM)."),
+        _file(["--cert"], help="Client certificate (PEM)."),
+        _file(["--key"], help="Private key of the client certificate (PEM)."),
+        _flag(
+            ["--insecure-skip-tls-verify"],
+            help="Do not verify server certificates. Use only for testing.",
+        ),
+        _flag(
+            ["--insecure-transport"],
+            help="Set to false to use TLS even without a certificate flag.",
+        ),
+        _option(
+            ["--user"],
+            metavar="NAME[:PASSWORD]",
+            help="User to log in as. Prompts for the password if none is given.",
+        ),
+        _option(["--password"], metavar="PASSWORD", help="Password for --user."),
+        _option(
+            ["--auth-jwt-token"], metavar="TOKEN", help="Pre-issued token to use instead of --user."
+        ),
+    ]
+
+
+def _limit_options() -> list[click.Option]:
+    return [
+        _duration(["--command-timeout"], help="Timeout for short commands.  [default: 5s]"),
+        _duration(["--dial-timeout"], help="Timeout for connecting.  [default: 3s]"),
+        _duration(["--keepalive-time"], help="Interval between keepalive pings, at least 10s."),
+        _duration(["--keepalive-timeout"], help="Timeout for a keepalive ping.  [default: 5s]"),
+        _size(["--max-request-bytes"], help="Maximum size of a request."),
+        _size(["--max-recv-bytes"], help="Maximum size of a response."),
+    ]
+
+
+def _output_options() -> list[click.Option]:
+    return [
+        _option(
+            ["-w", "--write-out"],
+            shell_complete=_complete_format,
+            metavar="FORMAT",
+            help="Output format: simple, table, json, fields or protobuf.",
+        ),
+        _flag(["--hex"], help="Print keys, values and IDs in hexadecimal."),
+        click.Option(
+            ["--output-version"],
+            type=click.Choice(RELEASES),
+            help=f"Match the output of this etcdctl release.  [default: {LATEST}]",
+        ),
+        _flag(["--debug"], help="Enable the client's debug log."),
+    ]
+
+
+_SET_TO_FALSE: Final = "etcd_pinwheel.set_to_false"
 _TYPED: Final = "etcd_pinwheel.typed"
-_INSTEAD_OF: Final = {
+_OVERRIDES: Final = {
     "user": "auth_jwt_token",
     "password": "auth_jwt_token",
     "endpoints": "discovery_srv",
     "discovery_srv": "endpoints",
 }
-"""Flags that exclude another one. A typed one counts, and not the variable of the other."""
+"""Mutually exclusive options. A key on the command line overrides its value's variable."""
 _CONNECTION: Final = connection_flags()
 _CONNECTION_NAMES: Final = frozenset(option.name for option in _CONNECTION)
 
 
 class GoFlags(click.Command):
-    """Reads flags in Go's spelling, and collects those about the connection for the session."""
+    """A command that accepts Go-style flags, and collects the global options for the session."""
 
     def get_params(self, ctx: click.Context) -> list[click.Parameter]:
         own = super().get_params(ctx)
@@ -178,51 +211,51 @@ class GoFlags(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         options = [each for each in self.get_params(ctx) if isinstance(each, click.Option)]
         is_group = isinstance(self, click.Group)
-        written, denied = as_click_writes(args, options, stops_at_command=is_group)
-        rest = super().parse_args(ctx, written)
-        for name in denied:
+        translated, false_flags = to_click_syntax(args, options, stops_at_command=is_group)
+        rest = super().parse_args(ctx, translated)
+        for name in false_flags:
             ctx.params[name] = False
-        ctx.meta[_DENIED] = denied
-        self._collect(ctx, denied)
+        ctx.meta[_SET_TO_FALSE] = false_flags
+        self._collect(ctx, false_flags)
         return rest
 
-    def _collect(self, ctx: click.Context, denied: Sequence[str]) -> None:
-        """Move the flags about the connection from the command's to the session's."""
+    def _collect(self, ctx: click.Context, false_flags: Sequence[str]) -> None:
+        """Move the global options from the command's parameters to the session's flags."""
         session_flags: dict[str, Any] = ctx.ensure_object(dict)
-        typed: set[str | None] = ctx.meta.setdefault(_TYPED, set())  # also before the command
+        typed: set[str | None] = ctx.meta.setdefault(_TYPED, set())  # shared with parent commands
         own = {param.name for param in self.params}
         for name in _CONNECTION_NAMES - own:
             value = ctx.params.pop(name, None)
             source = ctx.get_parameter_source(name or "")
-            if name in denied or source is ParameterSource.COMMANDLINE:
+            if name in false_flags or source is ParameterSource.COMMANDLINE:
                 session_flags[name or ""] = value
-                typed |= {name} if value else set()  # an empty one is a script's empty variable
+                typed |= {name} if value else set()  # a script may pass an unset variable
             elif source is ParameterSource.ENVIRONMENT:
                 session_flags.setdefault(name or "", value)
-        for name, other in _INSTEAD_OF.items():
+        for name, other in _OVERRIDES.items():
             if name in typed and other not in typed:
                 session_flags.pop(other, None)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Show the command's own flags; ``pinwheel --help`` has those of all commands."""
+        """Write the command's own options, and refer to ``pinwheel options`` for the others."""
         own = [each.get_help_record(ctx) for each in self.params if isinstance(each, click.Option)]
         if records := [record for record in own if record]:
             with formatter.section("Options"):
                 formatter.write_dl(records)
         name = ctx.find_root().info_name
         formatter.write_paragraph()
-        formatter.write_text(f"{name} --help lists the flags of all commands: --endpoints, ...")
+        formatter.write_text(f"Run '{name} options' for the global options, such as --endpoints.")
 
 
 def write_connection_flags(context: click.Context, formatter: click.HelpFormatter) -> None:
-    """Explain the flags that every command has."""
+    """Write the help section for the global options."""
     records = [option.get_help_record(context) for option in _CONNECTION]
-    with formatter.section("Flags of all commands, also as variables ETCDCTL_<FLAG>"):
+    with formatter.section("Global options (also read from ETCDCTL_<FLAG> variables)"):
         formatter.write_dl([record for record in records if record])
 
 
 def connection_flags_in(context: click.Context) -> list[str]:
-    """Return the names of the flags about the connection that a command line has."""
+    """Return the names of the global options on one command's command line."""
     return [
         option.opts[-1].lstrip("-")
         for option in _CONNECTION
@@ -231,41 +264,47 @@ def connection_flags_in(context: click.Context) -> list[str]:
 
 
 def typed_connection_flags(context: click.Context) -> set[str]:
-    """Return the parameter names of the connection flags typed before or after any command."""
+    """Return the parameter names of the global options typed before or after any command."""
     return set(context.meta.get(_TYPED, ()))
 
 
-def as_click_writes(
+def to_click_syntax(
     args: Sequence[str], options: Sequence[click.Option], *, stops_at_command: bool = False
 ) -> tuple[list[str], list[str]]:
-    """Translate ``--flag=true`` and ``-w=json``; return the names of flags that are ``=false``.
+    """Translate Go-style flags such as ``--flag=true`` and ``-w=json`` to click's syntax.
 
-    ``stops_at_command``: leave everything from the first argument on as it is.
+    Args:
+        args: The command line.
+        options: The options of the command.
+        stops_at_command: Whether to leave everything from the first positional argument unchanged.
+
+    Returns:
+        The translated command line, and the names of the flags that were set to false.
     """
     by_name = {name: option for option in options for name in option.opts}
-    written: list[str] = []
-    denied: list[str] = []
+    translated: list[str] = []
+    false_flags: list[str] = []
     is_value = False
     for at, word in enumerate(args):
         if is_value:  # a value such as a password may look like a flag
-            written.append(word)
+            translated.append(word)
             is_value = False
             continue
         if word == "--" or (stops_at_command and not word.startswith("-")):
-            return [*written, *args[at:]], denied
+            return [*translated, *args[at:]], false_flags
         name, equals, value = word.partition("=")
         option = by_name.get(name)
         if option is None:
-            written.append(word)
+            translated.append(word)
         elif not option.is_flag:
             is_value = not equals
-            written += [name, value] if equals and not name.startswith("--") else [word]
+            translated += [name, value] if equals and not name.startswith("--") else [word]
         elif not equals or _is_true(value, option):
-            written.append(name)
-            denied = [each for each in denied if each != option.name]  # the last use wins
+            translated.append(name)
+            false_flags = [each for each in false_flags if each != option.name]  # the last use wins
         else:
-            denied.append(option.name or "")
-    return written, denied
+            false_flags.append(option.name or "")
+    return translated, false_flags
 
 
 def _is_true(value: str, option: click.Option) -> bool:
@@ -274,22 +313,21 @@ def _is_true(value: str, option: click.Option) -> bool:
     try:
         return boolean(value)
     except ValueError:
-        told = f"{value!r} is neither true nor false"
-        raise click.BadParameter(told, param=option) from None
+        raise click.BadParameter(f"must be true or false; got {value!r}", param=option) from None
 
 
-def is_denied(name: str) -> bool:
-    """Return whether a flag of the present command was given, as ``=false``."""
-    return name in click.get_current_context().meta[_DENIED]
+def is_set_to_false(name: str) -> bool:
+    """Return whether a flag of the current command was explicitly set to false."""
+    return name in click.get_current_context().meta[_SET_TO_FALSE]
 
 
 def is_etcdctl() -> bool:
-    """Return whether the program was started under that name."""
+    """Return whether the program was started under the name ``etcdctl``."""
     return click.get_current_context().find_root().info_name == ETCDCTL
 
 
 class Verb(GoFlags):
-    """A command."""
+    """A command without subcommands."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         try:
@@ -297,14 +335,14 @@ class Verb(GoFlags):
         except click.NoSuchOption as error:
             if error.option_name.startswith("--"):
                 raise
-            told = "Write -- before arguments that begin with a dash."
-            raise click.UsageError(f"{error.format_message()} {told}", ctx) from None
+            hint = "Put -- before arguments that start with a dash."
+            raise click.UsageError(f"{error.format_message()} {hint}", ctx) from None
 
 
 class VerbWithCommand(GoFlags):
-    """A command that runs another one, given after ``--``, which it gets as ``command``.
+    """A command that runs an external program.
 
-    None: there is no ``--``.
+    The ``command`` parameter receives the words after ``--``, or None if there is no ``--``.
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -312,11 +350,11 @@ class VerbWithCommand(GoFlags):
         try:
             rest = super().parse_args(ctx, args[:at])
         except click.NoSuchOption as error:
-            told = f"{error.format_message()} Write -- before a command with flags."
-            raise click.UsageError(told, ctx) from None
+            message = f"{error.format_message()} Put -- before a command that has flags."
+            raise click.UsageError(message, ctx) from None
         ctx.params["command"] = tuple(args[at + 1 :]) if at < len(args) else None
         if ctx.params["command"] == () and not ctx.resilient_parsing:
-            raise BadArguments("there is no command after --")
+            raise BadArguments("expected a command after --")
         return rest
 
     def collect_usage_pieces(self, ctx: click.Context) -> list[str]:
@@ -324,13 +362,13 @@ class VerbWithCommand(GoFlags):
 
 
 class Verbs(GoFlags, click.Group):
-    """A command with commands of its own, such as ``member``."""
+    """A group of subcommands, such as ``member``."""
 
     command_class = Verb
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if not args and self.no_args_is_help and not ctx.resilient_parsing:
-            click.echo(ctx.get_help())  # click itself would end with exit code 2
+            click.echo(ctx.get_help())  # click would exit with code 2
             ctx.exit()
         return super().parse_args(ctx, args)
 
@@ -341,19 +379,19 @@ class Verbs(GoFlags, click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find a command by its name or, as etcdctl does, by a beginning that only it has."""
+        """Find a command by its name or, as in etcdctl, by a unique prefix."""
         word, *rest = args
         names = self.list_commands(ctx)
-        begun = [name for name in names if name.startswith(word)]
-        if word not in names and len(begun) != 1:
-            if ctx.resilient_parsing:  # a shell completes words: an error would be in its way
+        matches = [name for name in names if name.startswith(word)]
+        if word not in names and len(matches) != 1:
+            if ctx.resilient_parsing:  # an error would break shell completion
                 return None, None, rest
-            near = _near(word, names)
-            raise click.UsageError(f"unknown command {word!r} for {ctx.command_path!r}{near}")
-        return super().resolve_command(ctx, [word if word in names else begun[0], *rest])
+            hint = _suggestion(word, names)
+            raise click.UsageError(f"unknown command {word!r} for {ctx.command_path!r}{hint}")
+        return super().resolve_command(ctx, [word if word in names else matches[0], *rest])
 
 
-def _near(word: str, names: Sequence[str]) -> str:
+def _suggestion(word: str, names: Sequence[str]) -> str:
     from difflib import get_close_matches
 
     close = get_close_matches(word, names, n=1)

@@ -66,10 +66,10 @@ class Session:
             config = with_secure_discovery(config)
         if not self.flags.get("insecure_skip_tls_verify"):
             return config
-        from .trust import trusting_what_is_there
+        from .trust import pin_server_certificates
 
         requires_tls = self.flags.get("insecure_transport") is False
-        return trusting_what_is_there(config, may_lack_tls=not requires_tls)
+        return pin_server_certificates(config, may_lack_tls=not requires_tls)
 
     @cached_property
     def etcd(self) -> Client:

@@ -1,8 +1,8 @@
-"""``--insecure-skip-tls-verify``: trust whatever certificates the servers have now.
+"""``--insecure-skip-tls-verify``, implemented by pinning each server's current certificate.
 
-The client always checks certificates. So each server's is fetched first, and then exactly that one
-is trusted, under a name of its own: what is sent is encrypted, but an attacker who already sits
-between the two can read it.
+The client always verifies certificates. So the CLI first fetches each server's certificate, and
+then trusts exactly that certificate for one of the names in it. The traffic is encrypted, but a
+man in the middle who is already in place can read it.
 """
 
 from __future__ import annotations
@@ -22,55 +22,59 @@ from ..pem_files import key_file
 from .exits import Failure
 
 
-def trusting_what_is_there(config: Config, *, may_lack_tls: bool = False) -> Config:
-    """Return settings that trust the servers' certificates. Raises Failure if one is unusable.
+def pin_server_certificates(config: Config, *, may_lack_tls: bool = False) -> Config:
+    """Return a configuration that trusts the certificates that the servers present now.
 
-    ``may_lack_tls``: nobody has said that servers at addresses without a scheme have TLS.
+    Args:
+        config: The client configuration.
+        may_lack_tls: Whether an endpoint without a scheme may fall back to plaintext.
+
+    Raises:
+        Failure: A certificate is unusable, or the endpoints come from DNS discovery.
     """
     if config.discovery_srv is not None:
-        raise Failure("--insecure-skip-tls-verify needs the members' addresses in --endpoints")
-    with threads(len(config.endpoints)) as pool:  # each may let its caller wait
-        asked = pool.map(lambda each: _trusting(each, config, may_lack_tls), config.endpoints)
-        trusted = tuple(asked)
-    return replace(config, endpoints=trusted, ca=None, cert=None, key=None, server_name=None)
+        raise Failure("--insecure-skip-tls-verify requires --endpoints instead of DNS discovery")
+    with threads(len(config.endpoints)) as pool:  # in parallel, since each may time out
+        pinned = tuple(pool.map(lambda each: _pin(each, config, may_lack_tls), config.endpoints))
+    return replace(config, endpoints=pinned, ca=None, cert=None, key=None, server_name=None)
 
 
-def _trusting(endpoint: Endpoint, config: Config, may_lack_tls: bool) -> Endpoint:
+def _pin(endpoint: Endpoint, config: Config, may_lack_tls: bool) -> Endpoint:
     tls = config.tls_of(endpoint)
     if tls is None or endpoint.url.startswith("unixs:"):
         return endpoint
-    written = endpoint.url if endpoint.scheme_given else endpoint.target
+    address = endpoint.url if endpoint.scheme_given else endpoint.target
     try:
-        certificate = _certificate(endpoint, tls, config.connect_timeout)
-        described = _description(endpoint, tls, certificate, config.connect_timeout)
+        certificate = _fetch_certificate(endpoint, tls, config.connect_timeout)
+        fields = _fetch_fields(endpoint, tls, certificate, config.connect_timeout)
     except ssl.SSLCertVerificationError as error:
-        told = f"{endpoint.url}: even unchecked, its certificate cannot be used"
-        raise Failure(f"{told}: {error.verify_message}") from None
+        problem = f"{endpoint.url}: the certificate is unusable even without verification"
+        raise Failure(f"{problem}: {error.verify_message}") from None
     except _NoHandshake:
-        # A server with TLS that was only too busy gets no password in the open, either: the client
-        # makes no call before it has the server's HTTP/2 settings.
+        # If this was only a busy TLS server, no password is sent in plaintext, because the client
+        # waits for the server's HTTP/2 settings before its first call.
         if may_lack_tls and tls == Tls() and not endpoint.scheme_given:
-            return Endpoint(written)
-    except OSError:  # it is down, or its TLS is broken: the client will say so, or use another one
+            return Endpoint(address)
+    except OSError:  # the server is down or its TLS is broken; the client fails over or reports it
         pass
     else:
-        return Endpoint(written, replace(tls, ca=certificate, server_name=_name(described)))
-    return Endpoint(written, tls)
+        return Endpoint(address, replace(tls, ca=certificate, server_name=_valid_name(fields)))
+    return Endpoint(address, tls)
 
 
-def _certificate(endpoint: Endpoint, tls: Tls, seconds: float) -> bytes:
+def _fetch_certificate(endpoint: Endpoint, tls: Tls, timeout_seconds: float) -> bytes:
     context = _context(tls)
     context.verify_mode = ssl.CERT_NONE
-    with _connected(endpoint, context, seconds) as connection:
+    with _connect(endpoint, context, timeout_seconds) as connection:
         return ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True) or b"").encode()
 
 
-def _description(endpoint: Endpoint, tls: Tls, certificate: bytes, seconds: float) -> Any:
-    """Return what a certificate says; Python tells that only of one that it trusts."""
+def _fetch_fields(endpoint: Endpoint, tls: Tls, certificate: bytes, timeout_seconds: float) -> Any:
+    """Return a certificate's fields. The ssl module decodes only certificates that it trusts."""
     context = _context(tls)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.load_verify_locations(cadata=certificate.decode())
-    with _connected(endpoint, context, seconds) as connection:
+    with _connect(endpoint, context, timeout_seconds) as connection:
         return connection.getpeercert()
 
 
@@ -87,33 +91,35 @@ def _context(tls: Tls) -> ssl.SSLContext:
 
 
 class _NoHandshake(Exception):
-    """Something accepts connections, and has shown no sign of TLS."""
+    """A server that accepts connections but shows no sign of TLS."""
 
 
-def _connected(endpoint: Endpoint, context: ssl.SSLContext, seconds: float) -> ssl.SSLSocket:
-    """Connect with TLS. Raises OSError, and _NoHandshake if there may be no TLS."""
+def _connect(endpoint: Endpoint, context: ssl.SSLContext, timeout_seconds: float) -> ssl.SSLSocket:
+    """Connect with TLS. Raises OSError, or _NoHandshake if the server may be plaintext."""
     host, _, port = endpoint.target.rpartition(":")
     host = host.strip("[]")
-    plain = socket.create_connection((host, int(port)), seconds)
+    plain = socket.create_connection((host, int(port)), timeout_seconds)
     try:
         return context.wrap_socket(plain, server_hostname=host)
     except BaseException as error:
         plain.close()
-        if _shows_no_tls(error):
+        if _suggests_plaintext(error):
             raise _NoHandshake from error
         raise
 
 
-def _shows_no_tls(error: BaseException) -> bool:
-    """Return whether a handshake failed so that there may be no TLS: never after an alert."""
+def _suggests_plaintext(error: BaseException) -> bool:
+    """Return whether a handshake error suggests a plaintext server. A TLS alert never does."""
     if isinstance(error, ssl.SSLError):
         return isinstance(error, ssl.SSLEOFError) or error.reason == "WRONG_VERSION_NUMBER"
     return isinstance(error, ConnectionError | TimeoutError)
 
 
-def _name(described: Any) -> str:
+def _valid_name(fields: Any) -> str:
     """Return a name that the certificate is valid for."""
-    for kind, name in described.get("subjectAltName", ()):
+    for kind, name in fields.get("subjectAltName", ()):
         if kind in ("DNS", "IP Address"):
             return str(name).replace("*", "any", 1)
-    raise Failure("--insecure-skip-tls-verify: the server's certificate names no host")
+    raise Failure(
+        "--insecure-skip-tls-verify: the server's certificate has no DNS name or IP address"
+    )

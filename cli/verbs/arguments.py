@@ -1,4 +1,4 @@
-"""Arguments that many commands take."""
+"""Parsing and validation of the arguments that several commands share."""
 
 from __future__ import annotations
 
@@ -19,14 +19,15 @@ consistency_flag = click.option(
     "--consistency",
     default="l",
     shell_complete=completing("l", "s"),
-    help="l, or s: from any member, perhaps old.",
+    metavar="l|s",
+    help="Linearizable (l), or serializable (s), which may be stale.  [default: l]",
 )
 
 
-def check_count(words: Sequence[str], least: int, most: int, needed: str) -> None:
-    """Raise BadArguments unless there are so many arguments."""
-    if not least <= len(words) <= most:
-        raise BadArguments(needed)
+def check_count(words: Sequence[str], minimum: int, maximum: int, message: str) -> None:
+    """Raise BadArguments unless the number of arguments is within the inclusive bounds."""
+    if not minimum <= len(words) <= maximum:
+        raise BadArguments(message)
 
 
 def check_names(words: Sequence[str], count: int, message: str) -> None:
@@ -42,26 +43,28 @@ def check_utf_8(*words: str) -> None:
 
 
 def is_serializable(consistency: str) -> bool:
-    """Tell whether any member may answer, though it may be behind."""
+    """Return whether ``--consistency`` selects a serializable read, which any member may serve."""
     if consistency not in ("l", "s"):
-        raise Failure(f"--consistency is l or s, not {consistency!r}", BAD_FEATURE)
+        raise Failure(f"--consistency must be 'l' or 's'; got {consistency!r}", BAD_FEATURE)
     return consistency == "s"
 
 
 def member_id(word: str) -> int:
-    """Read the id of a member, which etcd writes in hexadecimal."""
+    """Parse a hexadecimal member ID. Raises BadArguments."""
     number = int(word, 16) if _HEXADECIMAL.fullmatch(word) else 2**64
     if number >= 2**64:
-        raise BadArguments(f"{word!r} is no member id: `member list` shows them, e.g. 8e9e05c52164")
+        raise BadArguments(
+            f"member ID must be a hexadecimal number from 'member list'; got {word!r}"
+        )
     return number
 
 
 def lease_id(word: str) -> int:
-    """Read the id of a lease, which etcdctl writes in hexadecimal."""
+    """Parse a hexadecimal lease ID. Raises BadArguments."""
     try:
         number = int(word, 16)
     except ValueError:
         number = -1
     if not 0 <= number < 2**63:
-        raise BadArguments(f"{word!r} is no lease id: up to 16 hexadecimal digits are needed")
+        raise BadArguments(f"lease ID must be a hexadecimal number of up to 63 bits; got {word!r}")
     return number

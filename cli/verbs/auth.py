@@ -1,6 +1,8 @@
-"""``auth``: whether the cluster asks for users."""
+"""The ``auth`` commands."""
 
 from __future__ import annotations
+
+from typing import Final
 
 import click
 
@@ -11,27 +13,32 @@ from ..flags import Verb, Verbs
 from ..session import Session, with_session
 from .arguments import check_count
 
-_ROOT_HAS_NO_ROLE = "etcdserver: root user does not have root role"
+_ROOT_HAS_NO_ROLE: Final = "etcdserver: root user does not have root role"
 
 
-@click.group(cls=Verbs, short_help="Turn authentication on or off.")
+@click.group(cls=Verbs)
 def auth() -> None:
-    """Turn authentication on or off, or show whether it is on."""
+    """Enable, disable or check authentication."""
 
 
-@auth.command(cls=Verb, short_help="Ask for users from now on.")
+@auth.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def enable(session: Session, words: tuple[str, ...]) -> None:
-    """Let the cluster ask for users from now on. The user root must exist: user add root.
+    """Enable authentication.
 
-    It gets the role root, if it does not have it.
+    The root user must exist. It is granted the root role if necessary.
+
+    \b
+    Example:
+      pinwheel user add root
+      pinwheel auth enable
     """
     check_count(words, 0, 0, "auth enable command does not accept any arguments")
     try:
         session.etcd.call(rpcs.AUTH_AUTH_ENABLE, pb.AuthEnableRequest())
-    except Refused as refused:
-        if refused.text != _ROOT_HAS_NO_ROLE:
+    except Refused as error:
+        if error.text != _ROOT_HAS_NO_ROLE:
             raise
         session.etcd.call(rpcs.AUTH_ROLE_ADD, pb.AuthRoleAddRequest(name="root"))
         grant = pb.AuthUserGrantRoleRequest(user="root", role="root")
@@ -40,21 +47,27 @@ def enable(session: Session, words: tuple[str, ...]) -> None:
     session.out.line("Authentication Enabled")
 
 
-@auth.command(cls=Verb, short_help="Let everybody in again.")
+@auth.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def disable(session: Session, words: tuple[str, ...]) -> None:
-    """Let everybody in again. Users and roles stay."""
+    """Disable authentication.
+
+    Every client then has full access. Users and roles are kept.
+    """
     check_count(words, 0, 0, "auth disable command does not accept any arguments")
     session.etcd.call(rpcs.AUTH_AUTH_DISABLE, pb.AuthDisableRequest())
     session.out.line("Authentication Disabled")
 
 
-@auth.command(cls=Verb, short_help="Show whether the cluster asks for users.")
+@auth.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def status(session: Session, words: tuple[str, ...]) -> None:
-    """Show whether the cluster asks for users, and how often users and roles have changed."""
+    """Show whether authentication is enabled.
+
+    Also shows the auth revision, which increases with each change to a user or role.
+    """
     check_count(words, 0, 0, "auth status command does not accept any arguments")
     reply = session.etcd.call(rpcs.AUTH_AUTH_STATUS, pb.AuthStatusRequest())
 

@@ -17,7 +17,7 @@ from ...protos.rpcs import CLUSTER_MEMBER_LIST
 from ..exits import Failure, in_a_line
 from ..output import stderr
 from ..session import Session
-from ..trust import trusting_what_is_there
+from ..trust import pin_server_certificates
 
 Result = TypeVar("Result")
 
@@ -86,7 +86,7 @@ def config_for(session: Session, urls: list[str]) -> Config:
         tls = replace(tls, ca=None, server_name=None)
     endpoints = tuple(Endpoint(url, tls if url.startswith("https:") else None) for url in urls)
     config = replace(config, endpoints=endpoints, discovery_srv=None)
-    return trusting_what_is_there(config) if skips_verify else config
+    return pin_server_certificates(config) if skips_verify else config
 
 
 def _advertised_urls(session: Session) -> list[str]:

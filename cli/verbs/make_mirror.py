@@ -15,7 +15,7 @@ from ...client.keys import bytes_of
 from ...client.recipes.mirroring.lag import MirrorLag
 from .. import passwords
 from ..exits import BadArguments, Failure
-from ..flags import FILE, INT64, Verb, is_denied
+from ..flags import FILE, INT64, Verb, is_set_to_false
 from ..output import stderr
 from ..output.output import Output
 from ..output.progress import Progress
@@ -118,7 +118,7 @@ def make_mirror(
         if dest_user
         else {}
     )
-    has_tls = bool(dest_cacert or dest_cert) or is_denied("dest_insecure_transport")
+    has_tls = bool(dest_cacert or dest_cert) or is_set_to_false("dest_insecure_transport")
     source = session.config
     try:
         destination = Config(

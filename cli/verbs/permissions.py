@@ -1,8 +1,9 @@
-"""Roles: their names, and what they may do, as arguments and as text."""
+"""Parsing and printing of permissions, for the ``user`` and ``role`` commands."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import Final
 
 from google.protobuf.message import Message
 
@@ -12,15 +13,15 @@ from ...protos import etcdserverpb as pb
 from ..exits import BadArguments
 from ..session import Session
 
-_READS = (authpb.Permission.READ, authpb.Permission.READWRITE)
-_WRITES = (authpb.Permission.WRITE, authpb.Permission.READWRITE)
-_EVERYTHING = authpb.Permission(permType=authpb.Permission.READWRITE, range_end=FROM_KEY)
+_READS: Final = (authpb.Permission.READ, authpb.Permission.READWRITE)
+_WRITES: Final = (authpb.Permission.WRITE, authpb.Permission.READWRITE)
+_EVERYTHING: Final = authpb.Permission(permType=authpb.Permission.READWRITE, range_end=FROM_KEY)
 
 
 def range_of(words: Sequence[str], *, prefix: bool, from_key: bool) -> tuple[bytes, bytes]:
-    """Return the first key of ``KEY [RANGE_END]``, and the end. Further words are ignored.
+    """Return the start and the end of ``KEY [RANGE_END]``. Further words are ignored.
 
-    No key comes before one zero byte, so the server has that instead of an empty one.
+    An empty key becomes a single zero byte, which is the lowest key that the server accepts.
     """
     if prefix and from_key:
         raise BadArguments("--from-key and --prefix flags are mutually exclusive")
@@ -34,7 +35,7 @@ def range_of(words: Sequence[str], *, prefix: bool, from_key: bool) -> tuple[byt
 
 
 def print_names(session: Session, reply: Message, names: Iterable[str]) -> None:
-    """Print a reply that lists names: each on a line of its own."""
+    """Print a response that lists names, one per line."""
 
     def simple() -> None:
         for name in names:
@@ -44,36 +45,38 @@ def print_names(session: Session, reply: Message, names: Iterable[str]) -> None:
 
 
 def print_role(session: Session, name: str) -> None:
-    """Print what a role may do."""
+    """Fetch and print a role's permissions."""
     reply = session.etcd.call(rpcs.AUTH_ROLE_GET, pb.AuthRoleGetRequest(role=name))
     out = session.out
-    may_do = list(reply.perm)
-    if name == "root" and not may_do and out.since("3.6"):
-        may_do = [_EVERYTHING]
+    permissions = list(reply.perm)
+    if name == "root" and not permissions and out.since("3.6"):
+        permissions = [_EVERYTHING]
 
     def simple() -> None:
         out.text(f"Role {name}")
         for title, kinds in (("KV Read:", _READS), ("KV Write:", _WRITES)):
             out.line(title)
-            for each in may_do:
+            for each in permissions:
                 if each.permType in kinds:
-                    out.text(f"\t{_range(each, names_all=not out.since('3.6'))}")
+                    out.text(
+                        f"\t{_format_permission(each, shows_empty_prefix=not out.since('3.6'))}"
+                    )
 
     session.out.reply(reply, simple)
 
 
-def _range(permission: authpb.Permission, *, names_all: bool) -> str:
-    """Return a key or a range; ``names_all``: also the prefix that all keys have, the empty one."""
+def _format_permission(permission: authpb.Permission, *, shows_empty_prefix: bool) -> str:
+    """Format a key or a range. Before 3.6, etcdctl labels the whole keyspace as a prefix too."""
     key, end = text_of(permission.key), text_of(permission.range_end)
     if not end:
         return key
-    is_prefix = prefix_end(permission.key) == permission.range_end and (key or names_all)
+    is_prefix = prefix_end(permission.key) == permission.range_end and (key or shows_empty_prefix)
     shown = f"[{key}, <open ended>" if permission.range_end == FROM_KEY else f"[{key}, {end})"
     return f"{shown} (prefix {key})" if is_prefix else shown
 
 
-def as_text(key: bytes, end: bytes) -> str:
-    """Return a key or a range as ``role revoke-permission`` names it."""
+def describe_range(key: bytes, end: bytes) -> str:
+    """Format a key or a range for the output of ``role revoke-permission``."""
     first, last = text_of(key), text_of(end)
     if not end:
         return f"key {first}"

@@ -1,4 +1,4 @@
-"""``put``: write a key."""
+"""The ``put`` command."""
 
 from __future__ import annotations
 
@@ -16,12 +16,14 @@ from ..session import Session, with_session
 from .arguments import lease_id
 
 
-@click.command(cls=Verb, short_help="Write a key.")
+@click.command(cls=Verb)
 @click.argument("words", metavar="KEY [VALUE]", nargs=-1)
-@click.option("--lease", default="0", help="The lease that the key ends with, as a hexadecimal id.")
-@click.option("--prev-kv", is_flag=True, help="Print the key as it was before.")
-@click.option("--ignore-value", is_flag=True, help="Keep the present value.")
-@click.option("--ignore-lease", is_flag=True, help="Keep the present lease.")
+@click.option(
+    "--lease", default="0", metavar="ID", help="Attach the key to this lease (hexadecimal ID)."
+)
+@click.option("--prev-kv", is_flag=True, help="Print the previous key and value.")
+@click.option("--ignore-value", is_flag=True, help="Keep the key's current value.")
+@click.option("--ignore-lease", is_flag=True, help="Keep the key's current lease.")
 @with_session
 def put(
     session: Session,
@@ -31,13 +33,19 @@ def put(
     ignore_value: bool,
     ignore_lease: bool,
 ) -> None:
-    """Write a key. Without VALUE the value is read from standard input.
+    """Set the value of a key.
 
-    Write -- before a value that starts with a dash: put -- KEY -5.
+    Without VALUE, the value is read from standard input and stored byte for byte.
+
+    \b
+    Examples:
+      pinwheel put config/color blue
+      pinwheel put config/logo < logo.png
+      pinwheel put -- config/offset -5    # a value that starts with a dash
     """
     session.out.refuse_table()
     if len(words) == 1 and not ignore_value:
-        words = (*words, _standard_input())
+        words = (*words, _read_value())
     request = put_request(words, lease, prev_kv, ignore_value, ignore_lease)
     session.out.reply(session.etcd.call(KV_PUT, request))
 
@@ -45,14 +53,14 @@ def put(
 def put_request(
     words: tuple[str, ...], lease: str, prev_kv: bool, ignore_value: bool, ignore_lease: bool
 ) -> PutRequest:
-    """Return the request for the command's arguments, the value among them."""
+    """Build the request from the command's arguments and flags."""
     match words:
         case (key,) if ignore_value:
             value = ""
         case (key, value) if not ignore_value:
             pass
         case (_, _, _, *_):
-            raise BadArguments("put takes one value: write quotes around one with spaces")
+            raise BadArguments("put accepts only one value; quote a value that contains spaces")
         case _:
             raise BadArguments("put requires KEY and VALUE, or KEY with --ignore-value")
     return PutRequest(
@@ -65,10 +73,10 @@ def put_request(
     )
 
 
-def _standard_input() -> str:
+def _read_value() -> str:
     if sys.stdin.isatty():
-        stderr.notice("Type the value, and Ctrl-D at its end:")
+        stderr.notice("Enter the value, then press Ctrl-D:")
     value = sys.stdin.buffer.read()
-    if not value:  # a job without an input must not empty the key
-        raise BadArguments("no value: standard input is empty; write '' for an empty value")
+    if not value:  # a script with missing input must not erase the value
+        raise BadArguments("no value: standard input is empty; pass '' for an empty value")
     return text_of(value)

@@ -1,9 +1,9 @@
-"""``txn``: several requests at once, if conditions hold."""
+"""The ``txn`` command."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Final, TypeVar
 
 import click
 
@@ -17,50 +17,56 @@ from .txn_script import condition, operation
 
 T = TypeVar("T")
 
-REQUESTS = "requests (get, put, del):"
+_REQUESTS: Final = "requests (get, put, del)"
 
 
-@click.command(cls=Verb, short_help="Carry out several requests at once, if conditions hold.")
+@click.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
-@click.option("-i", "--interactive", is_flag=True, help="Ask for each part.")
+@click.option("-i", "--interactive", is_flag=True, help="Prompt for each section.")
 @with_session
 def txn(session: Session, words: tuple[str, ...], interactive: bool) -> None:
-    """Read a transaction from standard input, and carry it out.
+    """Run a transaction from standard input.
 
-    It has three parts, each ended by an empty line: conditions on version, create, mod, value or
-    lease of a key; requests for when all of them hold; requests for when they do not.
+    The input has three sections: the comparisons, the requests to run if all comparisons are true,
+    and the requests to run otherwise. Each section must end with a blank line, even if it is empty.
+
+    A comparison tests the version, create, mod, value or lease of a key with =, !=, < or >. A
+    request is a get, put or del command.
 
     \b
-    pinwheel txn <<'END'
-    value("door") = "open"
+    Example:
+      pinwheel txn <<'END'
+      value("door") = "open"
     \b
-    put door closed
+      put door closed
     \b
-    get door
+      get door
     \b
-    END
+      END
     """
     if words:
-        raise BadArguments("txn takes no arguments: it reads the transaction from standard input")
+        raise BadArguments("txn accepts no arguments; pass the transaction on standard input")
     session.out.refuse_table()
 
-    def part(title: str, read: Callable[[str], T]) -> list[T]:
+    def section(title: str, parse: Callable[[str], T]) -> list[T]:
         if interactive:
-            session.out.line(title)
-        return [read(line) for line in iter(lambda: _next_line(title), "")]
+            session.out.line(f"{title}:")
+        return [parse(line) for line in iter(lambda: _next_line(title), "")]
 
     request = TxnRequest(
-        compare=part("compares:", condition),
-        success=part(f"success {REQUESTS}", operation),
-        failure=part(f"failure {REQUESTS}", operation),
+        compare=section("compares", condition),
+        success=section(f"success {_REQUESTS}", operation),
+        failure=section(f"failure {_REQUESTS}", operation),
     )
     session.out.reply(session.etcd.call(KV_TXN, request))
 
 
-def _next_line(part: str) -> str:
+def _next_line(section: str) -> str:
     line = input_lines().readline()
-    if not line.endswith("\n"):  # what was cut off must not be carried out
+    if not line.endswith("\n"):  # a truncated transaction must not run
         raise Failure(
-            f"the input ends within the {part[:-1]}; an empty line ends them", INVALID_INPUT
+            f"unexpected end of input in the {section}, so nothing was run;"
+            " end each of the three sections with a blank line",
+            INVALID_INPUT,
         )
     return line.strip()

@@ -1,4 +1,4 @@
-"""``user``: users, their passwords and roles."""
+"""The ``user`` commands."""
 
 from __future__ import annotations
 
@@ -17,20 +17,28 @@ from .permissions import print_names, print_role
 _interactive = click.option(
     "--interactive/--no-interactive",
     default=True,
-    help="Ask for the password at the terminal; =false: read it from standard input.",
+    help="Prompt twice for the password. Set to false to read it from the first line of standard"
+    " input.  [default: true]",
 )
 
 
-@click.group(cls=Verbs, short_help="Manage users.")
+@click.group(cls=Verbs)
 def user() -> None:
-    """Manage users: their passwords and roles."""
+    """Manage users, their passwords and their roles."""
 
 
-@user.command(cls=Verb, short_help="Add a user.")
+@user.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="NAME[:PASSWORD]")
 @_interactive
-@click.option("--new-user-password", default="", help="The password. Other programs can see it.")
-@click.option("--no-password", is_flag=True, help="Let only a certificate name this user.")
+@click.option(
+    "--new-user-password",
+    default="",
+    metavar="PASSWORD",
+    help="The password. It is visible in the process list.",
+)
+@click.option(
+    "--no-password", is_flag=True, help="Add a user who can log in only with a client certificate."
+)
 @with_session
 def add(
     session: Session,
@@ -39,9 +47,15 @@ def add(
     new_user_password: str,
     no_password: bool,
 ) -> None:
-    """Add a user, who may do nothing yet: see user grant-role.
+    """Add a user.
 
-    The password is asked for, unless it is given in one of the other ways.
+    Prompts for the password if none is given. The user has no permissions until you grant a role
+    with 'user grant-role'.
+
+    \b
+    Examples:
+      pinwheel user add alice
+      pinwheel user add bob --interactive=false < password.txt
     """
     check_names(words, 1, "user add command requires user name as its argument")
     check_utf_8(new_user_password)
@@ -52,19 +66,25 @@ def add(
             raise BadArguments("empty user name is not allowed")
         if not colon:
             password = _new_password(session, name, interactive)
-    is_without = no_password and not new_user_password
+    is_passwordless = no_password and not new_user_password
     request = pb.AuthUserAddRequest(
-        name=name, password=password, options=authpb.UserAddOptions(no_password=is_without)
+        name=name, password=password, options=authpb.UserAddOptions(no_password=is_passwordless)
     )
     change(session, rpcs.AUTH_USER_ADD, request, f"User {name} created")
 
 
-@user.command(cls=Verb, short_help="Change a user's password.")
+@user.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="NAME")
 @_interactive
 @with_session
 def passwd(session: Session, words: tuple[str, ...], interactive: bool) -> None:
-    """Change a user's password, which is asked for."""
+    """Change a user's password.
+
+    \b
+    Examples:
+      pinwheel user passwd alice
+      pinwheel user passwd bob --interactive=false < password.txt
+    """
     check_names(words, 1, "user passwd command requires user name as its argument")
     password = _new_password(session, words[0], interactive)
     request = pb.AuthUserChangePasswordRequest(name=words[0], password=password)
@@ -77,7 +97,7 @@ def _new_password(session: Session, name: str, interactive: bool) -> str:
     return passwords.read(login_follows=passwords.prompts_for_login(session.flags))
 
 
-@user.command(cls=Verb, short_help="Delete a user.")
+@user.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="NAME")
 @with_session
 def delete(session: Session, words: tuple[str, ...]) -> None:
@@ -87,19 +107,19 @@ def delete(session: Session, words: tuple[str, ...]) -> None:
     change(session, rpcs.AUTH_USER_DELETE, request, f"User {words[0]} deleted")
 
 
-@user.command("list", cls=Verb, short_help="List the users.")
+@user.command("list", cls=Verb)
 @click.argument("words", nargs=-1, metavar="")
 @with_session
 def list_(session: Session, words: tuple[str, ...]) -> None:
-    """List the users."""
+    """List all users."""
     check_count(words, 0, 0, "user list command requires no arguments")
     reply = session.etcd.call(rpcs.AUTH_USER_LIST, pb.AuthUserListRequest())
     print_names(session, reply, reply.users)
 
 
-@user.command(cls=Verb, short_help="Show a user's roles.")
+@user.command(cls=Verb)
 @click.argument("words", nargs=-1, metavar="NAME")
-@click.option("--detail", is_flag=True, help="Show what the roles may do.")
+@click.option("--detail", is_flag=True, help="Also show the permissions of each role.")
 @with_session
 def get(session: Session, words: tuple[str, ...], detail: bool) -> None:
     """Show a user's roles."""
@@ -116,22 +136,22 @@ def get(session: Session, words: tuple[str, ...], detail: bool) -> None:
         print_role(session, role)
 
 
-@user.command("grant-role", cls=Verb, short_help="Give a user a role.")
+@user.command("grant-role", cls=Verb)
 @click.argument("words", nargs=-1, metavar="NAME ROLE")
 @with_session
 def grant_role(session: Session, words: tuple[str, ...]) -> None:
-    """Give a user a role."""
+    """Grant a role to a user."""
     check_names(words, 2, "user grant command requires user name and role name as its argument")
     name, role = words
     request = pb.AuthUserGrantRoleRequest(user=name, role=role)
     change(session, rpcs.AUTH_USER_GRANT_ROLE, request, f"Role {role} is granted to user {name}")
 
 
-@user.command("revoke-role", cls=Verb, short_help="Take a role from a user.")
+@user.command("revoke-role", cls=Verb)
 @click.argument("words", nargs=-1, metavar="NAME ROLE")
 @with_session
 def revoke_role(session: Session, words: tuple[str, ...]) -> None:
-    """Take a role from a user."""
+    """Revoke a role from a user."""
     check_names(words, 2, "user revoke-role requires user name and role name as its argument")
     name, role = words
     request = pb.AuthUserRevokeRoleRequest(name=name, role=role)

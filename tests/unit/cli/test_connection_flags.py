@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from etcd_pinwheel import Config, SrvRecord
 from etcd_pinwheel.cli.connection import settings_of, with_secure_discovery, with_tls
 from etcd_pinwheel.cli.exits import BadArguments
-from etcd_pinwheel.cli.flags import DURATION, INT64, SIZE, Verb, Verbs, as_click_writes
+from etcd_pinwheel.cli.flags import DURATION, INT64, SIZE, Verb, Verbs, to_click_syntax
 from etcd_pinwheel.cli.verbs.arguments import lease_id, member_id
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 
@@ -50,7 +50,7 @@ OPTIONS = [
     ],
 )
 def test_flags_in_the_spelling_of_go(words, written, denied):
-    assert as_click_writes(words.split(), OPTIONS) == (written.split(), denied)
+    assert to_click_syntax(words.split(), OPTIONS) == (written.split(), denied)
 
 
 FLAG_LIKE = st.sampled_from(["--", "--prefix=0", "--prefix=x", "-w=json", "-w", "--write-out"])
@@ -59,7 +59,7 @@ FLAG_LIKE = st.sampled_from(["--", "--prefix=0", "--prefix=x", "-w=json", "-w", 
 @given(FLAG_LIKE | st.text(), st.booleans())
 def test_value_of_a_flag_is_never_translated(value, is_group):
     words = ["--write-out", value, "--prefix=0"]
-    assert as_click_writes(words, OPTIONS, stops_at_command=is_group) == (words[:2], ["prefix"])
+    assert to_click_syntax(words, OPTIONS, stops_at_command=is_group) == (words[:2], ["prefix"])
 
 
 @given(st.text("0123456789.-+_ehmsnuµ x") | st.text())
@@ -77,12 +77,12 @@ def test_any_flag_value_is_converted_or_rejected(text):
 def test_flags_after_a_command_are_its_own():
     words = ["--write-out", "get", "--prefix=0", "serve", "--prefix=0"]
     written = ["--write-out", "get", "serve", "--prefix=0"]
-    assert as_click_writes(words, OPTIONS, stops_at_command=True) == (written, ["prefix"])
+    assert to_click_syntax(words, OPTIONS, stops_at_command=True) == (written, ["prefix"])
 
 
 def test_a_flag_is_true_or_false():
     with pytest.raises(click.BadParameter, match="perhaps"):
-        as_click_writes(["--prefix=perhaps"], OPTIONS)
+        to_click_syntax(["--prefix=perhaps"], OPTIONS)
 
 
 @pytest.mark.parametrize(

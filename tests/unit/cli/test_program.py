@@ -165,19 +165,19 @@ def test_the_version(capfd):
 
 def test_a_value_that_looks_like_a_flag(pinwheel):
     ended = pinwheel("put", "degrees", "-5")
-    assert (ended.code, "Write -- before" in ended.err) == (1, True)
+    assert (ended.code, "Put -- before" in ended.err) == (1, True)
     assert "Write --" not in pinwheel("put", "degrees", "--prefix").err
 
 
 def test_values_with_spaces_need_quotes(pinwheel):
     ended = pinwheel("put", "greeting", "hello", "world")
-    assert (ended.code, "quotes" in ended.err) == (128, True)
+    assert (ended.code, "quote a value" in ended.err) == (128, True)
 
 
 @pytest.mark.parametrize("words", [("get", "--rev"), ("get", "--limit"), ("watch", "--rev")])
 def test_numbers_of_more_than_64_bits(pinwheel, words):
     ended = pinwheel(*words, 2**63, "a")
-    assert (ended.code, "more than 64 bits" in ended.err) == (1, True)
+    assert (ended.code, "must be a 64-bit integer" in ended.err) == (1, True)
 
 
 def test_certificates_that_do_not_exist(pinwheel):
