@@ -195,7 +195,8 @@ _OVERRIDES: Final = {
     "endpoints": "discovery_srv",
     "discovery_srv": "endpoints",
 }
-"""Mutually exclusive options. A key on the command line overrides its value's variable."""
+"""Mutually exclusive options. If the first is on the command line, the environment variable of the
+second is ignored."""
 _CONNECTION: Final = connection_flags()
 _CONNECTION_NAMES: Final = frozenset(option.name for option in _CONNECTION)
 
