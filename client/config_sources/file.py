@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from ...nesting import TooDeep, parse_toml
-from ...text_files import UndecodableText, decode_text
+from ...text_files import UndecodableText, decode_text, paste_hint
 from ..balancing import BUILT_IN
 from ..endpoints import PathLike, parse_endpoints
 from ..errors import ConfigError
@@ -99,6 +99,7 @@ def _is_policy(name: Any) -> bool:
 
 
 def _load(name: str) -> dict[str, Any]:
+    text = ""
     try:
         text = decode_text(Path(os.path.expanduser(name)).read_bytes())
         return parse_toml(StringIO(text, newline=None).read())  # normalizes line endings
@@ -109,4 +110,4 @@ def _load(name: str) -> dict[str, Any]:
     except TooDeep as error:
         raise ConfigError(name, f"cannot be read: {error}") from None
     except ValueError as error:
-        raise ConfigError(name, f"is not TOML: {error}") from error
+        raise ConfigError(name, f"is not TOML: {error}{paste_hint(text)}") from error

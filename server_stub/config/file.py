@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from ...text_files import UndecodableText, decode_text, paste_hint
 from .flag import Flag, FlagError, Support
 from .flags import BY_ANY_NAME, NO_DISCOVERY
 
@@ -94,14 +95,19 @@ def _load(path: Path, notices: list[str]) -> dict[str, Any]:
     """Load the first YAML document of a file."""
     from .yaml_nodes import MALFORMED, compose
 
+    text = ""
     try:
-        documents = compose(path.read_bytes())
+        text = decode_text(path.read_bytes())
+        documents = compose(text)
         first = next(documents, None)
         loaded = None if first is None else _plain(first, path, notices)
     except OSError as error:
         raise FlagError(f"cannot read --config-file {path}: {error.strerror}") from None
+    except UndecodableText as error:
+        raise FlagError(f"cannot use --config-file {path}: {error}; save it as UTF-8") from None
     except MALFORMED as error:
-        raise FlagError(f"cannot use --config-file {path}: {_describe(error)}") from None
+        problem = f"{_describe(error)}{paste_hint(text)}"
+        raise FlagError(f"cannot use --config-file {path}: {problem}") from None
     try:
         has_more = any(document.value for document in documents)
     except MALFORMED:

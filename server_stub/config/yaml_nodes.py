@@ -23,13 +23,13 @@ character and for an unknown ``%YAML`` version."""
 _TOO_DEEP: Final = f"it is nested too deeply; the limit is {MAX_DEPTH} levels"
 
 
-def compose(data: bytes) -> Iterator[Node]:
+def compose(text: str) -> Iterator[Node]:
     """Yield the root node of each document. Raises one of ``MALFORMED``."""
     yaml = YAML(typ="safe", pure=True)
     yaml.Scanner = _Scanner
     yaml.composer.warn_double_anchors = False  # YAML allows an anchor to be redefined
     try:
-        for root in yaml.compose_all(data):
+        for root in yaml.compose_all(text):
             _Expansion().measure(root, MAX_DEPTH)
             yield root
     except RecursionError:

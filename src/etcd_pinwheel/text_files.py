@@ -15,6 +15,11 @@ _BYTE_ORDER_MARKS: Final = (
     (codecs.BOM_UTF16_LE, "UTF-16LE"),
     (codecs.BOM_UTF16_BE, "UTF-16BE"),
 )
+_PASTE_ARTIFACTS: Final = (
+    (("```",), "remove the lines with ```"),
+    (("\N{NO-BREAK SPACE}",), "the file has non-breaking spaces; replace them with spaces"),
+    (tuple("\u201c\u201d\u201e\u2018\u2019"), "the file has typographic quotes; use straight ones"),
+)
 
 
 class UndecodableText(ValueError):
@@ -56,6 +61,14 @@ def detect_encoding(start: bytes) -> tuple[str, int]:
     # In UTF-16, the high byte of an ASCII character is zero
     is_big_endian = start[0:256:2].count(0) > start[1:256:2].count(0)
     return "UTF-16BE" if is_big_endian else "UTF-16LE", 0
+
+
+def paste_hint(text: str) -> str:
+    """Return a suffix for a syntax error if the text was damaged by copy and paste, or else ""."""
+    for artifacts, hint in _PASTE_ARTIFACTS:
+        if any(each in text for each in artifacts):
+            return f" ({hint})"
+    return ""
 
 
 def _check_encoding(encoding: str) -> None:

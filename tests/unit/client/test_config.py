@@ -390,6 +390,20 @@ def test_a_file_in_an_encoding_that_it_does_not_name(tmp_path: Path, encoding: s
     assert Config.from_toml(path) == Config(timeout=3)
 
 
+@pytest.mark.parametrize(
+    ("text", "hint"),
+    [
+        ("```toml\ntimeout = 3\n```\n", "remove the lines with ```"),
+        ("timeout =\u00a03\n", "non-breaking spaces"),
+        ("balancer = \u201cround_robin\u201d\n", "typographic quotes"),
+    ],
+)
+def test_a_file_pasted_from_a_web_page(tmp_path: Path, text: str, hint: str) -> None:
+    (tmp_path / "etcd.toml").write_bytes(text.encode())
+    with pytest.raises(ConfigError, match=f"is not TOML: .*{hint}"):
+        Config.from_toml(tmp_path / "etcd.toml")
+
+
 def test_an_empty_file_has_no_settings(tmp_path: Path) -> None:
     (tmp_path / "etcd.toml").touch()
     assert Config.from_toml(tmp_path / "etcd.toml") == Config()
