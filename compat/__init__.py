@@ -1,1 +1,1 @@
-"""The interfaces of other clients, on top of ``Client``: their programs go on running."""
+"""Compatibility layers that implement other clients' APIs on top of ``Client``."""

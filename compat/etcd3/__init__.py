@@ -1,7 +1,8 @@
-"""python-etcd3's interface: ``from etcd_pinwheel.compat import etcd3`` replaces ``import etcd3``.
+"""Drop-in replacement for python-etcd3.
 
-It is that of release 0.12 and of the master branch after it. Modules, classes and arguments have
-python-etcd3's names. docs/integrations/python-etcd3.md lists what differs.
+Replace ``import etcd3`` with ``from etcd_pinwheel.compat import etcd3``. The package implements the
+API of python-etcd3 0.12 and of its later master branch, with the same module, class and argument
+names. docs/integrations/python-etcd3.md lists the differences.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from .locks import Lock
 from .members import Member
 
 __version__ = "0.12.1"
-"""The release of python-etcd3 whose interface this is."""
+"""The python-etcd3 version whose API this package implements."""
 
 __all__ = [
     "Endpoint",
@@ -54,7 +55,9 @@ def install() -> None:
     present = sys.modules.get("etcd3", package)
     is_shim = getattr(present, "__dict__", None) is sys._getframe(1).f_globals
     if present is not package and not is_shim:
-        raise RuntimeError("python-etcd3 is imported already: call install() before `import etcd3`")
+        raise RuntimeError(
+            "python-etcd3 is already imported; call install() before the first `import etcd3`"
+        )
     sys.modules["etcd3"] = package
     for name, module in list(sys.modules.items()):
         if name.startswith(f"{__name__}."):

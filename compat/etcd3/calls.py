@@ -1,7 +1,7 @@
-"""Carries out the calls of stubs with a ``Client``: balanced, retried, and with a valid token.
+"""Stub calls on top of ``Client``, with load balancing, retries and token refresh.
 
-python-etcd3 returns etcd's own messages, so these calls take and return them, too. They fail as
-grpcio's do, with an RpcError.
+python-etcd3 exposes etcd's protobuf messages, so these calls take and return messages too. Like
+grpcio calls, they raise ``RpcError`` on failure.
 """
 
 from __future__ import annotations
@@ -22,99 +22,108 @@ from ...protos.rpc import Rpc
 
 T = TypeVar("T")
 
-REACH_SECONDS: Final = 5.0
-"""How long a call waits for a member. python-etcd3 does not wait at all, and its programs expect to
-learn soon that etcd is down; this is enough for an election."""
-DEFAULT_SECONDS: Final = 60.0
-"""The limit of a call without a timeout: its retries have to end."""
+ENDPOINT_TIMEOUT_SECONDS: Final = 5.0
+"""Time that a call waits for a reachable member.
 
-_OWN_STUB: Final = "needs a stub of its own, as etcdrpc.KVStub(client.channel) makes it"
-_SLOW: Final = frozenset({rpcs.KV_COMPACT, rpcs.MAINTENANCE_DEFRAGMENT, rpcs.MAINTENANCE_HASH})
-"""These take longer the larger the store is, so they have no default timeout."""
+python-etcd3 does not wait at all, so its applications expect to learn quickly that etcd is down.
+This is long enough for an election.
+"""
+DEFAULT_TIMEOUT_SECONDS: Final = 60.0
+"""Timeout of a call that has none, so that its retries end."""
+
+_NEEDS_GRPC_STUB: Final = "requires a grpcio stub, such as etcdrpc.KVStub(client.channel)"
+_SLOW_RPCS: Final = frozenset({rpcs.KV_COMPACT, rpcs.MAINTENANCE_DEFRAGMENT, rpcs.MAINTENANCE_HASH})
+"""RPCs whose duration grows with the store. They have no default timeout."""
 
 
-def patiently(attempt: Callable[..., T], timeout: float | None) -> T:
-    """Make a request on a stream, with the limits of a unary call; it may be made twice.
+def call_with_timeouts(attempt: Callable[..., T], timeout: float | None) -> T:
+    """Run an idempotent stream request with the same time limits as a unary call.
 
-    Streams have only one limit, so a member that was reached and is slow gets a second attempt.
+    A stream has a single timeout, which covers both connecting and the response. The first attempt
+    gets at most ``ENDPOINT_TIMEOUT_SECONDS``. If it reached a member but timed out, a second
+    attempt gets the remaining time.
     """
-    seconds = DEFAULT_SECONDS if timeout is None else timeout
+    seconds = DEFAULT_TIMEOUT_SECONDS if timeout is None else timeout
     try:
-        return attempt(timeout=min(seconds, REACH_SECONDS))
+        return attempt(timeout=min(seconds, ENDPOINT_TIMEOUT_SECONDS))
     except TimedOut:
-        if seconds <= REACH_SECONDS:
+        if seconds <= ENDPOINT_TIMEOUT_SECONDS:
             raise
-    return attempt(timeout=seconds - REACH_SECONDS)
+    return attempt(timeout=seconds - ENDPOINT_TIMEOUT_SECONDS)
 
 
-def log_in(caller: Caller) -> Flow[Metadata | None]:
-    """Return the metadata with a valid token; None: the client has no user."""
+def _token_metadata(caller: Caller) -> Flow[Metadata | None]:
+    """Return metadata with a valid token, or None if the client has no user."""
     token = yield from caller.stream_token(rpcs.AUTH_AUTHENTICATE)
     return None if token is None else token.metadata
 
 
-def as_grpc(error: EtcdError) -> Exception:
-    """Return what grpcio would have raised instead."""
+def to_grpc_error(error: EtcdError) -> Exception:
+    """Convert a client error to the exception that grpcio would raise."""
     if isinstance(error, InvalidArgument):
         return error
     if isinstance(error, ClientClosed):
         return ValueError(str(error))
-    from .rpc_error import RpcError  # with it comes grpcio, which most programs never need
+    from .rpc_error import RpcError  # imports grpcio, which most applications never need
 
     return RpcError(error)
 
 
-class Calls(Client):
-    """A client that also sends requests as they are."""
+class StubClient(Client):
+    """A ``Client`` that also serves as the backend of python-etcd3's stubs."""
 
     def _send(self, rpc: Rpc[Any, Any], request: Any, timeout: float | None) -> Any:
         if timeout is None:
-            timeout = math.inf if rpc in _SLOW else DEFAULT_SECONDS
-        view = self.with_options(retry="safe", endpoint_timeout=REACH_SECONDS)
+            timeout = math.inf if rpc in _SLOW_RPCS else DEFAULT_TIMEOUT_SECONDS
+        view = self.with_options(retry="safe", endpoint_timeout=ENDPOINT_TIMEOUT_SECONDS)
         return view.call(rpc, request, timeout=timeout)
 
-    def function_of(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-        """Return the function of a stub. Its calls are those of the client's own user."""
-        carry_out: Callable[[Any, float | None], Any]
-        if rpc is rpcs.LEASE_LEASE_KEEP_ALIVE:
-            carry_out = self._renew
-        elif rpc is rpcs.MAINTENANCE_SNAPSHOT:
-            carry_out = self._snapshot
-        elif rpc.server_streaming:
-            raise AttributeError(f"{rpc.name} {_OWN_STUB}")
-        else:
-            carry_out = partial(self._send, rpc)
+    def stub_method(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
+        """Return the stub method for an RPC. It always authenticates as the client's user.
 
-        def function(
+        Raises:
+            AttributeError: The RPC is a server stream other than a keep-alive or a snapshot.
+        """
+        invoke: Callable[[Any, float | None], Any]
+        if rpc is rpcs.LEASE_LEASE_KEEP_ALIVE:
+            invoke = self._renew
+        elif rpc is rpcs.MAINTENANCE_SNAPSHOT:
+            invoke = self._snapshot
+        elif rpc.server_streaming:
+            raise AttributeError(f"{rpc.name} {_NEEDS_GRPC_STUB}")
+        else:
+            invoke = partial(self._send, rpc)
+
+        def method(
             request: Any, timeout: float | None = None, metadata: Any = None, *_: Any, **__: Any
         ) -> Any:
             token = dict(metadata).get("token") if metadata else None
             if token and ("token", token) not in (self.metadata() or ()):
-                raise ValueError(f"another token than the client's {_OWN_STUB}")
+                raise ValueError(f"calling with another token than the client's {_NEEDS_GRPC_STUB}")
             try:
-                return carry_out(request, timeout)
+                return invoke(request, timeout)
             except EtcdError as error:
-                raise as_grpc(error) from error
+                raise to_grpc_error(error) from error
 
-        return function
+        return method
 
     def metadata(self) -> Metadata | None:
-        """Return the metadata with the present token; None: the client has no user."""
+        """Return metadata with the current token, or None if the client has no user."""
         try:
-            return self._core.execute(log_in)
+            return self._core.execute(_token_metadata)
         except EtcdError as error:
-            raise as_grpc(error) from error
+            raise to_grpc_error(error) from error
 
     def _renew(
         self, requests: Iterable[LeaseKeepAliveRequest], timeout: float | None
     ) -> Iterator[LeaseKeepAliveResponse]:
         for request in requests:
             try:
-                ttl = patiently(partial(self.leases.keep_alive_once, request.ID), timeout)
+                ttl = call_with_timeouts(partial(self.leases.keep_alive_once, request.ID), timeout)
             except LeaseNotFound:
                 ttl = 0
             except EtcdError as error:
-                raise as_grpc(error) from error
+                raise to_grpc_error(error) from error
             yield LeaseKeepAliveResponse(ID=request.ID, TTL=ttl)
 
     def _snapshot(self, request: object, timeout: float | None) -> Iterator[SnapshotResponse]:
@@ -122,9 +131,9 @@ class Calls(Client):
             for chunk in self.maintenance.snapshot_chunks(timeout=timeout):
                 yield SnapshotResponse(blob=chunk)
         except EtcdError as error:
-            raise as_grpc(error) from error
+            raise to_grpc_error(error) from error
 
     def __del__(self) -> None:
-        """Close without a warning: programs for python-etcd3 seldom close their clients."""
+        """Close without a warning, because python-etcd3 applications rarely close clients."""
         if hasattr(self, "_bound_core") and self._owner is None and not sys.is_finalizing():
             self.close(timeout=0)

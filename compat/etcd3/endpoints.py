@@ -1,4 +1,4 @@
-"""python-etcd3's endpoints, and the settings of a ``Client`` that they stand for."""
+"""python-etcd3's ``Endpoint``, and its translation to ``Client`` settings."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ _RESOLVER: Final = re.compile(r"^(ipv4:|ipv6:|dns:///)")
 """The scheme prefixes of grpcio targets. Applications use the first two to list several hosts."""
 _WITH_PORT: Final = re.compile(r"(\[.*\]|[^:]*):(\d+)")
 _NAME_OVERRIDE: Final = "grpc.ssl_target_name_override"
-_NOT_NEEDED: Final = {"grpc.max_receive_message_length", "grpc.max_send_message_length"}
-"""Programs raise these limits of grpcio's, which the client does not have."""
+_SIZE_LIMITS: Final = {"grpc.max_receive_message_length", "grpc.max_send_message_length"}
+"""Message size limits that applications raise for grpcio. ``Client`` does not need them."""
 
 
 class Endpoint:
-    """The address of a member.
+    """The address and TLS settings of one member.
 
-    The client's balancer decides where calls go. ``fail`` and ``is_failed`` are a record for the
-    program, and decide only where the client's ``channel`` leads.
+    The balancer routes calls regardless of ``fail`` and ``is_failed``. That state only decides
+    which endpoint the client's ``channel`` connects to.
     """
 
     def __init__(
@@ -39,9 +39,22 @@ class Endpoint:
         time_retry: float = 300.0,
         opts: Options | None = None,
     ) -> None:
-        """``creds``: as ``get_secure_creds`` or ``grpc.ssl_channel_credentials`` make them."""
+        """Describe an endpoint without connecting to it.
+
+        Args:
+            host: The host name or IP address.
+            port: The client port.
+            secure: Use TLS.
+            creds: Credentials from ``get_secure_creds`` or ``grpc.ssl_channel_credentials``, or a
+                ``Tls``.
+            time_retry: Seconds for which ``is_failed`` is true after ``fail``.
+            opts: grpcio channel arguments, as ``(name, value)`` pairs.
+
+        Raises:
+            ValueError: ``secure`` is true, and ``creds`` is missing or of another kind.
+        """
         if secure and creds is None:
-            raise ValueError("creds: TLS credentials are needed, or secure=False")
+            raise ValueError("creds is required for TLS; pass secure=False for plaintext")
         self.host = host
         self.netloc = f"{host}:{port}"
         self.secure = secure
@@ -51,10 +64,10 @@ class Endpoint:
         self.in_use = False
         self.last_failed = 0.0
         self.options = dict(opts or ())
-        self.own = self._as_the_clients()
-        """The same, as a ``Client`` takes it."""
+        self.native = self._to_native()
+        """The equivalent ``Client`` endpoint."""
 
-    def _as_the_clients(self) -> endpoints.Endpoint:
+    def _to_native(self) -> endpoints.Endpoint:
         if self.netloc.startswith("unix:"):
             url = self.netloc.replace("unix", "unixs", 1) if self.secure else self.netloc
         else:
@@ -67,31 +80,38 @@ class Endpoint:
 
     @cached_property
     def channel(self) -> grpc.Channel:
-        """A channel of grpcio's to it, for the program's own stubs; made when first used."""
+        """A grpcio channel to this endpoint for the application's stubs, created on first use."""
         options = list(self.options.items())
-        if self.own.tls is None:
+        if self.native.tls is None:
             return grpc.insecure_channel(self.netloc, options)
         from ...client.transport.grpcio.channels import credentials_of
 
-        return grpc.secure_channel(self.netloc, credentials_of(self.own.tls), options)
+        return grpc.secure_channel(self.netloc, credentials_of(self.native.tls), options)
 
     def use(self) -> grpc.Channel:
-        """Return its channel. Raises ValueError while it counts as failed."""
+        """Mark the endpoint as in use.
+
+        Returns:
+            Its grpcio channel.
+
+        Raises:
+            ValueError: The endpoint is marked as failed.
+        """
         if self.is_failed():
-            raise ValueError(f"{self} has failed")
+            raise ValueError(f"{self} is marked as failed")
         self.in_use = True
         return self.channel
 
     def fail(self) -> None:
-        """Record that it has failed."""
+        """Mark the endpoint as failed for ``time_retry`` seconds."""
         self.in_use, self.last_failed = False, time.time()
 
     def is_failed(self) -> bool:
-        """Return whether it has failed within the last ``time_retry`` seconds."""
+        """Return whether the endpoint failed within the last ``time_retry`` seconds."""
         return time.time() < self.last_failed + self.time_retry
 
     def close(self) -> None:
-        """Close its channel, if it has one."""
+        """Close the grpcio channel, if one was created."""
         if "channel" in vars(self):
             self.channel.close()
 
@@ -100,19 +120,21 @@ class Endpoint:
 
 
 def addresses(host: str | Iterable[str], port: int | str) -> list[tuple[str, int | str]]:
-    """Return host and port of each member in a list, or in a text with commas.
+    """Parse a list or a comma-separated string of hosts into ``(host, port)`` pairs.
 
-    ``port`` is for those that have none.
+    ``port`` applies to the hosts that have no port.
     """
-    is_one = isinstance(host, str) or not isinstance(host, Iterable)  # or an ip_address
-    names = _RESOLVER.sub("", str(host)).split(",") if is_one else list(map(str, host))
-    for name in names:  # first, because a comma in a password would put half of it in an error
+    # A non-iterable host is an ipaddress object.
+    is_single = isinstance(host, str) or not isinstance(host, Iterable)
+    names = _RESOLVER.sub("", str(host)).split(",") if is_single else list(map(str, host))
+    # Check this first. Otherwise a comma in a password would leak half of it into an error.
+    for name in names:
         if not name.strip().startswith("unix:"):
             endpoints.reject_credentials("host", name)
     found: list[tuple[str, int | str]] = []
     for name in filter(None, map(str.strip, names)):
-        if whole := _WITH_PORT.fullmatch(name):
-            found.append((whole[1], whole[2]))
+        if match := _WITH_PORT.fullmatch(name):
+            found.append((match[1], match[2]))
         else:
             is_bare_ipv6 = re.fullmatch(r"[0-9a-fA-F.]*:[0-9a-fA-F.:]*", name)
             found.append((f"[{name}]" if is_bare_ipv6 else name, port))
@@ -120,22 +142,24 @@ def addresses(host: str | Iterable[str], port: int | str) -> list[tuple[str, int
 
 
 def grpc_options_of(given: Iterable[Endpoint]) -> dict[str, Any]:
-    """Return the channel arguments that only grpcio can follow; then it carries the calls."""
+    """Return the channel arguments that require the grpcio transport."""
     return {
         name: value
         for endpoint in given
         for name, value in endpoint.options.items()
-        if name not in _NOT_NEEDED and name != _NAME_OVERRIDE
+        if name not in _SIZE_LIMITS and name != _NAME_OVERRIDE
     }
 
 
 def _tls_of(credentials: Any) -> Tls:
-    """Return the certificates in grpcio's credentials, which have no public way to read them."""
+    """Extract the certificates from grpcio credentials, which have no public accessor."""
     if isinstance(credentials, Tls):
         return credentials
     try:
         ssl = credentials._credentials
         return Tls(ssl._pem_root_certificates, ssl._certificate_chain, ssl._private_key)
     except AttributeError:
-        wanted = "those of get_secure_creds or grpc.ssl_channel_credentials, or a Tls, are needed"
-        raise ValueError(f"creds: {wanted}, not {credentials!r}") from None
+        raise ValueError(
+            "creds must be a Tls, or come from get_secure_creds or grpc.ssl_channel_credentials; "
+            f"got {credentials!r}"
+        ) from None

@@ -1,4 +1,4 @@
-"""etcd's messages and the stubs of its services, under the names that protoc gave them."""
+"""etcd's messages and service stubs, under the names that protoc generates."""
 
 from ...protos import authpb, etcdserverpb, mvccpb
 from ...protos.etcdserverpb import *  # noqa: F403

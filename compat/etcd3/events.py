@@ -1,4 +1,4 @@
-"""The events of watches."""
+"""Watch events."""
 
 from __future__ import annotations
 
@@ -8,17 +8,18 @@ from ...protos import mvccpb
 
 
 class Event:
-    """A change of a key.
+    """A change to a key.
 
-    It has the fields of the key after it (``key``, ``value``, ``version``, ``mod_revision``,
-    ``create_revision``, ``lease``), and with ``prev_`` before their names those of the key before.
+    The attributes ``key``, ``value``, ``version``, ``create_revision``, ``mod_revision`` and
+    ``lease`` describe the key after the change. With a ``prev_`` prefix, as in ``prev_value``, they
+    describe it before the change, if the watch was created with ``prev_kv=True``.
     """
 
     def __init__(self, event: mvccpb.Event) -> None:
         self._event = event
 
     def __getattr__(self, name: str) -> Any:
-        if name.startswith("_"):  # a copy asks before it has its event
+        if name.startswith("_"):  # copy and pickle look up attributes before _event is set
             raise AttributeError(name)
         kv = self._event.prev_kv if name.startswith("prev_") else self._event.kv
         return getattr(kv, name.removeprefix("prev_"))
@@ -28,13 +29,13 @@ class Event:
 
 
 class PutEvent(Event):
-    """A key was written."""
+    """An event for a key that was created or updated."""
 
 
 class DeleteEvent(Event):
-    """A key was deleted."""
+    """An event for a key that was deleted."""
 
 
 def new_event(event: mvccpb.Event) -> Event:
-    """Return the event of a message."""
+    """Wrap etcd's event message in a ``PutEvent`` or a ``DeleteEvent``."""
     return DeleteEvent(event) if event.type == mvccpb.Event.DELETE else PutEvent(event)

@@ -1,40 +1,40 @@
-"""python-etcd3's errors. Calls that fail with other codes raise a ``grpc.RpcError``."""
+"""python-etcd3's exceptions. Other status codes raise ``grpc.RpcError``."""
 
 from __future__ import annotations
 
 
 class Etcd3Exception(Exception):
-    """The base class of these errors."""
+    """Base class of the exceptions in this module."""
 
 
 class WatchTimedOut(Etcd3Exception):
-    """A watch was not created in time, or had no event in time."""
+    """A watch was not created in time, or received no event in time."""
 
 
 class InternalServerError(Etcd3Exception):
-    """The server has answered INTERNAL."""
+    """The call failed with status INTERNAL."""
 
 
 class ConnectionFailedError(Etcd3Exception):
-    """No member could be reached, or could serve the call: UNAVAILABLE."""
+    """The call failed with status UNAVAILABLE: no member was reachable or able to serve it."""
 
     def __str__(self) -> str:
         return "etcd connection failed"
 
 
 class ConnectionTimeoutError(Etcd3Exception):
-    """There was no answer in time: DEADLINE_EXCEEDED."""
+    """The call failed with status DEADLINE_EXCEEDED."""
 
     def __str__(self) -> str:
         return "etcd connection timeout"
 
 
 class PreconditionFailedError(Etcd3Exception):
-    """The server has answered FAILED_PRECONDITION."""
+    """The call failed with status FAILED_PRECONDITION."""
 
 
 class RevisionCompactedError(Etcd3Exception):
-    """A watch needs revisions from before ``compacted_revision``, which are gone."""
+    """A watch needs compacted revisions. The oldest available one is ``compacted_revision``."""
 
     def __init__(self, compacted_revision: int) -> None:
         super().__init__(compacted_revision)
@@ -42,4 +42,4 @@ class RevisionCompactedError(Etcd3Exception):
 
 
 class NoServerAvailableError(Etcd3Exception):
-    """Never raised: an endpoint that has failed is used again as soon as it answers."""
+    """An exception that is never raised, because a failed endpoint is reused once it responds."""

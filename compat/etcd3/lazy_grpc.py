@@ -1,4 +1,4 @@
-"""The parts of grpcio that this package uses, imported on first use. Most programs need none."""
+"""Lazy imports from grpcio, which most applications never need to load."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Leases."""
+"""python-etcd3's ``Lease``."""
 
 from __future__ import annotations
 
@@ -10,44 +10,48 @@ from ...protos.etcdserverpb import LeaseKeepAliveResponse, LeaseTimeToLiveRespon
 
 
 class Lease:
-    """A lease. It expires after ``ttl`` seconds, unless it is refreshed or kept alive."""
+    """A lease that expires after ``ttl`` seconds, unless it is refreshed or kept alive."""
 
     def __init__(self, lease_id: int, ttl: int, etcd_client: Any = None) -> None:
         self.id = lease_id
         self.ttl = ttl
         self.etcd_client = etcd_client
         self.kept: lease.Lease | None = None
-        """What renews it, if it was granted with ``keep_alive=True``: see its ``lost``."""
+        """The native lease that renews this one with ``keep_alive=True``. See ``kept.lost``."""
 
     def revoke(self) -> None:
-        """End it, and delete its keys."""
+        """Revoke the lease, which deletes its keys."""
         self.let_expire()
         self.etcd_client.revoke_lease(self.id)
 
     def let_expire(self) -> None:
-        """Stop keeping it alive."""
+        """Stop renewing the lease in the background."""
         if self.kept is not None:
             self.kept.close()
 
     def refresh(self) -> list[LeaseKeepAliveResponse]:
-        """Renew it once; return a list of one reply, whose ``TTL`` is 0 if it is gone."""
+        """Renew the lease once.
+
+        Returns:
+            A list with one response. Its ``TTL`` is 0 if the lease no longer exists.
+        """
         return list(self.etcd_client.refresh_lease(self.id))
 
     @property
     def remaining_ttl(self) -> int:
-        """The seconds that etcd says it has left; -1: it is gone."""
+        """The remaining seconds, requested from etcd, or -1 if the lease no longer exists."""
         return self._get_lease_info().TTL
 
     @property
     def granted_ttl(self) -> int:
-        """The seconds that etcd says it has after a renewal."""
+        """The full time to live in seconds, requested from etcd."""
         return self._get_lease_info().grantedTTL
 
     @property
     def keys(self) -> Sequence[bytes]:
-        """The keys that etcd says are attached to it."""
+        """The attached keys, requested from etcd."""
         return self._get_lease_info().keys
 
     def _get_lease_info(self) -> LeaseTimeToLiveResponse:
-        reply: LeaseTimeToLiveResponse = self.etcd_client.get_lease_info(self.id)
-        return reply
+        response: LeaseTimeToLiveResponse = self.etcd_client.get_lease_info(self.id)
+        return response

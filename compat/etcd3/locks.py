@@ -1,7 +1,7 @@
-"""python-etcd3's lock: one key, which the holder has created.
+"""python-etcd3's lock, which is held by the client that created its key.
 
-The keys are the same, so a program that still has python-etcd3 and one that has this exclude each
-other. ``Client.lock`` is another lock: it has a queue of keys.
+The key is the same as in python-etcd3, so migrated and unmigrated applications exclude each other.
+The native ``Client.lock`` is a separate lock with a queue of keys.
 """
 
 from __future__ import annotations
@@ -21,7 +21,14 @@ from .transactions import Create, Delete, Get, Put, Value
 
 
 class Lock:
-    """A lock that ends after ``ttl`` seconds, unless it is refreshed or has ``keep_alive``."""
+    """A distributed lock that expires unless it is refreshed or kept alive.
+
+    Args:
+        name: The lock's name. Its key is ``lock_prefix + name``.
+        ttl: Seconds after which a held lock expires, unless it is renewed.
+        etcd_client: The client to use.
+        keep_alive: Renew the lock in the background while it is held.
+    """
 
     lock_prefix = "/locks/"
 
@@ -30,25 +37,32 @@ class Lock:
     ) -> None:
         self.name = name
         self.ttl = ttl
-        if etcd_client is not None:  # else a subclass has it
+        if etcd_client is not None:  # otherwise a subclass provides it
             self.etcd_client = etcd_client
         self.key = self.lock_prefix + name
         self.uuid = os.urandom(16)
         """The key's value while this object holds the lock."""
         self.lease: Lease | None = None
         self.revision = 0
-        """The revision at which it was last taken, or seen to be another's."""
+        """The revision at which the lock was last acquired, or seen held by another client."""
         self._lease_options = {"keep_alive": True} if keep_alive else {}
-        """Empty as a rule: a subclass of the client may have a ``lease`` without options."""
+        """Empty by default, because a client subclass may override ``lease`` without options."""
 
     def acquire(self, timeout: float | None = 10) -> bool:
-        """Take it; return False if another has it after ``timeout`` seconds. None: no limit."""
+        """Acquire the lock, waiting while another client holds it.
+
+        Args:
+            timeout: Seconds to wait, or None for no limit.
+
+        Returns:
+            Whether the lock was acquired in time.
+        """
         deadline = math.inf if timeout is None else monotonic() + timeout
         while not self._try_acquire():
-            if (left := deadline - monotonic()) <= 0:
+            if (remaining := deadline - monotonic()) <= 0:
                 return False
-            with suppress(RevisionCompactedError, WatchTimedOut):  # look again
-                self._await_deletion(left)
+            with suppress(RevisionCompactedError, WatchTimedOut):  # check the key again
+                self._await_deletion(remaining)
         return True
 
     def _try_acquire(self) -> bool:
@@ -59,8 +73,8 @@ class Lock:
                 [Create(self.key) == 0], [Put(self.key, self.uuid, lease)], [Get(self.key)]
             )
         finally:
-            if not is_held:  # this also deletes the key if only the answer was lost
-                with suppress(Exception):  # then it expires
+            if not is_held:  # also deletes the key if it was written but the response was lost
+                with suppress(Exception):  # if this fails, the lease expires
                     lease.revoke()
         if is_held:
             self.lease, self.revision = lease, result.response_put.header.revision
@@ -70,7 +84,7 @@ class Lock:
         return is_held
 
     def _await_deletion(self, seconds: float) -> None:
-        """Wait until the key that was just seen is deleted, or time is up."""
+        """Wait up to ``seconds`` for the current holder's key to be deleted."""
         events, cancel = self.etcd_client.watch(
             self.key, start_revision=self.revision + 1, filters=[WatchCreateRequest.NOPUT]
         )
@@ -84,7 +98,11 @@ class Lock:
             cancel()
 
     def release(self) -> bool:
-        """Give it up; return False if this object did not hold it."""
+        """Release the lock.
+
+        Returns:
+            Whether this object held the lock.
+        """
         if self.lease is not None:
             self.lease.let_expire()
         was_held: bool
@@ -94,18 +112,28 @@ class Lock:
         return was_held
 
     def refresh(self) -> list[LeaseKeepAliveResponse]:
-        """Renew its lease once. Raises ValueError if it was never acquired."""
+        """Renew the lock's lease once.
+
+        Returns:
+            A list with one response. Its ``TTL`` is 0 if the lease no longer exists.
+
+        Raises:
+            ValueError: The lock was never acquired.
+        """
         if self.lease is None:
-            raise ValueError(f"the lock {self.name!r} has no lease: acquire it first")
+            raise ValueError(f"lock {self.name!r} has no lease to refresh; acquire it first")
         return self.lease.refresh()
 
     def is_acquired(self) -> bool:
-        """Read whether this object holds it."""
+        """Ask etcd whether this object holds the lock."""
         value: bytes | None = self.etcd_client.get(self.key)[0]
         return value == self.uuid
 
     def __enter__(self) -> Self:
-        """Wait until it is held; python-etcd3 entered the block without it after 10 seconds."""
+        """Wait for the lock without a time limit.
+
+        python-etcd3 gives up after 10 seconds and enters the block without the lock.
+        """
         while not self.acquire():
             pass
         return self

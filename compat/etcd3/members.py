@@ -1,4 +1,4 @@
-"""The members of a cluster."""
+"""Cluster members and their status."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from .messages import Alarm
 
 
 class Member:
-    """A member, as it was when it was listed."""
+    """A snapshot of a cluster member's ID, name and URLs."""
 
     def __init__(
         self,
@@ -26,16 +26,20 @@ class Member:
         self._etcd_client = etcd_client
 
     def remove(self) -> None:
-        """Remove it from the cluster."""
+        """Remove this member from the cluster."""
         self._etcd_client.remove_member(self.id)
 
     def update(self, peer_urls: Iterable[str]) -> None:
-        """Change the URLs at which other members reach it."""
+        """Change this member's peer URLs.
+
+        Args:
+            peer_urls: The URLs at which the other members reach it.
+        """
         self._etcd_client.update_member(self.id, peer_urls)
 
     @property
     def active_alarms(self) -> Iterator[Alarm]:
-        """The alarms that etcd lists when asked for this member's."""
+        """The alarms that etcd reports for a request with this member's ID."""
         alarms: Iterator[Alarm] = self._etcd_client.list_alarms(member_id=self.id)
         return alarms
 
@@ -44,7 +48,7 @@ class Member:
 
 
 class Status:
-    """The status of a member; ``leader`` is None while it knows of none."""
+    """A member's status. ``leader`` is None while the member knows no leader."""
 
     def __init__(
         self, version: str, db_size: int, leader: Member | None, raft_index: int, raft_term: int

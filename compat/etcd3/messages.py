@@ -1,4 +1,4 @@
-"""Makes etcd's requests of python-etcd3's arguments, and its results of the replies. No I/O."""
+"""Sans-I/O conversion of python-etcd3's arguments to requests, and of responses to results."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _ALARM_TYPES: Final[Mapping[str | None, pb.AlarmType]] = {"none": pb.NONE, "no s
 
 
 class KVMetadata:
-    """All about a key except its value."""
+    """A key's name, revisions, version and lease, and the header of the response."""
 
     def __init__(self, keyvalue: KeyValue, header: pb.ResponseHeader) -> None:
         self.key = keyvalue.key
@@ -40,12 +40,12 @@ class KVMetadata:
         self.response_header = header
 
 
-Found: TypeAlias = tuple[bytes, KVMetadata]
-"""A key's value, and the rest of it."""
+Entry: TypeAlias = tuple[bytes, KVMetadata]
+"""A key's value and metadata."""
 
 
 class Alarm:
-    """An alarm of a member; 0 stands for all members."""
+    """An active alarm. A ``member_id`` of 0 means the whole cluster."""
 
     def __init__(self, alarm_type: int, member_id: int) -> None:
         self.alarm_type = alarm_type
@@ -67,7 +67,29 @@ def range_request(
     min_create_revision: int | None = None,
     max_create_revision: int | None = None,
 ) -> pb.RangeRequest:
-    """Return the request of a read. Raises ValueError for an order that etcd does not have."""
+    """Build a range request. The arguments are the options of the client's read methods.
+
+    Args:
+        key: The key, or the first key of the range.
+        range_end: The exclusive end of the range.
+        limit: The maximum number of keys to return.
+        revision: The revision to read at. The default is the latest.
+        sort_order: ``"ascend"``, ``"descend"`` or None.
+        sort_target: ``"key"``, ``"version"``, ``"create"``, ``"mod"`` or ``"value"``.
+        serializable: Read the member's local state, which may be stale.
+        keys_only: Omit the values.
+        count_only: Return only the number of keys.
+        min_mod_revision: Omit keys that were last modified before this revision.
+        max_mod_revision: Omit keys that were last modified after this revision.
+        min_create_revision: Omit keys that were created before this revision.
+        max_create_revision: Omit keys that were created after this revision.
+
+    Returns:
+        The request message.
+
+    Raises:
+        ValueError: ``sort_order`` or ``sort_target`` is unknown.
+    """
     return pb.RangeRequest(
         key=to_bytes(key),
         range_end=to_bytes(range_end or b""),
@@ -86,7 +108,7 @@ def range_request(
 
 
 def put_request(key: Text, value: Text, lease: Any = None, prev_kv: bool = False) -> pb.PutRequest:
-    """Return the request of a write."""
+    """Build a put request."""
     return pb.PutRequest(
         key=to_bytes(key), value=to_bytes(value), lease=lease_to_id(lease), prev_kv=bool(prev_kv)
     )
@@ -95,7 +117,7 @@ def put_request(key: Text, value: Text, lease: Any = None, prev_kv: bool = False
 def delete_request(
     key: Text, range_end: Text | None = None, prev_kv: bool = False
 ) -> pb.DeleteRangeRequest:
-    """Return the request of a deletion."""
+    """Build a delete request for a key or a range."""
     end = to_bytes(range_end or b"")
     return pb.DeleteRangeRequest(key=to_bytes(key), range_end=end, prev_kv=bool(prev_kv))
 
@@ -103,27 +125,32 @@ def delete_request(
 def alarm_request(
     action: pb.AlarmRequest.AlarmAction, member_id: int, alarm_type: str
 ) -> pb.AlarmRequest:
-    """Return a request about alarms. Raises ValueError for an unknown type."""
+    """Build an alarm request.
+
+    Raises:
+        ValueError: ``alarm_type`` is unknown.
+    """
     kind = _choose("alarm_type", alarm_type, _ALARM_TYPES)
     return pb.AlarmRequest(action=action, memberID=member_id, alarm=kind)
 
 
-def found_in(reply: pb.RangeResponse, header: pb.ResponseHeader) -> Iterator[Found]:
-    """Iterate over the keys that were read."""
-    return ((kv.value, KVMetadata(kv, header)) for kv in reply.kvs)
+def entries_of(response: pb.RangeResponse, header: pb.ResponseHeader) -> Iterator[Entry]:
+    """Iterate over the ``(value, metadata)`` pairs of a range response."""
+    return ((kv.value, KVMetadata(kv, header)) for kv in response.kvs)
 
 
-def results_of(reply: pb.TxnResponse) -> list[Any]:
-    """Return the results of a transaction: a list of keys for a read, else etcd's message."""
+def results_of(response: pb.TxnResponse) -> list[Any]:
+    """Return a transaction's results: a list of entries per read, else etcd's ``ResponseOp``."""
     return [
-        list(found_in(each.response_range, reply.header))
+        list(entries_of(each.response_range, response.header))
         if each.HasField("response_range")
         else each
-        for each in reply.responses
+        for each in response.responses
     ]
 
 
 def _choose(name: str, value: str | None, choices: Mapping[str | None, Choice]) -> Choice:
     if value not in choices:
-        raise ValueError(f"{name}: one of {list(choices)} is needed, not {value!r}")
+        allowed = ", ".join(map(repr, choices))
+        raise ValueError(f"{name} must be one of {allowed}; got {value!r}")
     return choices[value]

@@ -1,4 +1,4 @@
-"""The error of a call as grpcio has it: programs for python-etcd3 catch that, and read its code."""
+"""A ``grpc.RpcError`` for failed calls, which python-etcd3 applications catch and inspect."""
 
 from __future__ import annotations
 
@@ -10,23 +10,23 @@ import grpc
 from ...client.errors import CallError, EtcdError, SnapshotCorrupt
 
 if TYPE_CHECKING:
-    _Raised = grpc.RpcError
+    _GrpcError = grpc.RpcError
 else:
     from grpc import _channel
 
-    # Some programs catch the class that they have seen in a traceback, private as it is
-    _Raised = getattr(_channel, "_InactiveRpcError", grpc.RpcError)
+    # Some applications catch this private class, because tracebacks show its name.
+    _GrpcError = getattr(_channel, "_InactiveRpcError", grpc.RpcError)
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
 
-class RpcError(_Raised):
-    """A failed call. ``error`` is the client's own, which says if a write may have happened."""
+class RpcError(_GrpcError):
+    """A failed call. ``error`` is the native error, which says if a write may have happened."""
 
     def __init__(self, error: EtcdError) -> None:
         self.error = error
         self._state = SimpleNamespace(code=self.code(), details=self.details())
-        self.args = (self._state,)  # programs have found both in grpcio's
+        self.args = (self._state,)  # applications read both attributes of grpcio's error
 
     def __reduce__(self) -> tuple[type[RpcError], tuple[EtcdError]]:
         return RpcError, (self.error,)
@@ -37,14 +37,14 @@ class RpcError(_Raised):
             return _CODES[self.error.code]
         if isinstance(self.error, SnapshotCorrupt):
             return grpc.StatusCode.DATA_LOSS
-        return grpc.StatusCode.UNAVAILABLE  # a stream has ended: the program has to begin anew
+        return grpc.StatusCode.UNAVAILABLE  # a stream ended, so the application must reopen it
 
     def details(self) -> str:
-        """Return the server's text."""
+        """Return the server's error message."""
         return self.error.text if isinstance(self.error, CallError) else str(self.error)
 
     def debug_error_string(self) -> str:
-        """Return all that is known."""
+        """Return the full message of the native error."""
         return str(self.error)
 
     def initial_metadata(self) -> tuple[()]:

@@ -1,8 +1,8 @@
-"""What python-etcd3's client is made of: endpoints, stubs, a user, and its way to fail."""
+"""Base class of the clients: endpoints, stubs, authentication and error translation."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property, wraps
 from pathlib import Path
 from typing import Any, Concatenate, Final, NoReturn, ParamSpec, Self, TypeVar
@@ -12,7 +12,7 @@ from ...client.endpoints import PathLike, Tls
 from ...client.runtime.flow import Metadata
 from . import exceptions, stubs
 from . import lazy_grpc as grpc
-from .calls import Calls
+from .calls import StubClient
 from .endpoints import Endpoint, grpc_options_of
 from .watch import Watcher
 
@@ -29,7 +29,7 @@ _ERRORS: Final = {
 
 
 class EtcdTokenCallCredentials:
-    """Adds a token to calls over a channel of grpcio's: a ``grpc.AuthMetadataPlugin``."""
+    """A ``grpc.AuthMetadataPlugin`` that adds an auth token to calls on a grpcio channel."""
 
     def __init__(self, access_token: str) -> None:
         self._metadata = (("token", access_token),)
@@ -38,11 +38,11 @@ class EtcdTokenCallCredentials:
         callback(self._metadata, None)
 
 
-def translated(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], T]:
-    """Make a method raise python-etcd3's errors, for the codes that have one."""
+def translate_errors(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], T]:
+    """Decorate a method to raise python-etcd3's exception for each status code that has one."""
 
     @wraps(method)
-    def translating(self: S, /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def wrapper(self: S, /, *args: P.args, **kwargs: P.kwargs) -> T:
         try:
             result = method(self, *args, **kwargs)
         except Exception as error:
@@ -51,14 +51,14 @@ def translated(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S
             self._choose_endpoint()
         return result
 
-    return translating
+    return wrapper
 
 
 class Session:
-    """A ``Client``, and the attributes by which programs reach below python-etcd3's methods."""
+    """A ``Client``, wrapped in the low-level attributes that python-etcd3 applications use."""
 
     endpoint_in_use: Endpoint
-    """The endpoint of ``channel``. Other calls go where the balancer sends them."""
+    """The endpoint that ``channel`` connects to. The balancer routes all other calls."""
     watcher: Watcher
 
     def __init__(
@@ -70,30 +70,40 @@ class Session:
         failover: bool = False,
         **settings: Any,
     ) -> None:
-        """Connect when first used; with a ``user`` now, to raise if the password is wrong.
+        """Create a client. It connects on first use, or immediately if ``user`` is set.
 
-        ``timeout``: seconds for each call, its retries included. ``failover``: without effect,
-        calls always go to a member that works. ``settings``: others of a ``Client``.
+        Args:
+            endpoints: The members to connect to.
+            timeout: Seconds per call, including retries. None means 60 for most calls.
+            user: The user to authenticate as.
+            password: The user's password.
+            failover: Ignored. Calls always fail over to a healthy member.
+            **settings: Other ``Client`` options, such as ``balancer``.
+
+        Raises:
+            ValueError: There are no endpoints, or only one of ``user`` and ``password`` is set.
+            grpc.RpcError: Authentication failed.
         """
         if (user is None) != (password is None):
-            raise ValueError("user and password: both or none are needed")
+            missing, present = ("user", "password") if user is None else ("password", "user")
+            raise ValueError(f"{missing} is required when {present} is set")
         self.endpoints = {endpoint.netloc: endpoint for endpoint in endpoints or ()}
         self._endpoints = list(self.endpoints.values())
-        """The same; subclasses for 0.12 have used the other name for lists of their own."""
+        """A private copy, because subclasses written for 0.12 overwrite ``endpoints``."""
         self._channel: grpc.Channel | None = None
-        """One that the program has set."""
+        """The channel that the application assigned, if any."""
         self.timeout = timeout
         self.failover = failover
         given: dict[str, Any] = {
-            # Where to connect, and as who, is the program's word alone, whatever the variables say
+            # TLS settings and credentials come only from arguments, never from the environment.
             **dict.fromkeys(("ca", "cert", "key", "server_name", "token")),
-            "username": _text(user),
-            "password": _text(password),
+            "username": _to_str(user),
+            "password": _to_str(password),
             "grpc_options": grpc_options_of(self._endpoints),
             **settings,
         }
-        self.pinwheel = Calls([each.own for each in self._endpoints], **given)
-        """The ``Client`` that makes the calls; it has everything that python-etcd3 lacks."""
+        self.pinwheel = StubClient([each.native for each in self._endpoints], **given)
+        """The underlying ``Client``, which has the features that python-etcd3 lacks."""
         self.endpoint_in_use = self._endpoints[0]
         self.watcher = self.get_watcher()
         if user is not None:
@@ -128,12 +138,12 @@ class Session:
         return self.authstub
 
     def get_watcher(self) -> Watcher:
-        """Return a new owner of watches with callbacks."""
+        """Return a new ``Watcher``, which manages callback watches."""
         return Watcher(self.pinwheel, self.timeout)
 
     @property
     def channel(self) -> grpc.Channel:
-        """A channel of grpcio's to a member that works, for the program's own stubs."""
+        """A grpcio channel to a healthy member, for the application's stubs."""
         if self._channel is not None:
             return self._channel
         self._choose_endpoint()
@@ -145,16 +155,16 @@ class Session:
 
     @property
     def metadata(self) -> Metadata | None:
-        """The present token, for calls over ``channel``; None: the client has no user."""
+        """The current auth token as metadata for calls on ``channel``, or None without a user."""
         return self.pinwheel.metadata()
 
     @metadata.setter
     def metadata(self, _: Metadata | None) -> None:
-        """Do nothing: programs set it to renew the token, which the client does itself."""
+        """Ignore the value. Applications set it to refresh the token, which is automatic here."""
 
     @property
     def call_credentials(self) -> grpc.CallCredentials | None:
-        """The same as ``metadata``, as credentials."""
+        """The current auth token as grpcio call credentials, or None without a user."""
         if not (metadata := self.metadata):
             return None
         plugin: Any = EtcdTokenCallCredentials(str(dict(metadata)["token"]))
@@ -162,18 +172,30 @@ class Session:
 
     @call_credentials.setter
     def call_credentials(self, _: grpc.CallCredentials | None) -> None:
-        """Do nothing, as for ``metadata``."""
+        """Ignore the value, like the ``metadata`` setter."""
 
     @staticmethod
     def get_secure_creds(
         ca_cert: PathLike, cert_key: PathLike | None = None, cert_cert: PathLike | None = None
     ) -> grpc.ChannelCredentials:
-        """Read the credentials of an Endpoint from files. Raises OSError."""
+        """Load TLS credentials for an ``Endpoint``.
+
+        Args:
+            ca_cert: Path of the CA certificate.
+            cert_key: Path of the client's private key.
+            cert_cert: Path of the client certificate.
+
+        Returns:
+            grpcio channel credentials.
+
+        Raises:
+            OSError: A file cannot be read.
+        """
         tls = read_tls(ca_cert, cert_key, cert_cert)
         return grpc.ssl_channel_credentials(tls.ca, tls.key, tls.cert)  # type: ignore[arg-type]
 
     def close(self) -> None:
-        """End the watches and the connections. Leases and locks stay until they expire."""
+        """Cancel the watches and close the connections. Leases and locks last until they expire."""
         self.watcher.close()
         self.pinwheel.close()
         for endpoint in self._endpoints:
@@ -185,11 +207,21 @@ class Session:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    @translate_errors
+    def _call_unary(self, function: Callable[..., Any], request: object) -> Any:
+        return function(request, self.timeout)
+
+    def _call_stream(self, function: Callable[..., Any], request: object) -> Iterator[Any]:
+        try:
+            yield from function(request, self.timeout)
+        except Exception as error:
+            self._raise(error)
+
     def _raise(self, error: Exception) -> NoReturn:
-        """Raise python-etcd3's error for an RpcError, if it has one; else the error itself."""
+        """Raise python-etcd3's exception for an ``RpcError``'s code, or else re-raise the error."""
         code = getattr(error, "code", None)
-        is_of_call = callable(code) and isinstance(error, grpc.RpcError)
-        kind = _ERRORS.get(code().name) if is_of_call else None  # type: ignore[misc]
+        is_rpc_error = callable(code) and isinstance(error, grpc.RpcError)
+        kind = _ERRORS.get(code().name) if is_rpc_error else None  # type: ignore[misc]
         if kind is None:
             raise error
         if kind is not exceptions.PreconditionFailedError:
@@ -197,23 +229,23 @@ class Session:
         raise kind(str(error)) from error
 
     def _choose_endpoint(self) -> None:
-        """Use the endpoint that is most likely to work; the present one if it is as good."""
+        """Select the healthiest endpoint for ``channel``, preferring the current one in a tie."""
         views = self.pinwheel.endpoints
 
-        def doubts(endpoint: Endpoint) -> tuple[bool, bool, bool]:
-            view = views.get(endpoint.own.url)
+        def rank(endpoint: Endpoint) -> tuple[bool, bool, bool]:
+            view = views.get(endpoint.native.url)
             is_down = view is not None and view.state is ConnectivityState.FAILING
             return is_down, endpoint.is_failed(), endpoint is not self.endpoint_in_use
 
-        self.endpoint_in_use = min(self._endpoints, key=doubts)
+        self.endpoint_in_use = min(self._endpoints, key=rank)
         self.endpoint_in_use.last_failed = 0.0
 
 
-def _text(given: str | bytes | None) -> str | None:
+def _to_str(given: str | bytes | None) -> str | None:
     return given.decode() if isinstance(given, bytes) else given
 
 
 def read_tls(ca: PathLike, key: PathLike | None, cert: PathLike | None) -> Tls:
-    """Read certificates now, as python-etcd3 does: a program may delete the files afterwards."""
+    """Read the files immediately like python-etcd3, because the application may delete them."""
     pems = [None if path is None else Path(path).read_bytes() for path in (ca, cert, key)]
     return Tls(ca=pems[0], cert=pems[1], key=pems[2])

@@ -1,4 +1,4 @@
-"""The stubs of etcd's services: each RPC is a function, as in the stubs that protoc generates."""
+"""Stubs for etcd's services, with one method per RPC like the stubs that protoc generates."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from collections.abc import Callable
 from typing import Any, ClassVar, Final
 
 from ...protos import rpcs
-from .calls import Calls
+from .calls import StubClient
 
 _RPCS: Final = {rpc.path: rpc for rpc in rpcs.ALL}
 
 
 class Stub:
-    """The RPCs of one service: over a channel of grpcio's, or through a client's balancer."""
+    """The RPCs of one service, sent over a grpcio channel or through a client's balancer."""
 
     service: ClassVar[str]
 
@@ -22,15 +22,15 @@ class Stub:
     def __getattr__(self, name: str) -> Callable[..., Any]:
         rpc = _RPCS.get(f"/etcdserverpb.{self.service}/{name}")
         if rpc is None:
-            raise AttributeError(f"etcd's service {self.service} has no RPC {name!r}")
-        if isinstance(self._channel, Calls):
-            function = self._channel.function_of(rpc)
+            raise AttributeError(f"etcd's {self.service} service has no RPC {name!r}")
+        if isinstance(self._channel, StubClient):
+            method = self._channel.stub_method(rpc)
         else:
             from ...client.transport.grpcio.channels import multi_callable
 
-            function = multi_callable(self._channel, rpc)
-        setattr(self, name, function)  # the next use finds it there
-        return function
+            method = multi_callable(self._channel, rpc)
+        setattr(self, name, method)  # cache it, so that later lookups skip __getattr__
+        return method
 
 
 class AuthStub(Stub):

@@ -1,4 +1,4 @@
-"""The conditions and operations of transactions."""
+"""Transaction conditions and operations."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ...protos.etcdserverpb import Compare, RequestOp, TxnRequest
 from .messages import Text, delete_request, put_request, range_request
 from .utils import to_bytes
 
-_SIGNS: Final = {
+_OPERATORS: Final = {
     None: "?",
     Compare.EQUAL: "==",
     Compare.NOT_EQUAL: "!=",
@@ -20,7 +20,10 @@ _SIGNS: Final = {
 
 
 class BaseCompare:
-    """Something about a key, or each key of a range. An operator makes it a condition."""
+    """A field of a key, or of every key in a range, to compare in a transaction.
+
+    Applying ``==``, ``!=``, ``<`` or ``>`` turns it into a condition, as in ``Version("k") > 0``.
+    """
 
     def __init__(self, key: Text, range_end: Text | None = None) -> None:
         self.key = key
@@ -29,61 +32,73 @@ class BaseCompare:
         self.value: Any = None
 
     def __eq__(self, other: object) -> Self:  # type: ignore[override]
-        return self._is(Compare.EQUAL, other)
+        return self._compare(Compare.EQUAL, other)
 
     def __ne__(self, other: object) -> Self:  # type: ignore[override]
-        return self._is(Compare.NOT_EQUAL, other)
+        return self._compare(Compare.NOT_EQUAL, other)
 
     def __lt__(self, other: object) -> Self:
-        return self._is(Compare.LESS, other)
+        return self._compare(Compare.LESS, other)
 
     def __gt__(self, other: object) -> Self:
-        return self._is(Compare.GREATER, other)
+        return self._compare(Compare.GREATER, other)
 
-    def _is(self, op: Compare.CompareResult, value: object) -> Self:
+    def _compare(self, op: Compare.CompareResult, value: object) -> Self:
         self.op, self.value = op, value
         return self
 
     def build_message(self) -> Compare:
-        """Return etcd's message. Raises ValueError if it was not compared with anything."""
+        """Build etcd's ``Compare`` message.
+
+        Raises:
+            ValueError: No comparison operator was applied.
+        """
         if self.op is None:
-            raise ValueError(f"a condition needs one of ==, !=, < and >: {self!r}")
+            raise ValueError(f"a condition must use ==, !=, < or >; got {self!r}")
         key, end = to_bytes(self.key), to_bytes(self.range_end or b"")
         message = Compare(key=key, range_end=end, result=self.op)
         self.build_compare(message)
         return message
 
     def build_compare(self, compare: Compare) -> None:
-        """Put into the message what is compared, and with what; each subclass does."""
+        """Set the message's target field and operand. Subclasses implement this."""
         raise NotImplementedError
 
     def __repr__(self) -> str:
         keys = repr(self.key) if self.range_end is None else f"{self.key!r}, {self.range_end!r}"
-        return f"{type(self).__name__}({keys}) {_SIGNS[self.op]} {self.value!r}"
+        return f"{type(self).__name__}({keys}) {_OPERATORS[self.op]} {self.value!r}"
 
 
 class Value(BaseCompare):
+    """A comparison of a key's value."""
+
     def build_compare(self, compare: Compare) -> None:
         compare.target, compare.value = Compare.VALUE, to_bytes(self.value)
 
 
 class Version(BaseCompare):
+    """A comparison of a key's version, which is 0 if the key does not exist."""
+
     def build_compare(self, compare: Compare) -> None:
         compare.target, compare.version = Compare.VERSION, int(self.value)
 
 
 class Create(BaseCompare):
+    """A comparison of the revision that created a key, which is 0 if the key does not exist."""
+
     def build_compare(self, compare: Compare) -> None:
         compare.target, compare.create_revision = Compare.CREATE, int(self.value)
 
 
 class Mod(BaseCompare):
+    """A comparison of the revision that last modified a key."""
+
     def build_compare(self, compare: Compare) -> None:
         compare.target, compare.mod_revision = Compare.MOD, int(self.value)
 
 
 class Put:
-    """Writes a key."""
+    """An operation that writes a key."""
 
     def __init__(self, key: Text, value: Text, lease: Any = None, prev_kv: bool = False) -> None:
         self.key = key
@@ -93,7 +108,7 @@ class Put:
 
 
 class Get:
-    """Reads a key or a range."""
+    """An operation that reads a key or a range."""
 
     def __init__(self, key: Text, range_end: Text | None = None) -> None:
         self.key = key
@@ -101,7 +116,7 @@ class Get:
 
 
 class Delete:
-    """Deletes a key or a range."""
+    """An operation that deletes a key or a range."""
 
     def __init__(self, key: Text, range_end: Text | None = None, prev_kv: bool = False) -> None:
         self.key = key
@@ -110,7 +125,7 @@ class Delete:
 
 
 class Txn:
-    """A transaction within another one."""
+    """A nested transaction."""
 
     def __init__(
         self,
@@ -123,7 +138,11 @@ class Txn:
         self.failure = failure
 
     def build_message(self) -> TxnRequest:
-        """Return etcd's message. Raises InvalidArgument if it is nested too deeply."""
+        """Build etcd's ``TxnRequest`` message.
+
+        Raises:
+            InvalidArgument: Transactions are nested too deeply.
+        """
         return self._build_message(1)
 
     def _build_message(self, depth: int) -> TxnRequest:
@@ -138,7 +157,7 @@ Operation: TypeAlias = Put | Get | Delete | Txn
 
 
 class Transactions:
-    """``client.transactions``: the classes above, by the names that programs use."""
+    """The condition and operation classes, as exposed by ``client.transactions``."""
 
     value = Value
     version = Version
@@ -151,7 +170,11 @@ class Transactions:
 
 
 def requests_of(ops: Iterable[Operation] | None, depth: int = 1) -> list[RequestOp]:
-    """Return etcd's messages of some operations. Raises TypeError for anything else."""
+    """Convert operations to etcd's ``RequestOp`` messages.
+
+    Raises:
+        TypeError: An item is not a put, get, delete or nested transaction.
+    """
     return [] if ops is None else [_request_of(op, depth) for op in ops]
 
 
@@ -166,4 +189,6 @@ def _request_of(op: Operation, depth: int) -> RequestOp:
             return RequestOp(request_delete_range=delete_request(op.key, op.range_end, op.prev_kv))
         case Txn():
             return RequestOp(request_txn=op._build_message(depth + 1))
-    raise TypeError(f"an operation is like client.transactions.put(key, value), not {op!r}")
+    raise TypeError(
+        f"an operation must be a put, get, delete or txn from client.transactions; got {op!r}"
+    )

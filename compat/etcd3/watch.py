@@ -1,7 +1,7 @@
-"""Watches: responses to iterate over, or callbacks.
+"""Iterator and callback watches.
 
-Each is a watch of the ``Client``, so it resumes after a disconnect. As in python-etcd3, one thread
-calls all callbacks of a client, one after the other, and in the order of the revisions.
+Both wrap a native watch, so they resume after a disconnect. As in python-etcd3, one thread runs all
+of a client's callbacks, one at a time and in revision order.
 """
 
 from __future__ import annotations
@@ -24,19 +24,19 @@ from ...client.streams import watch as options
 from ...client.streams.watcher import RawBatch
 from ...client.sync import watch
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
-from .calls import Calls, as_grpc, patiently
+from .calls import StubClient, call_with_timeouts, to_grpc_error
 from .events import Event, new_event
 from .exceptions import RevisionCompactedError, WatchTimedOut
 from .messages import Text
 
 Callback: TypeAlias = Callable[[Any], object]
-"""Gets each WatchResponse, and at last the error if the watch ends with one."""
+"""A function that receives each ``WatchResponse``, and then the exception if the watch fails."""
 
 _FILTERS: Final = {WatchCreateRequest.NOPUT: "noput", WatchCreateRequest.NODELETE: "nodelete"}
 
 
 class WatchResponse:
-    """The events that the server has sent together; none: progress."""
+    """The events of one server response. A progress notification has none."""
 
     def __init__(self, header: ResponseHeader, events: list[Event]) -> None:
         self.header = header
@@ -47,7 +47,7 @@ Outcome: TypeAlias = WatchResponse | Exception
 
 
 class Watch:
-    """A watch with a callback, by its id."""
+    """A handle to a callback watch."""
 
     iterator: Any
 
@@ -57,25 +57,25 @@ class Watch:
         self.etcd_client = etcd_client
 
     def cancel(self) -> None:
-        """End it."""
+        """Cancel the watch."""
         self.etcd_client.cancel_watch(self.watch_id)
 
 
-class Responses(watch.Watch):
-    """A watch whose user gets the server's responses, and python-etcd3's errors."""
+class ResponseWatch(watch.Watch):
+    """A native watch that returns whole server responses and raises python-etcd3's exceptions."""
 
-    def __init__(self, calls: Calls, chosen: options.WatchOptions) -> None:
-        super().__init__(calls._core, chosen)
-        self._calls = calls
-        """It closes when nothing refers to it any more."""
-        self._ahead: deque[RawBatch] = deque()
-        """The first revision of the next response, if it was taken to see where this one ends."""
-        self.on_news: Callable[[], object] | None = None
+    def __init__(self, client: StubClient, watch_options: options.WatchOptions) -> None:
+        super().__init__(client._core, watch_options)
+        self._client = client
+        """A reference that keeps the client open, because it closes when garbage collected."""
+        self._lookahead: deque[RawBatch] = deque()
+        """The first revision of the next response, if it was read to find the end of this one."""
+        self.on_ready: Callable[[], object] | None = None
 
     @classmethod
     def create(
         cls,
-        calls: Calls,
+        client: StubClient,
         timeout: float | None,
         key: Text,
         range_end: Text | None = None,
@@ -84,11 +84,17 @@ class Responses(watch.Watch):
         filters: Iterable[Any] | None = None,
         prev_kv: bool = False,
     ) -> Self:
-        """Create one on the server. Raises WatchTimedOut, RevisionCompactedError, RpcError."""
-        choose = partial(
+        """Create a watch, and wait until the server confirms it.
+
+        Raises:
+            WatchTimedOut: The watch was not created within ``timeout`` seconds.
+            RevisionCompactedError: ``start_revision`` has been compacted.
+            RpcError: The request failed for another reason.
+        """
+        build_options = partial(
             options.watch,
-            calls._caller,
-            key or b"\0",  # as etcd reads it
+            client._caller,
+            key or b"\0",  # etcd treats an empty key as the smallest key
             range_end,
             start_revision=int(start_revision or 0),
             progress_notify=bool(progress_notify),
@@ -96,12 +102,17 @@ class Responses(watch.Watch):
             prev_kv=bool(prev_kv),
         )
         try:
-            return patiently(lambda timeout: cls(calls, choose(timeout=timeout)).open(), timeout)
+            return call_with_timeouts(
+                lambda timeout: cls(client, build_options(timeout=timeout)).open(), timeout
+            )
         except EtcdError as error:
-            raise _translated(error) from error
+            raise _translate_error(error) from error
 
     def next_response(self, timeout: float | None = None) -> WatchResponse | None:
-        """Wait for a response; None: the watch or its client was closed. Raises as ``create``."""
+        """Wait for the next response, or return None if the watch or its client was closed.
+
+        Raises the same exceptions as :meth:`create`.
+        """
         try:
             batches = self._next_batches(monotonic() + patience("timeout", timeout))
         except ClientClosed:
@@ -109,67 +120,67 @@ class Responses(watch.Watch):
                 raise
             return None
         except EtcdError as error:
-            raise _translated(error) from error
+            raise _translate_error(error) from error
         if not batches:
             return None
         events = [new_event(event) for batch in batches for event in batch.events]
         return WatchResponse(batches[0].header or ResponseHeader(), events)
 
     def close(self) -> None:
-        """End the watch; what was not read yet is dropped."""
+        """Cancel the watch, and discard unread responses."""
         super().close()
-        self._ahead.clear()
+        self._lookahead.clear()
 
     @shielded
     def _next_batches(self, deadline: float) -> list[RawBatch]:
-        """Wait for a revision; return it with those that came in the same message."""
+        """Wait for the next revision, and return it with the others from the same response."""
         self._check_usable()
         with self._changed:
-            first = self._ahead.popleft() if self._ahead else self._take(deadline)
+            first = self._lookahead.popleft() if self._lookahead else self._take(deadline)
             if first is None:
                 return []
             batches = [first]
             while batch := self._pump.ask(lambda now: self._machine.take(self._watcher, now)):
                 if batch.header is not first.header:
-                    self._ahead.append(batch)
+                    self._lookahead.append(batch)
                     break
                 batches.append(batch)
             return batches
 
     def _notify(self) -> None:
         super()._notify()
-        if (on_news := self.on_news) is not None:
-            on_news()
+        if (on_ready := self.on_ready) is not None:
+            on_ready()
 
 
-def _translated(error: EtcdError) -> Exception:
+def _translate_error(error: EtcdError) -> Exception:
     if isinstance(error, Compacted):
         return RevisionCompactedError(error.compact_revision or 0)
     if isinstance(error, TimedOut | WaitTimedOut):
         return WatchTimedOut(str(error))
-    return as_grpc(error)
+    return to_grpc_error(error)
 
 
 class Watcher:
-    """The watches of a client that have callbacks, and the thread that calls them.
+    """A client's callback watches, and the daemon thread that runs their callbacks.
 
-    The thread runs while there are such watches. It does not keep the process alive.
+    The thread runs only while there are callback watches.
     """
 
-    def __init__(self, calls: Calls, timeout: float | None = None) -> None:
+    def __init__(self, client: StubClient, timeout: float | None = None) -> None:
         self.timeout = timeout
-        """Seconds for creating a watch."""
-        self._calls = calls
+        """Timeout for creating a watch, in seconds."""
+        self._client = client
         self._ids = itertools.count()
-        self._begin()
+        self._reset()
 
-    def _begin(self) -> None:
-        """Have no watches; in a forked child again, for those of the parent stay there."""
-        self._process = os.getpid()
+    def _reset(self) -> None:
+        """Start with no watches. A forked child calls this too, leaving watches to its parent."""
+        self._pid = os.getpid()
         self._lock = threading.Lock()
-        self._watches: dict[int, tuple[Responses, Callback]] = {}
-        self._news: queue.SimpleQueue[int] = queue.SimpleQueue()
-        """The ids of watches that may have a response, or have ended."""
+        self._watches: dict[int, tuple[ResponseWatch, Callback]] = {}
+        self._ready: queue.SimpleQueue[int] = queue.SimpleQueue()
+        """IDs of the watches that may have a response or have ended."""
         self._is_running = False
 
     def add_callback(
@@ -182,12 +193,30 @@ class Watcher:
         filters: Iterable[Any] | None = None,
         prev_kv: bool = False,
     ) -> int:
-        """Create a watch, and return its id."""
-        how = range_end, start_revision, progress_notify, filters, prev_kv
-        responses = Responses.create(self._calls, self.timeout, key, *how)
+        """Create a watch that passes its responses to a callback.
+
+        Args:
+            key: The key, or the first key of the range.
+            callback: Receives each ``WatchResponse``, and then the exception if the watch fails.
+            range_end: The exclusive end of the range.
+            start_revision: The first revision to report. By default, only future changes.
+            progress_notify: Also deliver periodic responses without events.
+            filters: The event types to omit, such as ``WatchCreateRequest.NOPUT``.
+            prev_kv: Include the previous key-value pair in each event.
+
+        Returns:
+            The watch ID, for :meth:`cancel`.
+
+        Raises:
+            WatchTimedOut: The watch was not created within ``timeout`` seconds.
+            RevisionCompactedError: ``start_revision`` has been compacted.
+            grpc.RpcError: The request failed for another reason.
+        """
+        arguments = range_end, start_revision, progress_notify, filters, prev_kv
+        responses = ResponseWatch.create(self._client, self.timeout, key, *arguments)
         watch_id = next(self._ids)
-        if self._process != os.getpid():
-            self._begin()
+        if self._pid != os.getpid():
+            self._reset()
         try:
             with self._lock:
                 self._watches[watch_id] = responses, callback
@@ -198,32 +227,32 @@ class Watcher:
         except BaseException:
             self.cancel(watch_id)
             raise
-        responses.on_news = lambda: self._news.put(watch_id)
-        self._news.put(watch_id)
+        responses.on_ready = lambda: self._ready.put(watch_id)
+        self._ready.put(watch_id)
         return watch_id
 
     def cancel(self, watch_id: int) -> None:
-        """End a watch, if there is one with this id. A callback that has begun goes on."""
+        """Cancel a watch without interrupting a running callback. An unknown ID is ignored."""
         if found := self._watches.pop(watch_id, None):
-            found[0].on_news = None
+            found[0].on_ready = None
             found[0].close()
-            self._news.put(watch_id)
+            self._ready.put(watch_id)
 
     def close(self) -> None:
-        """End all watches."""
+        """Cancel all watches."""
         for watch_id in list(self._watches):
             self.cancel(watch_id)
 
     def _run(self) -> None:
         heads: list[tuple[int, int, Outcome]] = []
-        """A heap with the next outcome of each watch that has one: revision, id, outcome."""
+        """A heap of (revision, watch ID, outcome), with at most one entry per watch."""
         in_heap: set[int] = set()
         while True:
-            if heads and self._news.empty():
+            if heads and self._ready.empty():
                 _, watch_id, outcome = heapq.heappop(heads)
                 in_heap.remove(watch_id)
                 self._deliver(watch_id, outcome)
-            elif (watch_id := self._news.get()) not in in_heap and (found := self._take(watch_id)):
+            elif (watch_id := self._ready.get()) not in in_heap and (found := self._take(watch_id)):
                 heapq.heappush(heads, (_revision_of(found), watch_id, found))
                 in_heap.add(watch_id)
             with self._lock:
@@ -232,7 +261,7 @@ class Watcher:
                     return
 
     def _take(self, watch_id: int) -> Outcome | None:
-        """Return a watch's next outcome, if it has one now."""
+        """Return a watch's next response or error without blocking, or None if there is none."""
         if (found := self._watches.get(watch_id)) is None:
             return None
         try:
@@ -250,8 +279,8 @@ class Watcher:
             return
         if isinstance(outcome, Exception):
             self.cancel(watch_id)
-        self._news.put(watch_id)
-        _call_back(found[1], outcome)
+        self._ready.put(watch_id)
+        _run_callback(found[1], outcome)
 
 
 def _revision_of(outcome: Outcome) -> int:
@@ -260,10 +289,10 @@ def _revision_of(outcome: Outcome) -> int:
     return int(outcome.events[0].mod_revision) if outcome.events else outcome.header.revision
 
 
-def _call_back(callback: Callback, outcome: Outcome) -> None:
+def _run_callback(callback: Callback, outcome: Outcome) -> None:
     try:
         callback(outcome)
-    except (Exception, SystemExit):  # the other watches need this thread
+    except (Exception, SystemExit):  # the other watches still need this thread
         import logging
 
-        logging.getLogger("etcd3.watch").exception("a watch's callback has raised")
+        logging.getLogger("etcd3.watch").exception("watch callback raised an exception")

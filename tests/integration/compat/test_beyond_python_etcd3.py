@@ -117,14 +117,14 @@ def test_an_outage_is_reported_soon_and_watches_miss_nothing(
         proxy.refuse()
         proxy.cut()
         wait_until_disconnected(cut_off.pinwheel)
-        monkeypatch.setattr(calls, "REACH_SECONDS", 0.05)
+        monkeypatch.setattr(calls, "ENDPOINT_TIMEOUT_SECONDS", 0.05)
         with pytest.raises(exceptions.ConnectionFailedError) as caught:
             cut_off.get("k")
         assert isinstance(caught.value.__cause__.error, NotSent)
-        assert caught.value.__cause__.error.elapsed_seconds < calls.DEFAULT_SECONDS / 2
+        assert caught.value.__cause__.error.elapsed_seconds < calls.DEFAULT_TIMEOUT_SECONDS / 2
         with pytest.raises(grpc._channel._InactiveRpcError, match="UNAVAILABLE"):
             next(cut_off.members)
-        monkeypatch.setattr(calls, "REACH_SECONDS", SOON)
+        monkeypatch.setattr(calls, "ENDPOINT_TIMEOUT_SECONDS", SOON)
         etcd.put("k1", "v")
         etcd.delete("k1")
         proxy.heal()

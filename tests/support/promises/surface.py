@@ -56,7 +56,7 @@ COMPAT_SUBMODULES = {
     f"{COMPAT}.watch": "Watch WatchResponse Watcher",
 }
 """python-etcd3's names in each submodule. These modules have no ``__all__``."""
-COMPAT_INTERNAL = {"kept", "let_expire", "options", "own"}
+COMPAT_INTERNAL = {"kept", "let_expire", "native", "options", "own"}
 """Attributes of the compat classes that python-etcd3 lacks and only this package uses."""
 MODULES = (
     "etcd_pinwheel",

@@ -17,7 +17,7 @@ from etcd_pinwheel.compat.etcd3.endpoints import addresses
 
 def test_install_does_not_replace_python_etcd3(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "etcd3", queue)
-    with pytest.raises(RuntimeError, match="imported already"):
+    with pytest.raises(RuntimeError, match="already imported"):
         etcd3.install()
 
 
@@ -80,5 +80,5 @@ def test_only_a_member_that_was_reached_gets_all_the_time(
         raise error("no answer", code=0)
 
     with pytest.raises(error):
-        calls.patiently(attempt, timeout)
+        calls.call_with_timeouts(attempt, timeout)
     assert made == attempts
