@@ -110,28 +110,28 @@ format: $(STAMP)  ## format and sort imports
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
 
-bench-throughput: $(STAMP)  ## what a call costs, beside other clients and beside etcd
+bench-throughput: $(STAMP)  ## CPU time per request and throughput, versus other clients
 	$(BIN)/python -m benchmarks.throughput
 
 bench-failover: $(BENCH)/.installed  ## compare the balancers under faults; options: ARGS=--help
 	@$(BENCH)/bin/python -m benchmarks.failover $(ARGS)
 
-bench-cluster: $(STAMP)  ## what a cluster of three does a second, beside etcd's
+bench-cluster: $(STAMP)  ## throughput and latency of three members, versus etcd
 	$(BIN)/python -m benchmarks.cluster
 
-bench-membership: $(STAMP)  ## what adding a member does to a cluster: voter or learner
+bench-membership: $(STAMP)  ## write availability while adding a voter or a learner
 	$(BIN)/python -m benchmarks.membership
 
-bench-startup: $(STAMP)  ## how long three members take to start, beside etcd's
+bench-startup: $(STAMP)  ## startup time of three members, versus etcd
 	$(BIN)/python -m benchmarks.startup
 
-bench-fleet: $(STAMP)  ## what ten thousand simulated clients do to a cluster
+bench-fleet: $(STAMP)  ## simulated load of 10,000 clients during faults
 	$(BIN)/python -m benchmarks.fleet
 
-bench-registry: $(STAMP)  ## how services find each other while etcd restarts
+bench-registry: $(STAMP)  ## service discovery during a full etcd restart
 	$(BIN)/python -m benchmarks.registry
 
-bench-memory: $(STAMP)  ## what a store of a million keys takes
+bench-memory: $(STAMP)  ## memory and startup time with a million keys
 	$(BIN)/python -m benchmarks.memory
 
 bench-store: $(STAMP)  ## bytes written by compaction and latency of limited reads, versus etcd

@@ -1,1 +1,1 @@
-"""Benchmarks, a folder or a file for each question; docs/benchmarks/ has the results."""
+"""Benchmarks, with one module or package per topic. The results are in docs/benchmarks/."""

@@ -26,7 +26,7 @@ from benchmarks.cluster.samples import Sample, Samples
 from benchmarks.real_etcd import etcd_binary
 from benchmarks.report import number
 from benchmarks.throughput.turn import rotated
-from benchmarks.throughput.wire import Unexpected, take_turn
+from benchmarks.throughput.wire import UnexpectedResponse, take_turn
 from benchmarks.throughput.worker import KEYS, VALUE, Tally, finished
 from etcd_pinwheel import Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
@@ -36,7 +36,7 @@ from etcd_pinwheel.server_stub.local import LocalMember
 
 SERVERS = {"etcd": etcd_binary(), "etcd-pinwheel": None}
 OPERATIONS = ("put", "get")
-OPEN, USER, JSON = "gRPC", "with a user", "JSON"
+PLAIN, AUTHENTICATED, JSON = "gRPC", "with a user", "JSON"
 CALLERS = 32
 NAME, PASSWORD = "benchmark", "open sesame"
 ROOT_PASSWORD = "root's"
@@ -46,14 +46,14 @@ ROOT_PASSWORD = "root's"
 class Route:
     """One way to reach one server: plain gRPC, authenticated gRPC or JSON."""
 
-    way: str
+    protocol: str
     server: str
     member: LocalMember
     token: str = ""
 
     def turn(self, operation: str, seconds: float) -> Tally:
         """Keep all callers busy for ``seconds``."""
-        if self.way == JSON:
+        if self.protocol == JSON:
             return json_turn(self.member.endpoint, operation, CALLERS, seconds)
         return take_turn(self.member.endpoint, operation, CALLERS, seconds, self.token)
 
@@ -96,31 +96,31 @@ def json_requests(target: str, operation: str) -> Iterator[bytes]:
 
 
 def is_complete(response: bytearray) -> bool:
-    """Return whether the whole response has arrived. Raises Unexpected if it is an error."""
+    """Return whether the whole response has arrived. Raise if its status is not 200."""
     head, end, body = response.partition(b"\r\n\r\n")
     if not end:
         return False
     if not head.startswith(b"HTTP/1.1 200"):
-        raise Unexpected(response.decode(errors="replace"))
+        raise UnexpectedResponse(response.decode(errors="replace"))
     _, _, length = head.lower().partition(b"content-length:")
     return len(body) >= int(length.split(b"\r\n")[0])
 
 
 def routes(stack: ExitStack) -> Iterator[Route]:
-    """Start all members, and fill them, so that gets find something."""
+    """Start all members and put the benchmark keys, so that gets find them."""
     for server, binary in SERVERS.items():
-        free, guarded = (
+        plain, secured = (
             stack.enter_context(LocalMember("--auth-token-ttl=3600", binary=binary))
             for _ in range(2)
         )
-        for member in (free, guarded):
+        for member in (plain, secured):
             take_turn(member.endpoint, "put", len(KEYS), 0.0)
-        yield Route(OPEN, server, free)
-        yield Route(USER, server, guarded, token_of_a_user(guarded))
-        yield Route(JSON, server, free)
+        yield Route(PLAIN, server, plain)
+        yield Route(AUTHENTICATED, server, secured, create_user_token(secured))
+        yield Route(JSON, server, plain)
 
 
-def token_of_a_user(member: LocalMember) -> str:
+def create_user_token(member: LocalMember) -> str:
     """Enable authentication and return the token of a user who may access the benchmark keys."""
     import grpc
 
@@ -150,20 +150,22 @@ def measure(rounds: int, seconds: float) -> Iterator[Sample]:
                     before = route.cpu_seconds()
                     tally = route.turn(operation, seconds)
                     if tally.failed:
-                        raise Unexpected(f"{operation}, {route.way}, {route.server}: {tally.error}")
+                        raise UnexpectedResponse(
+                            f"{operation}, {route.protocol}, {route.server}: {tally.error}"
+                        )
                     cpu_us = (route.cpu_seconds() - before) / tally.calls * 1e6
                     values = {"rate": tally.calls / tally.seconds, "cpu_us": cpu_us}
-                    yield Sample(route.way, f"{route.server}: {operation}", index, values)
+                    yield Sample(route.protocol, f"{route.server}: {operation}", index, values)
 
 
 def table(samples: Samples, rounds: int) -> Table:
     """Tabulate throughput and server CPU time, relative to plain gRPC."""
 
     def cells(row: str) -> Iterator[str]:
-        yield number(samples.median(OPEN, row, "rate"), ",.0f")
-        for way in (USER, JSON):
-            yield number(samples.ratio(row, "rate", way, OPEN), ".0%")
-            yield number(samples.ratio(row, "cpu_us", way, OPEN), ".2f")
+        yield number(samples.median(PLAIN, row, "rate"), ",.0f")
+        for protocol in (AUTHENTICATED, JSON):
+            yield number(samples.ratio(row, "rate", protocol, PLAIN), ".0%")
+            yield number(samples.ratio(row, "cpu_us", protocol, PLAIN), ".2f")
 
     rows = [
         [f"{'etcd' if binary else 'Bundled'}, {operation}", *cells(f"{server}: {operation}")]
@@ -186,7 +188,9 @@ def table(samples: Samples, rounds: int) -> Table:
 
 
 def main(argv: Sequence[str] | None = None) -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.access", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--rounds", type=int, default=5, help="measurements per combination")
     parser.add_argument("--seconds", type=float, default=1.0, help="duration of each measurement")
     parser.add_argument(

@@ -1,10 +1,10 @@
-"""What the server's gRPC front costs per call, beside a bare grpc.aio server.
+"""Compare the per-request cost of the bundled server's gRPC listener with a grpc.aio server.
 
-Both answer a Put with a ready-made response; each runs in its own process, and one grpc.aio client
-loads them in turn. That client makes some 20,000 calls a second and core at most, so on a small
-machine compare the server's CPU per call, not the calls per second.
+Both servers return a prebuilt response to each put. Each runs in a separate process, and one
+grpc.aio client loads them alternately. That client sends at most about 20,000 requests per second
+per core, so on a small machine compare the servers' CPU time rather than their throughput.
 
-    python benchmarks/front.py [--seconds 3] [--rounds 3] [--callers 1 32 128] [--json out.json]
+    python -m benchmarks.front [--seconds 3] [--rounds 3] [--callers 1 32 128] [--json out.json]
 """
 
 from __future__ import annotations
@@ -28,32 +28,33 @@ from etcd_pinwheel.protos import etcdserverpb, rpcs
 from etcd_pinwheel.server_stub.api.call import Call, Method
 from etcd_pinwheel.server_stub.listener import Listener
 
-REPLY = etcdserverpb.PutResponse(
+RESPONSE = etcdserverpb.PutResponse(
     header=etcdserverpb.ResponseHeader(
         cluster_id=1 << 60, member_id=1 << 61, revision=7, raft_term=2
     )
 )
 REQUEST = etcdserverpb.PutRequest(key=b"k", value=b"v" * 64)
-SERVERS = ("front", "grpc.aio")
+SERVERS = {"front": "bundled", "grpc.aio": "grpc.aio"}
+"""The label of each server, by its name in the JSON results."""
 
 
-async def serve_front() -> None:
-    """Serve through our front, until killed."""
+async def serve_bundled() -> None:
+    """Serve with the bundled server's listener until killed."""
 
     async def put(request: Any, call: Call) -> Any:
-        return REPLY
+        return RESPONSE
 
-    front = Listener({rpcs.KV_PUT.path: Method(rpcs.KV_PUT, put)})
-    _, port = await front.listen("127.0.0.1", 0)
+    listener = Listener({rpcs.KV_PUT.path: Method(rpcs.KV_PUT, put)})
+    _, port = await listener.listen("127.0.0.1", 0)
     print(port, flush=True)
     await asyncio.Event().wait()
 
 
 async def serve_grpc_aio() -> None:
-    """Serve through grpcio's own asyncio server, until killed."""
+    """Serve with grpcio's asyncio server until killed."""
 
     async def put(request: Any, context: Any) -> Any:
-        return REPLY
+        return RESPONSE
 
     handler = grpc.unary_unary_rpc_method_handler(
         put, rpcs.KV_PUT.request.FromString, rpcs.KV_PUT.reply.SerializeToString
@@ -69,7 +70,7 @@ async def serve_grpc_aio() -> None:
 
 @contextmanager
 def running(name: str) -> Iterator[tuple[str, psutil.Process]]:
-    """Start one of the servers; yield its address and its process."""
+    """Start one of the servers, and yield its address and process."""
     command = [sys.executable, __file__, "--serve", name]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
@@ -80,7 +81,7 @@ def running(name: str) -> Iterator[tuple[str, psutil.Process]]:
 
 
 async def load(address: str, callers: int, seconds: float) -> list[float]:
-    """Call with so many callers for so long; return the latency of each call, in seconds."""
+    """Send puts from concurrent callers, and return each request's latency in seconds."""
     latencies: list[float] = []
     async with grpc.aio.insecure_channel(address) as channel:
         put = channel.unary_unary(
@@ -90,12 +91,12 @@ async def load(address: str, callers: int, seconds: float) -> list[float]:
         end = time.perf_counter() + seconds
 
         async def caller() -> None:
-            begun = time.perf_counter()
-            while begun < end:
+            started = time.perf_counter()
+            while started < end:
                 await put(REQUEST, timeout=5)
                 now = time.perf_counter()
-                latencies.append(now - begun)
-                begun = now
+                latencies.append(now - started)
+                started = now
 
         await asyncio.gather(*(caller() for _ in range(callers)))
     return latencies
@@ -107,7 +108,7 @@ def cpu_seconds(process: psutil.Process) -> float:
 
 
 def measure(name: str, callers: int, seconds: float) -> dict[str, float]:
-    """Load one server; return calls per second, its CPU per call and the median latency."""
+    """Load one server, and return its throughput, CPU time per request and median latency."""
     with running(name) as (address, process):
         asyncio.run(load(address, callers, seconds / 4))
         before = cpu_seconds(process)
@@ -121,25 +122,29 @@ def measure(name: str, callers: int, seconds: float) -> dict[str, float]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Measure what carrying a call costs.")
-    parser.add_argument("--seconds", type=float, default=3.0)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--callers", type=int, nargs="*", default=[1, 32, 128])
-    parser.add_argument("--json")
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.front", description=(__doc__ or "").splitlines()[0]
+    )
+    parser.add_argument("--seconds", type=float, default=3.0, help="duration of each measurement")
+    parser.add_argument("--rounds", type=int, default=3, help="measurements per combination")
+    parser.add_argument(
+        "--callers", type=int, nargs="*", default=[1, 32, 128], help="numbers of concurrent callers"
+    )
+    parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
     parser.add_argument("--serve", choices=SERVERS, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.serve:
-        asyncio.run({"front": serve_front, "grpc.aio": serve_grpc_aio}[options.serve]())
+        asyncio.run({"front": serve_bundled, "grpc.aio": serve_grpc_aio}[options.serve]())
         return
     results = []
-    print(f"{'server':10} {'callers':>7} {'calls/s':>9} {'CPU us/call':>12} {'p50 us':>8}")
+    print(f"{'Server':10} {'Callers':>7} {'req/s':>9} {'CPU (µs/req)':>12} {'p50 (µs)':>8}")
     for callers in options.callers:
         for name in SERVERS:
             rounds = [measure(name, callers, options.seconds) for _ in range(options.rounds)]
             row = {key: median(r[key] for r in rounds) for key in rounds[0]}
             results.append({"server": name, "callers": callers, **row})
             print(
-                f"{name:10} {callers:7} {row['calls_per_second']:9.0f} "
+                f"{SERVERS[name]:10} {callers:7} {row['calls_per_second']:9.0f} "
                 f"{row['cpu_us_per_call']:12.1f} {row['median_latency_us']:8.0f}"
             )
     if options.json:

@@ -1,4 +1,4 @@
-"""The README's headline figures, which are copies of the summaries on the benchmark pages."""
+"""The README's headline results, which are copied from the benchmark pages."""
 
 from __future__ import annotations
 

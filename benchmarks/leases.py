@@ -2,7 +2,7 @@
 
 The client's only endpoint is a follower in a cluster of three. The client grants the leases and
 keeps them for one TTL. Its connection is then reset once, and it keeps them for two more TTLs. A
-lease counts as lost if the client says so, or if the leader no longer lists it.
+lease counts as lost if the client reports it lost, or if the leader no longer lists it.
 
     python -m benchmarks.leases [--leases 2000] [--ttl 10] [--round-trip-ms 20] [--server etcd]
 """
@@ -105,14 +105,14 @@ def run_blocking(case: Case, proxy: FaultProxy, leader: str) -> Result:
 
 async def run_async(case: Case, proxy: FaultProxy, leader: str) -> Result:
     settings: Any = {"transport": case.transport, "timeout": TIMEOUT_SECONDS}
-    turns = asyncio.Semaphore(CONCURRENT_GRANTS)
+    limit = asyncio.Semaphore(CONCURRENT_GRANTS)
     async with (
         AsyncClient(proxy.endpoint, **settings) as client,
         AsyncClient(leader, **settings) as auditor,
     ):
 
         async def grant() -> Any:
-            async with turns:
+            async with limit:
                 return await client.lease(case.ttl).open()
 
         leases = await asyncio.gather(*(grant() for _ in range(case.leases)))
@@ -130,7 +130,7 @@ def run_client(case: Case, follower: str, leader: str) -> Result:
 
 
 def measure(case: Case) -> Result:
-    """Run a case on a new cluster. The client has its own process, apart from the peer proxies."""
+    """Run a case on a new cluster, with the client in a separate process from the peer proxies."""
     binary = etcd_binary() if case.server == "etcd" else None
     flags = ("--unsafe-no-fsync", "--election-timeout=3000")  # the roles must not change
     with (
@@ -166,18 +166,27 @@ def table(results: dict[Case, Result]) -> Table:
 
 def main() -> None:
     """Measure, print the table and write the JSON."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.leases", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--leases", type=int, default=2000, help="number of leases")
-    parser.add_argument("--ttl", type=int, default=10, help="their TTL in seconds")
-    parser.add_argument("--round-trip-ms", type=float, default=20, help="follower to leader")
+    parser.add_argument("--ttl", type=int, default=10, help="lease TTL in seconds")
+    parser.add_argument(
+        "--round-trip-ms",
+        type=float,
+        default=20,
+        help="round-trip time between the follower and the leader",
+    )
     for name, choices in (("server", SERVERS), ("client", CLIENTS), ("transport", TRANSPORTS)):
-        parser.add_argument(f"--{name}", nargs="+", choices=choices, default=choices)
+        parser.add_argument(
+            f"--{name}", nargs="+", choices=choices, default=choices, help=f"{name}s to measure"
+        )
     parser.add_argument(
         "--write-docs", action="store_true", help="update docs/benchmarks/streams.md"
     )
     options = parser.parse_args()
     if min(options.leases, options.ttl) < 1 or options.round_trip_ms < 0:
-        parser.error("--leases and --ttl must be positive, and --round-trip-ms not negative")
+        parser.error("--leases and --ttl must be at least 1, and --round-trip-ms at least 0")
     console, facts, results = report.console(), report.machine_with_etcd(), {}
     for names in product(options.server, options.client, options.transport):
         case = Case(*names, options.leases, options.ttl, options.round_trip_ms)

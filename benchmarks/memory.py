@@ -62,8 +62,8 @@ def fill(path: Path, keys: int, key_bytes: int, value_bytes: int) -> dict[str, f
 
     backend = LmdbBackend(path)
     store = WatchableStore(backend, NoLeases())
-    chance = random.Random(1)
-    names = [chance.randbytes(key_bytes // 2).hex().encode() for _ in range(keys)]
+    rng = random.Random(1)
+    names = [rng.randbytes(key_bytes // 2).hex().encode() for _ in range(keys)]
     value = bytes(value_bytes)
     began, cpu = time.perf_counter(), time.process_time()
     for number, name in enumerate(names, 1):
@@ -118,14 +118,14 @@ def reopen(path: Path, reads: int) -> dict[str, float]:
 
 
 def serve(data_dir: Path, keys: int) -> dict[str, float]:
-    """Start a server on the store; return how long that took, and its memory when it is ready."""
+    """Start a server on the store, and return its startup time and its memory once ready."""
     began = time.perf_counter()
     with LocalMember("--quota-backend-bytes=8589934592", data_dir=data_dir) as member:
         ready_s = time.perf_counter() - began
         info = psutil.Process(member.pid).memory_info()
         with Client([member.endpoint], timeout=30) as etcd:
             if (found := etcd.count("\0", from_key=True)) != keys:
-                raise SystemExit(f"the server has {found} keys, not {keys}")
+                raise SystemExit(f"expected {keys} keys on the server; got {found}")
         return {
             "server_ready_s": ready_s,
             "server_rss_mb": info.rss / MB,
@@ -133,7 +133,7 @@ def serve(data_dir: Path, keys: int) -> dict[str, float]:
         }
 
 
-def take_large(values: int) -> dict[str, float]:
+def measure_large_values(values: int) -> dict[str, float]:
     """Put 1 MB values, then kill and restart the server; return its peak memory."""
     with LocalMember("--quota-backend-bytes=8589934592") as member:
         anonymous_mb = 0.0
@@ -160,7 +160,7 @@ def peak_mb(pid: int) -> float:
 
 
 def run_fresh(*arguments: str) -> dict[str, float]:
-    """Run one phase in its own process; return what it measured."""
+    """Run one phase in a separate process, and return its measurements."""
     command = [sys.executable, "-m", "benchmarks.memory", *arguments]
     done = subprocess.run(command, stdout=subprocess.PIPE, check=True, cwd=report.ROOT)
     measured: dict[str, float] = json.loads(done.stdout)
@@ -168,8 +168,10 @@ def run_fresh(*arguments: str) -> dict[str, float]:
 
 
 def main() -> None:
-    """Run the phases, print the tables, write the JSON and, if asked, the page."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    """Run the phases, print the tables, save the results and optionally update the page."""
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.memory", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--keys", type=int, default=1_000_000, help="keys in the store")
     parser.add_argument("--key-bytes", type=int, default=64, help="size of each key")
     parser.add_argument("--value-bytes", type=int, default=64, help="size of each value")
@@ -204,7 +206,7 @@ def measure(options: argparse.Namespace) -> None:
         measured = run_fresh("--phase", "fill", *path, *flags)
         measured |= serve(Path(directory), options.keys)
         measured |= run_fresh("--phase", "reopen", *path, *flags)
-    measured |= take_large(options.large_values)
+    measured |= measure_large_values(options.large_values)
     measured |= {**shape, "large_values": options.large_values}
     console = report.console()
     report.show(console, [server_table(measured), store_table(measured)])

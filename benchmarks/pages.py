@@ -1,7 +1,7 @@
-"""The pages of docs/benchmarks/, whose numbers are written by the benchmarks.
+"""Helpers that write benchmark results into the pages in docs/benchmarks/.
 
-The README repeats the headline figures. Whatever writes a page brings them up to date;
-``python -m benchmarks.pages`` does that alone.
+The README repeats the headline results. Writing a page also updates the README, and ``python -m
+benchmarks.pages`` updates only the README.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from etcd_pinwheel.benchmarks.reporting.tables import Table
 PAGES: Final = ROOT / "docs" / "benchmarks"
 BEGIN: Final = "<!-- measured: begin -->"
 END: Final = "<!-- measured: end -->"
-WHOLE: Final = "measured"
-"""The topic of a page that one benchmark writes."""
+DEFAULT_TOPIC: Final = "measured"
+"""The default topic, for a page that has a single block of results."""
 
 
 def section(facts: Mapping[str, str], tables: Sequence[Table]) -> str:
-    """Lay out a run: the tables, then when and where they were measured."""
+    """Format a run as its tables, followed by the date, hardware and versions."""
     return "\n\n".join([*(table.markdown() for table in tables), facts_in_words(facts)])
 
 
 def blocks(topic: str, facts: Mapping[str, str], tables: Sequence[Table]) -> dict[str, str]:
-    """Lay out a run for a page that several benchmarks share.
+    """Format a run for a page that several benchmarks share.
 
     Returns:
         The text by topic: the results under ``topic``, and the hardware and versions under
@@ -40,21 +40,22 @@ def blocks(topic: str, facts: Mapping[str, str], tables: Sequence[Table]) -> dic
     }
 
 
-def replace_measured(page: str, measured: str, topic: str = WHOLE) -> str:
-    """Replace what is between the page's two markers.
+def replace_measured(page: str, measured: str, topic: str = DEFAULT_TOPIC) -> str:
+    """Replace the text between a topic's begin and end markers.
 
-    Raises ValueError if the page has no markers.
+    Raises:
+        ValueError: The page lacks a marker.
     """
-    first, last = BEGIN.replace(WHOLE, topic), END.replace(WHOLE, topic)
+    first, last = BEGIN.replace(DEFAULT_TOPIC, topic), END.replace(DEFAULT_TOPIC, topic)
     before, begin, rest = page.partition(first)
     _old, end, after = rest.partition(last)
     if not begin or not end:
-        raise ValueError(f"no place for numbers: {first} ... {last}")
+        raise ValueError(f"the page is missing the markers {first} ... {last}")
     return f"{before}{begin}\n\n{measured}\n\n{end}{after}"
 
 
-def write(name: str, measured: str, folder: Path = PAGES, topic: str = WHOLE) -> Path:
-    """Put a run on its page, and its headline figures into the README; return the page's path."""
+def write(name: str, measured: str, folder: Path = PAGES, topic: str = DEFAULT_TOPIC) -> Path:
+    """Write results to a page, update the README's headlines, and return the page's path."""
     path = folder / f"{name}.md"
     path.write_text(replace_measured(path.read_text(), measured, topic))
     write_headlines(folder)
@@ -69,7 +70,7 @@ def write_blocks(name: str, texts: Mapping[str, str], folder: Path = PAGES) -> P
 
 
 def write_headlines(folder: Path = PAGES) -> Path:
-    """Bring the README above a folder of pages up to date; return its path."""
+    """Update the headlines in the README two levels above ``folder``, and return its path."""
     readme = folder.parents[1] / "README.md"
     text = readme.read_text()
     for topic, headline in headlines(folder).items():

@@ -46,38 +46,38 @@ from etcd_pinwheel.protos.etcdserverpb import (
 from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.local import LocalCluster
 
-OURS, ETCD = "etcd-pinwheel", "etcd"
-PUTS_A_TXN: Final = 128
+BUNDLED, ETCD = "etcd-pinwheel", "etcd"
+PUTS_PER_TXN: Final = 128
 VALUE_BYTES: Final = 64
-PATIENCE_SECONDS: Final = 300.0
-PAUSE_SECONDS: Final = 0.01
+TIMEOUT_SECONDS: Final = 300.0
+PROBE_INTERVAL_SECONDS: Final = 0.01
 """Delay between a response and the next request of the same kind."""
 SMALL_KEY: Final = b"small"
-FIRST: Final = b"k/"
-BEHIND: Final = b"k0"
-"""All keys without a lease are between these two."""
-CHANNEL: Final = [
+RANGE_START: Final = b"k/"
+RANGE_END: Final = b"k0"
+"""The range of the keys that have no lease."""
+CHANNEL_OPTIONS: Final = [
     ("grpc.max_receive_message_length", -1),
     ("grpc.use_local_subchannel_pool", 1),
 ]
 
 
 class Server:
-    """One member, called by bare gRPC without parsing the responses."""
+    """A bare gRPC connection to one member, which leaves responses unparsed."""
 
     def __init__(self, target: str) -> None:
-        self.channel = grpc.insecure_channel(target, CHANNEL)
+        self.channel = grpc.insecure_channel(target, CHANNEL_OPTIONS)
 
     def call(self, rpc: Rpc[Any, Any], request: Any) -> bytes:
         """Return the serialized response."""
         unary = self.channel.unary_unary(rpc.path, type(request).SerializeToString, bytes)
-        response: bytes = unary(request, timeout=PATIENCE_SECONDS)
+        response: bytes = unary(request, timeout=TIMEOUT_SECONDS)
         return response
 
     def drain(self, rpc: Rpc[Any, Any], request: Any) -> None:
         """Receive all responses of a stream."""
         stream = self.channel.unary_stream(rpc.path, type(request).SerializeToString, bytes)
-        for _ in stream(request, timeout=PATIENCE_SECONDS):
+        for _ in stream(request, timeout=TIMEOUT_SECONDS):
             pass
 
     def revision(self) -> int:
@@ -86,10 +86,10 @@ class Server:
         return revision
 
     def fill(self, keys: int, lease: int = 0) -> None:
-        """Put keys under ``l/`` if a lease is given, under ``k/`` if not."""
-        prefix = b"l/" if lease else FIRST
-        for first in range(0, keys, PUTS_A_TXN):
-            names = [b"%s%08d" % (prefix, n) for n in range(first, min(first + PUTS_A_TXN, keys))]
+        """Put keys under ``l/`` with a lease, or under ``k/`` without one."""
+        prefix = b"l/" if lease else RANGE_START
+        for first in range(0, keys, PUTS_PER_TXN):
+            names = [b"%s%08d" % (prefix, n) for n in range(first, min(first + PUTS_PER_TXN, keys))]
             puts = [
                 RequestOp(request_put=PutRequest(key=name, value=_value(name), lease=lease))
                 for name in names
@@ -98,12 +98,14 @@ class Server:
 
 
 def _value(name: bytes) -> bytes:
-    """Return a value; sorted by value, the keys are in another order."""
+    """Return a key's value, chosen so that sorting by value changes the order of the keys."""
     return name[::-1].ljust(VALUE_BYTES, b".")
 
 
 def _read_all() -> TxnRequest:
-    return TxnRequest(success=[RequestOp(request_range=RangeRequest(key=FIRST, range_end=BEHIND))])
+    return TxnRequest(
+        success=[RequestOp(request_range=RangeRequest(key=RANGE_START, range_end=RANGE_END))]
+    )
 
 
 def _compact(server: Server) -> None:
@@ -112,20 +114,22 @@ def _compact(server: Server) -> None:
 
 OPERATIONS: Final[Mapping[str, Callable[[Server], object]]] = {
     "nothing": lambda _: time.sleep(2.0),
-    "range": lambda server: server.call(rpcs.KV_RANGE, RangeRequest(key=FIRST, range_end=BEHIND)),
+    "range": lambda server: server.call(
+        rpcs.KV_RANGE, RangeRequest(key=RANGE_START, range_end=RANGE_END)
+    ),
     "range, sorted by value": lambda server: server.call(
         rpcs.KV_RANGE,
         RangeRequest(
             sort_target=RangeRequest.VALUE,
             sort_order=RangeRequest.ASCEND,
-            key=FIRST,
-            range_end=BEHIND,
+            key=RANGE_START,
+            range_end=RANGE_END,
         ),
     ),
     "count of a past revision": lambda server: server.call(
         rpcs.KV_RANGE,
         RangeRequest(
-            count_only=True, revision=server.revision() - 1000, key=FIRST, range_end=BEHIND
+            count_only=True, revision=server.revision() - 1000, key=RANGE_START, range_end=RANGE_END
         ),
     ),
     "txn that reads all": lambda server: server.call(rpcs.KV_TXN, _read_all()),
@@ -133,7 +137,7 @@ OPERATIONS: Final[Mapping[str, Callable[[Server], object]]] = {
     "hash of the backend": lambda server: server.call(rpcs.MAINTENANCE_HASH, HashRequest()),
     "snapshot": lambda server: server.drain(rpcs.MAINTENANCE_SNAPSHOT, SnapshotRequest()),
     "delete": lambda server: server.call(
-        rpcs.KV_DELETE_RANGE, DeleteRangeRequest(key=FIRST, range_end=BEHIND)
+        rpcs.KV_DELETE_RANGE, DeleteRangeRequest(key=RANGE_START, range_end=RANGE_END)
     ),
     "revocation of a lease": lambda server: server.call(
         rpcs.LEASE_LEASE_REVOKE, LeaseRevokeRequest(ID=1)
@@ -189,13 +193,13 @@ def measure(keys: int, members: int, binary: Any, only: Sequence[str]) -> list[P
                 began = time.monotonic()
                 run_to_completion(operation, server)
                 ended = time.monotonic()
-                time.sleep(10 * PAUSE_SECONDS)
+                time.sleep(10 * PROBE_INTERVAL_SECONDS)
                 gaps = {
                     kind: longest_gap(times, began, ended)
                     for kind, times in response_times().items()
                 }
                 pauses.append(Pause(name, ended - began, **gaps, elections=_term(server) - term))
-                print(pauses[-1], file=sys.stderr)
+                print(f"{LABELS[name]}: {ended - began:.2f} s", file=sys.stderr)
         return pauses
 
 
@@ -272,16 +276,16 @@ def probe(target: str) -> None:
             try:
                 call()
             except grpc.RpcError:  # rejected or no leader: counts toward the stall
-                time.sleep(PAUSE_SECONDS)
+                time.sleep(PROBE_INTERVAL_SECONDS)
                 continue
             times.append(time.monotonic())
-            time.sleep(PAUSE_SECONDS)
+            time.sleep(PROBE_INTERVAL_SECONDS)
 
     for kind, call in calls.items():
         threading.Thread(target=repeat, args=(call, times[kind]), daemon=True).start()
     for _ in sys.stdin:
         while not all(times.values()):
-            time.sleep(PAUSE_SECONDS)
+            time.sleep(PROBE_INTERVAL_SECONDS)
         print(json.dumps(times), flush=True)
 
 
@@ -291,7 +295,7 @@ def _renewals(target: str) -> Callable[[], object]:
     rpc, request = rpcs.LEASE_LEASE_KEEP_ALIVE, LeaseKeepAliveRequest(ID=2)
     server.call(rpcs.LEASE_LEASE_GRANT, LeaseGrantRequest(ID=2, TTL=600))
     stream = server.channel.stream_stream(rpc.path, rpc.request.SerializeToString, bytes)
-    return lambda: next(iter(stream(iter([request]), timeout=PATIENCE_SECONDS)))
+    return lambda: next(iter(stream(iter([request]), timeout=TIMEOUT_SECONDS)))
 
 
 def table(measured: Mapping[str, Sequence[Pause]], keys: int, members: int) -> Table:
@@ -322,17 +326,20 @@ def table(measured: Mapping[str, Sequence[Pause]], keys: int, members: int) -> T
 
 
 def main() -> None:
-    """Measure, print the table, write the JSON and, if asked, the page."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    """Measure, print the table, save the results and optionally update the page."""
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.pauses", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--keys", type=int, default=500_000, help="keys in the store")
     parser.add_argument("--members", type=int, default=1, help="cluster size")
-    parser.add_argument("--only", choices=[OURS, ETCD], help="measure only this server")
+    parser.add_argument("--only", choices=[BUNDLED, ETCD], help="measure only this server")
     parser.add_argument(
         "--operation",
         action="append",
         default=[],
         choices=list(OPERATIONS),
-        help="run only this operation (repeatable)",
+        metavar="NAME",
+        help=f"run only this operation (repeatable): {', '.join(map(repr, OPERATIONS))}",
     )
     parser.add_argument("--write-docs", action="store_true", help="update docs/benchmarks/store.md")
     parser.add_argument("--probe", help=argparse.SUPPRESS)
@@ -341,7 +348,7 @@ def main() -> None:
         probe(options.probe)
         return
     facts = report.machine_with_etcd()
-    sides = {ETCD: etcd_binary(), OURS: None}
+    sides = {ETCD: etcd_binary(), BUNDLED: None}
     measured = {
         side: measure(options.keys, options.members, binary, options.operation)
         for side, binary in sides.items()

@@ -1,8 +1,8 @@
-"""Other projects' clients for etcd: Python's, each in its own virtual environment, and Go's.
+"""Third-party etcd clients: Python packages in separate virtual environments, and clientv3.
 
-They cannot share ours: python-etcd3's generated code needs a protobuf that is years older. An
-environment is created under ``.venvs/`` when it is first used, with our release of grpcio, so that
-clients are compared and not releases of grpcio.
+They cannot share the project's environment, because python-etcd3's generated code needs a much
+older protobuf. Each environment is created under ``.venvs/`` on first use. All get the project's
+grpcio version, so that the results compare clients rather than grpcio releases.
 """
 
 from __future__ import annotations
@@ -23,17 +23,20 @@ ENVIRONMENTS = Path(__file__).resolve().parents[1] / ".venvs"
 
 @dataclass(frozen=True, slots=True)
 class Peer:
-    """A client to compare with: its distribution and the other packages that it needs."""
+    """A third-party client, with its distribution name and pinned requirements."""
 
     name: str
-    """For tables."""
+    """The name in tables."""
     distribution: str
     requirements: tuple[str, ...]
 
 
 PYTHON_ETCD3 = Peer("python-etcd3", "etcd3", ("etcd3==0.12.0", "protobuf==3.20.3"))
-"""3.20 is the newest protobuf that loads its generated code. It has no wheel with C code for Python
-3.11, so it runs on the pure-Python implementation, as it does for its users."""
+"""The last release of python-etcd3.
+
+protobuf 3.20 is the newest version that loads its generated code. That version has no C extension
+wheel for Python 3.11, so the client runs on pure-Python protobuf, as it does for its users.
+"""
 AETCD = Peer("aetcd", "aetcd", ("aetcd==1.0.0",))
 ETCD3AIO = Peer("etcd3aio", "etcd3aio", ("etcd3aio==0.3.0",))
 
@@ -45,13 +48,14 @@ ETCD_CLIENT_PY = Peer("etcd-client-py", "etcd-client-py", ("etcd-client-py==0.5.
 
 
 class PeerUnavailable(Exception):
-    """Another client's environment could not be created; the text says why."""
+    """A third-party client could not be installed or built. The message has the reason."""
 
 
 def interpreter(peer: Peer) -> Path:
-    """Return the interpreter of a client's environment, which is created if necessary.
+    """Return the interpreter of a client's environment, creating the environment if necessary.
 
-    Raises PeerUnavailable if the client cannot be installed.
+    Raises:
+        PeerUnavailable: The client cannot be installed.
     """
     home = ENVIRONMENTS / peer.distribution
     python = home / "bin" / "python"
@@ -71,9 +75,10 @@ def interpreter(peer: Peer) -> Path:
 
 
 def go_program(source: Path) -> Path:
-    """Return a program that uses clientv3 of the newest etcd, which is built if necessary.
+    """Build a Go program against the newest clientv3 if necessary, and return its path.
 
-    Raises PeerUnavailable without Go, or if it cannot be built.
+    Raises:
+        PeerUnavailable: Go is not installed, or the build failed.
     """
     home = ENVIRONMENTS / f"{source.stem}-{BUILT['3.7']}"
     program, copy = home / source.stem, home / source.name
@@ -102,8 +107,8 @@ def install(python: Path, requirements: list[str]) -> None:
 
 
 def reason(error: Exception) -> str:
-    """Return in one line why an environment could not be created."""
+    """Return the last line of a failed command's output, or else the error message."""
     if isinstance(error, subprocess.CalledProcessError):
-        said = str(error.stderr or error.stdout or "").strip().splitlines()
-        return said[-1] if said else str(error)
+        lines = str(error.stderr or error.stdout or "").strip().splitlines()
+        return lines[-1] if lines else str(error)
     return str(error)

@@ -24,15 +24,15 @@ from typing import Final
 ETCDS: Final = Path(os.environ.get("ETCDS") or Path(__file__).parents[1] / ".etcds").absolute()
 
 BUILT: Final = {"3.7": "3.7.4", "3.6": "3.6.17", "3.5": "3.5.36"}
-"""The releases that can be built, the newest first."""
+"""The releases that can be built, newest first."""
 
 PROGRAMS: Final = {"etcd": "server", "etcdctl": "etcdctl", "etcdutl": "etcdutl"}
-"""Each program, and the module under go.etcd.io/etcd that it is built from."""
+"""The module under go.etcd.io/etcd that each binary is built from."""
 
 
 @dataclass(frozen=True)
 class Release:
-    """The programs of one release, in one folder."""
+    """The binaries of one etcd release, all in one directory."""
 
     version: str
     folder: Path
@@ -50,7 +50,7 @@ class Release:
         return self.folder / "etcdutl"
 
     def is_since(self, version: str) -> bool:
-        """Tell whether it is ``version``, such as "3.6" or "3.5.16", or a later one."""
+        """Return whether the release is at least ``version``, such as "3.6" or "3.5.16"."""
         return _numbers(self.version) >= _numbers(version)
 
 
@@ -109,14 +109,16 @@ def newest() -> Release:
 
 
 def etcd_binary() -> Path:
-    """Return the path of the newest server that is here."""
+    """Return the path of the server binary of ``newest()``."""
     return newest().etcd
 
 
 def build(minor: str) -> None:
-    """Build the release of ``minor``, if it is not here yet.
+    """Build the release of ``minor``, unless it is already built.
 
-    Raises FileNotFoundError without Go, and CalledProcessError if it fails.
+    Raises:
+        FileNotFoundError: Go is not installed.
+        CalledProcessError: The build failed.
     """
     if built(minor):
         return
@@ -125,16 +127,18 @@ def build(minor: str) -> None:
         raise FileNotFoundError("Go is not installed")
     version = BUILT[minor]
     ETCDS.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=ETCDS, prefix="building-") as made:
+    with tempfile.TemporaryDirectory(dir=ETCDS, prefix="building-") as workdir:
 
         def run(*arguments: str) -> None:
-            subprocess.run([go, *arguments], cwd=made, check=True, capture_output=True, text=True)
+            subprocess.run(
+                [go, *arguments], cwd=workdir, check=True, capture_output=True, text=True
+            )
 
-        # Only `go build` does it: `go install` refuses modules like etcd's, which replace others
+        # `go install` rejects modules with replace directives, such as etcd's, so use `go build`.
         modules = [f"go.etcd.io/etcd/{module}/v3" for module in PROGRAMS.values()]
         run("mod", "init", "etcds")
         run("get", *(f"{module}@v{version}" for module in modules))
-        programs = Path(made, version)
+        programs = Path(workdir, version)
         for program, module in zip(PROGRAMS, modules, strict=True):
             run("build", "-mod=mod", "-o", str(programs / program), module)
         programs.rename(ETCDS / version)
@@ -145,11 +149,14 @@ def _numbers(version: str) -> tuple[int, ...]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Build etcds from the Go module proxy.")
-    parser.add_argument("minor", nargs="+", choices=BUILT)
+    parser = argparse.ArgumentParser(description="Build etcd releases from the Go module proxy.")
+    parser.add_argument("minor", nargs="+", choices=BUILT, help="minor versions to build")
     for minor in parser.parse_args().minor:
         if not built(minor):
-            print(f"Building etcd {BUILT[minor]}. This takes a minute or two, once.", flush=True)
+            print(
+                f"Building etcd {BUILT[minor]}. This one-time step takes a minute or two.",
+                flush=True,
+            )
         try:
             build(minor)
         except FileNotFoundError as error:

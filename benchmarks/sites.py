@@ -1,8 +1,7 @@
-"""Request latency in an etcd cluster across three sites, and the speed of a cross-site mirror.
+"""Measure request latency in a three-site etcd cluster, and the speed of a cross-site mirror.
 
-``python -m benchmarks.sites`` takes about a minute. Proxies delay the traffic between members, and
-each client is at the same site as its member. Fsync is disabled, so the results show only the
-cost of the network.
+Takes about a minute. Proxies delay the traffic between members, and each client is at the same site
+as its member. Fsync is disabled, so the results show only the cost of the network.
 """
 
 from __future__ import annotations
@@ -34,19 +33,18 @@ SCENARIOS: Final = (
     ("40 ms", (40, 40, 40)),
     ("2 ms; 40 ms to the third site", (2, 40, 40)),
 )
-"""Round trips in milliseconds: from the leader to the second site, from it to the third, and from
-the second to the third."""
+"""Round-trip times in ms: leader to second site, leader to third, and second to third."""
 SITES: Final = ("Leader's site", "Second site", "Third site")
 
 
 def median_ms(call: Callable[[], object], pause_seconds: float = 0.0) -> str:
-    """Return the median duration of a call, with so long a pause before each."""
+    """Return the median latency of a call in ms, sleeping ``pause_seconds`` before each one."""
     durations = []
     for _ in range(CALLS):
         time.sleep(pause_seconds)
-        begun = time.perf_counter()
+        started = time.perf_counter()
         call()
-        durations.append(time.perf_counter() - begun)
+        durations.append(time.perf_counter() - started)
     return f"{1000 * statistics.median(durations):.1f}"
 
 
@@ -62,7 +60,7 @@ def measure_site(member: AnyMember) -> tuple[str, str, str]:
 
 
 def measure_sites() -> Table:
-    """Measure calls at each site, for each distance between them."""
+    """Measure request latency at each site, for each scenario."""
     rows: list[Sequence[str]] = []
     with LocalCluster("--unsafe-no-fsync", binary=etcd_binary(), partitions=True) as cluster:
         for distance, round_trips in SCENARIOS:
@@ -81,9 +79,9 @@ def latency_table(rows: Sequence[Sequence[str]]) -> Table:
 def measure_distance(
     cluster: LocalCluster, round_trips: Sequence[int]
 ) -> list[tuple[str, str, str]] | None:
-    """Measure calls at each site; None: another member leads by now, as happens on a busy machine.
+    """Measure latency at each site, with round-trip times as in ``SCENARIOS``.
 
-    ``round_trips``: as in SCENARIOS.
+    Returns None if the leader changed during the measurement, as can happen on a busy machine.
     """
     leader = cluster.wait_for_leader()
     second, third = (member for member in cluster if member is not leader)
@@ -95,56 +93,54 @@ def measure_distance(
 
 
 @contextmanager
-def far_away(member: LocalMember, round_trip_ms: float) -> Iterator[str]:
-    """Return an endpoint of a member for clients at another site."""
+def remote_endpoint(member: LocalMember, round_trip_ms: float) -> Iterator[str]:
+    """Yield an endpoint that reaches a member through a proxy with this round-trip time."""
 
     async def admit(connection: Connection) -> None:
         for side in (connection.caller, connection.target):
             side.delay_seconds = round_trip_ms / 2000
 
-    loop = LoopThread("line")
-    line = Proxy(int(member.endpoint.rpartition(":")[2]), admit)
-    loop.run(line.listen())
+    loop = LoopThread("site proxy")
+    proxy = Proxy(int(member.endpoint.rpartition(":")[2]), admit)
+    loop.run(proxy.listen())
     try:
-        yield f"http://127.0.0.1:{line.port}"
+        yield f"http://127.0.0.1:{proxy.port}"
     finally:
-        loop.run(line.close())
+        loop.run(proxy.close())
         loop.close()
 
 
 def measure_mirror(round_trip_ms: float) -> Table:
-    """Measure a mirror at the destination's site, and one at the source's."""
+    """Measure a mirror that runs at the destination's site, and one at the source's site."""
     rows = []
-    for place, to_source, to_destination in (
+    for location, to_source, to_destination in (
         ("Standby site", round_trip_ms, 0.0),
         ("Primary site", 0.0, round_trip_ms),
     ):
         with (
             LocalMember("--unsafe-no-fsync", binary=etcd_binary()) as first,
             LocalMember("--unsafe-no-fsync", binary=etcd_binary()) as second,
-            far_away(first, to_source) as source_endpoint,
-            far_away(second, to_destination) as destination_endpoint,
-            Client(first.endpoint) as programs,
-            Client(second.endpoint) as readers,
+            remote_endpoint(first, to_source) as source_endpoint,
+            remote_endpoint(second, to_destination) as destination_endpoint,
+            Client(first.endpoint) as writer,
+            Client(second.endpoint) as reader,
             Client(source_endpoint) as source,
             Client(destination_endpoint) as destination,
         ):
-            with source.make_mirror(destination) as mirror, readers.watch("k") as watch:
+            with source.make_mirror(destination) as mirror, reader.watch("k") as watch:
                 mirror.sync(timeout=30)
-                # The mirror is ready for the next put when the destination has answered
+                # The mirror is ready for the next put once the destination has responded.
                 pause_seconds = 2 * round_trip_ms / 1000
-                arrival = median_ms(
-                    lambda: (programs.put("k"), watch.next_event(30)), pause_seconds
-                )
-            speeds = []
+                arrival = median_ms(lambda: (writer.put("k"), watch.next_event(30)), pause_seconds)
+            rates = []
             for merge in (False, True):
                 for _ in range(REVISIONS):
-                    programs.put("k")
-                begun = time.perf_counter()
+                    writer.put("k")
+                started = time.perf_counter()
                 with source.make_mirror(destination, merge=merge) as mirror:
                     mirror.sync(timeout=120)
-                speeds.append(f"{REVISIONS / (time.perf_counter() - begun):.0f}")
-            rows.append((place, arrival, *speeds))
+                rates.append(f"{REVISIONS / (time.perf_counter() - started):.0f}")
+            rows.append((location, arrival, *rates))
     return mirror_table(rows, round_trip_ms)
 
 
@@ -159,8 +155,10 @@ def mirror_table(rows: Sequence[Sequence[str]], round_trip_ms: float) -> Table:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--write-docs", action="store_true", help="update the page in the manual")
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.sites", description=__doc__)
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update docs/operations/multi-site.md"
+    )
     options = parser.parse_args(arguments)
     facts = machine_with_etcd()
     tables = [measure_sites(), measure_mirror(40)]

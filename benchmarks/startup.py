@@ -81,7 +81,7 @@ def start_fresh(kind: str, compiled: str) -> dict[str, float]:
     return found
 
 
-def start_in_turn(runs: int) -> dict[str, list[dict[str, float]]]:
+def measure(runs: int) -> dict[str, list[dict[str, float]]]:
     """Start each kind of cluster ``runs`` times, after a warm-up that caches the bytecode."""
     measured: dict[str, list[dict[str, float]]] = {kind: [] for kind in KINDS}
     with tempfile.TemporaryDirectory() as compiled:
@@ -107,7 +107,9 @@ def table(measured: Mapping[str, Sequence[Mapping[str, float]]]) -> Table:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.startup", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--runs", type=int, default=5, help="starts per kind of cluster")
     parser.add_argument(
         "--write-docs", action="store_true", help="update docs/benchmarks/server.md"
@@ -118,7 +120,7 @@ def main() -> None:
         print(json.dumps(start_once(options.one)))
         return
     facts = report.machine_with_etcd()
-    measured = start_in_turn(options.runs)
+    measured = measure(options.runs)
     console = report.console()
     sections = [table(measured)]
     report.show(console, sections)

@@ -1,4 +1,4 @@
-"""Calls at fixed intervals, whether or not earlier ones were answered: what an outage costs."""
+"""Open-loop calls at a fixed interval, for measuring the length and cost of an outage."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from types import TracebackType
 from typing import Final, Self
 
-MOST_WAITING: Final = 256
-"""Calls that may wait at once; each has a thread."""
+MAX_IN_FLIGHT: Final = 256
+"""Limit on concurrent calls. Each one needs a thread."""
 
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One call; times are of ``time.monotonic``."""
+    """One completed call. Times come from ``time.monotonic``."""
 
     began: float
     ended: float
@@ -24,20 +24,20 @@ class Call:
 
 
 class SteadyCalls:
-    """Makes calls until its block ends, and waits there for the last ones."""
+    """A context manager that starts calls at a fixed interval, and waits for them on exit."""
 
     def __init__(self, call: Callable[[], object], every_seconds: float) -> None:
         self.calls: list[Call] = []
-        """Those that have ended."""
+        """The completed calls."""
         self._call = call
         self._every_seconds = every_seconds
-        self._news = threading.Condition()
+        self._changed = threading.Condition()
         self._done = threading.Event()
-        self._threads = ThreadPoolExecutor(MOST_WAITING)
-        self._clock = threading.Thread(target=self._begin_calls)
+        self._threads = ThreadPoolExecutor(MAX_IN_FLIGHT)
+        self._scheduler = threading.Thread(target=self._schedule_calls)
 
     def __enter__(self) -> Self:
-        self._clock.start()
+        self._scheduler.start()
         return self
 
     def __exit__(
@@ -47,10 +47,10 @@ class SteadyCalls:
         traceback: TracebackType | None,
     ) -> None:
         self._done.set()
-        self._clock.join()
+        self._scheduler.join()
         self._threads.shutdown()
 
-    def _begin_calls(self) -> None:
+    def _schedule_calls(self) -> None:
         while not self._done.wait(self._every_seconds):
             self._threads.submit(self._call_once)
 
@@ -60,30 +60,34 @@ class SteadyCalls:
             self._call()
         except Exception as failure:
             error = type(failure).__name__
-        with self._news:
+        with self._changed:
             self.calls.append(Call(began, time.monotonic(), error))
-            self._news.notify_all()
+            self._changed.notify_all()
 
     def outage_seconds(self, since: float, timeout_seconds: float) -> float:
-        """Wait for a call that began after ``since`` and worked; return how long that took.
+        """Wait for a successful call that started after ``since``.
 
-        Raises TimeoutError.
+        Returns:
+            The seconds from ``since`` until that call completed.
+
+        Raises:
+            TimeoutError: No such call completed within ``timeout_seconds``.
         """
         deadline = time.monotonic() + timeout_seconds
-        with self._news:
-            while (ended := first_good(self.calls, since)) is None:
-                if not self._news.wait(deadline - time.monotonic()):
-                    raise TimeoutError(f"no call worked for {timeout_seconds} s")
+        with self._changed:
+            while (ended := first_success(self.calls, since)) is None:
+                if not self._changed.wait(deadline - time.monotonic()):
+                    raise TimeoutError(f"no call succeeded within {timeout_seconds} s")
         return ended - since
 
     @property
     def failed(self) -> int:
-        """How many calls have failed."""
+        """The number of failed calls."""
         return sum(bool(each.error) for each in self.calls)
 
 
-def first_good(calls: Iterable[Call], since: float) -> float | None:
-    """Return when the first call ended that began later and worked; None if there is none."""
+def first_success(calls: Iterable[Call], since: float) -> float | None:
+    """Return the earliest end of a successful call that started at or after ``since``, or None."""
     return min(
         (each.ended for each in calls if each.began >= since and not each.error), default=None
     )

@@ -19,7 +19,7 @@ from typing import Final
 import psutil
 
 from benchmarks import pages, report
-from benchmarks.pauses import BEHIND, FIRST, Server
+from benchmarks.pauses import RANGE_END, RANGE_START, Server
 from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.protos import rpcs
@@ -54,7 +54,7 @@ class Result:
 
 def measure(binary: Path | None, keys: int, value_bytes: int, overwrite_every: int) -> Result:
     """Fill a new single-member cluster, read from it and compact it."""
-    names = [b"%s%08d" % (FIRST, number * 7919 % 10_000_019) for number in range(keys)]
+    names = [b"%s%08d" % (RANGE_START, number * 7919 % 10_000_019) for number in range(keys)]
     with LocalCluster(size=1, processes=True, binary=binary) as cluster:
         member = cluster.wait_for_leader()
         assert isinstance(member, LocalMember)
@@ -90,7 +90,7 @@ def _put(server: Server, names: Sequence[bytes], value_bytes: int) -> None:
 
 
 def _median_read_ms(server: Server, order: RangeRequest.SortOrder) -> float:
-    request = RangeRequest(key=FIRST, range_end=BEHIND, limit=1, sort_order=order)
+    request = RangeRequest(key=RANGE_START, range_end=RANGE_END, limit=1, sort_order=order)
     seconds = []
     for _ in range(READS):
         began = time.perf_counter()
@@ -122,7 +122,9 @@ def table(measured: Mapping[str, Sequence[Result]]) -> Table:
 
 def main() -> None:
     """Measure both servers, print the table and save the results as JSON."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.store", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--keys", type=int, nargs="+", default=[2_000, 200_000], help="store sizes")
     parser.add_argument("--value-bytes", type=int, default=100, help="size of each value")
     parser.add_argument("--overwrite-every", type=int, default=1, help="overwrite every n-th key")

@@ -1,8 +1,8 @@
-"""The time that a client takes to resume many watches after its connection is reset.
+"""Measure how long a client takes to resume many watches after its connection is reset.
 
-``python -m benchmarks.watch_resumption`` takes about 20 seconds. A proxy on loopback adds the
-round-trip time. The clock starts at the reset, and stops when every watch has delivered an event
-that was written during the outage. The time includes the backoff and the new connection.
+Takes about 20 seconds. A loopback proxy adds the round-trip time. The clock starts at the reset,
+and stops when every watch has delivered an event that was written during the outage. The time
+includes the backoff and the new connection.
 """
 
 from __future__ import annotations
@@ -52,16 +52,20 @@ def measure(member: LocalMember, watches: int, round_trip_seconds: float, runs: 
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--watches", type=int, default=1000)
-    parser.add_argument("--round-trip-ms", type=float, default=20.0)
-    parser.add_argument("--runs", type=int, default=5)
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.watch_resumption", description=__doc__
+    )
+    parser.add_argument("--watches", type=int, default=1000, help="number of watches")
+    parser.add_argument(
+        "--round-trip-ms", type=float, default=20.0, help="round-trip time to the server"
+    )
+    parser.add_argument("--runs", type=int, default=5, help="connection resets per server")
     parser.add_argument(
         "--write-docs", action="store_true", help="update docs/benchmarks/streams.md"
     )
     options = parser.parse_args(arguments)
     if options.watches < 1 or options.runs < 1 or options.round_trip_ms < 0:
-        parser.error("--watches and --runs must be positive, and --round-trip-ms not negative")
+        parser.error("--watches and --runs must be at least 1, and --round-trip-ms at least 0")
     console, facts, rows = report.console(), report.machine_with_etcd(), []
     for name, binary in (("etcd", etcd_binary()), ("bundled", None)):
         with LocalMember(binary=binary) as member:

@@ -1,1 +1,1 @@
-"""What one member does a second, and what limits it."""
+"""Throughput of a single member, by workload and fsync latency."""

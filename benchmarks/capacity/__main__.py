@@ -1,6 +1,6 @@
-"""Throughput of a single member: ``python -m benchmarks.capacity [--write-docs]``.
+"""Measure the throughput of a single member, by workload and fsync latency.
 
-Takes two minutes. It needs strace, which delays the disk.
+Takes about two minutes. Requires strace, which delays each fsync.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from benchmarks.capacity.slow_disk import slow_member, strace
 from benchmarks.capacity.watchers import watched
 from benchmarks.cluster.samples import Sample, Samples
 from benchmarks.cluster.tables import speed_table
-from benchmarks.parameters.servers import ETCD, OURS, member
+from benchmarks.parameters.servers import BUNDLED, ETCD, member
 from benchmarks.throughput.wire import (
     KEEP_ALIVE,
     LEASE_GRANT,
@@ -31,12 +31,12 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
 
 PAGE = "../operations/capacity"
-MANY = 128
+MAX_CALLERS = 128
 
 
 @dataclass(frozen=True, slots=True)
 class Load:
-    """Calls of one kind, by so many callers at once, while others watch the keys."""
+    """A workload: one operation, a number of concurrent callers, and optional watchers."""
 
     operation: str
     callers: int
@@ -48,13 +48,13 @@ class Load:
 
 
 LOADS = (
-    *(Load("put", callers) for callers in (1, 8, 32, MANY)),
-    *(Load("get", callers) for callers in (1, MANY)),
-    *(Load(operation, MANY) for operation in (LEASE_GRANT, KEEP_ALIVE)),
-    *(Load("put", MANY, watchers) for watchers in (10, 100)),
-    *(Load(put_of(size), MANY) for size in VALUE_SIZES[1:]),
+    *(Load("put", callers) for callers in (1, 8, 32, MAX_CALLERS)),
+    *(Load("get", callers) for callers in (1, MAX_CALLERS)),
+    *(Load(operation, MAX_CALLERS) for operation in (LEASE_GRANT, KEEP_ALIVE)),
+    *(Load("put", MAX_CALLERS, watchers) for watchers in (10, 100)),
+    *(Load(put_of(size), MAX_CALLERS) for size in VALUE_SIZES[1:]),
 )
-DISK_LOADS = (Load("put", 1), Load("put", MANY))
+DISK_LOADS = (Load("put", 1), Load("put", MAX_CALLERS))
 DISKS: Mapping[str, Callable[[str], AbstractContextManager[LocalMember]]] = {
     "no fsync": lambda server: member(server, "--unsafe-no-fsync"),
     "fsync + 2 ms": partial(slow_member, fsync_ms=2),
@@ -64,15 +64,17 @@ DISKS: Mapping[str, Callable[[str], AbstractContextManager[LocalMember]]] = {
 
 def main(argv: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.capacity", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=0.5, help="length of a turn")
+    parser.add_argument(
+        "--rounds", type=int, default=3, help="measurements per workload and server"
+    )
+    parser.add_argument("--seconds", type=float, default=0.5, help="duration of each measurement")
     parser.add_argument(
         "--write-docs",
         action="store_true",
         help="update docs/operations/capacity.md",
     )
     options = parser.parse_args(argv)
-    strace()  # or end now, not after all other measurements
+    strace()  # fail now instead of after the other measurements
     console = report.console()
     facts = report.machine_with_etcd()
     with console.status("measuring"):
@@ -98,34 +100,34 @@ def measure(
     rounds: int,
     seconds: float,
 ) -> Iterator[Sample]:
-    """Start a member of each kind, and let them take turns."""
+    """Start one member of each server, and alternate between them."""
     with ExitStack() as stack:
-        members = {server: stack.enter_context(start(server)) for server in (ETCD, OURS)}
+        members = {server: stack.enter_context(start(server)) for server in (ETCD, BUNDLED)}
         for each in members.values():
-            take_turn(each.endpoint, "put", len(KEYS), 0.0)  # so that gets find something
+            take_turn(each.endpoint, "put", len(KEYS), 0.0)  # so that gets find their keys
             if any(load.operation == KEEP_ALIVE for load in loads):
                 _grant_leases(each)
         for number in range(rounds):
             for load in loads:
-                for server in (ETCD, OURS) if number % 2 else (OURS, ETCD):
+                for server in (ETCD, BUNDLED) if number % 2 else (BUNDLED, ETCD):
                     yield Sample(server, str(load), number, turn(members[server], load, seconds))
 
 
-def _grant_leases(one: LocalMember) -> None:
-    """Grant the leases that the load keeps alive."""
-    with Client(one.endpoint, timeout=30) as etcd, ThreadPoolExecutor(32) as pool:
+def _grant_leases(target: LocalMember) -> None:
+    """Grant the leases that the keep-alive workload renews."""
+    with Client(target.endpoint, timeout=30) as etcd, ThreadPoolExecutor(32) as pool:
         granted = (pool.submit(etcd.leases.grant, 3600, id=lease_of(key)) for key in KEYS)
         for each in list(granted):
             each.result()
 
 
-def turn(one: LocalMember, load: Load, seconds: float) -> dict[str, float]:
-    """Let the callers call for so long; return calls a second, and latencies."""
+def turn(target: LocalMember, load: Load, seconds: float) -> dict[str, float]:
+    """Warm up and run a workload, and return its throughput and latency."""
     with ExitStack() as stack:
         if load.watchers:
-            stack.enter_context(watched(one.endpoint, load.watchers))
-        take_turn(one.endpoint, load.operation, load.callers, seconds / 4)
-        tally = take_turn(one.endpoint, load.operation, load.callers, seconds)
+            stack.enter_context(watched(target.endpoint, load.watchers))
+        take_turn(target.endpoint, load.operation, load.callers, seconds / 4)
+        tally = take_turn(target.endpoint, load.operation, load.callers, seconds)
     if tally.error:
         raise SystemExit(f"{load}: {tally.error}")
     rate = tally.calls / tally.seconds

@@ -1,4 +1,4 @@
-"""Members whose fsync takes longer, as on a slower disk."""
+"""Members with delayed fsync calls, which simulate a slower disk."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from etcd_pinwheel.server_stub.local import LocalMember
 
 
 def strace() -> str:
-    """Return where strace is; end the program if it is not installed."""
+    """Return the path of strace, or exit if it is not installed."""
     found = shutil.which("strace")
     if found is None:
-        raise SystemExit("strace is needed: apt-get install strace")
+        raise SystemExit("strace is required to delay fsync; run: apt-get install strace")
     return found
 
 
 @contextmanager
 def slow_member(server: str, fsync_ms: float) -> Iterator[LocalMember]:
-    """Run a member; strace lets each of its calls of fsync and fdatasync take so much longer."""
+    """Run a member under strace, which delays each fsync and fdatasync by ``fsync_ms``."""
     calls = "fsync,fdatasync"
     delayed = [
         *(strace(), "-D", "-f", "--seccomp-bpf", "-qq", "-o", "/dev/null"),

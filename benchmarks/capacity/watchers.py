@@ -1,4 +1,4 @@
-"""Watchers that cost the load generator next to nothing: what they receive is thrown away."""
+"""Watchers that discard their events, so they cost the load generator almost no CPU time."""
 
 from __future__ import annotations
 
@@ -31,23 +31,23 @@ STREAM: Final = 1
 
 @contextmanager
 def watched(target: str, watchers: int) -> Iterator[None]:
-    """Let so many watchers of all keys of the load share a connection until the block ends."""
+    """Run ``watchers`` watches on all benchmark keys over one connection until the block ends."""
     host, _, port = target.rpartition(":")
     with socket.create_connection((host, int(port)), timeout=30.0) as connection:
-        connection.sendall(_opening(target) + _creation() * watchers)
-        with connection.makefile("rb") as answers:
+        connection.sendall(_preface(target) + _create_request() * watchers)
+        with connection.makefile("rb") as responses:
             for _ in range(watchers):
-                while HEAD.unpack(head := answers.read(HEAD.size))[2] != DATA:
-                    answers.read(_length(head))
-                answers.read(_length(head))
-        reader = threading.Thread(target=_throw_away, args=(connection,))
+                while HEAD.unpack(head := responses.read(HEAD.size))[2] != DATA:
+                    responses.read(_length(head))
+                responses.read(_length(head))
+        reader = threading.Thread(target=_discard, args=(connection,))
         reader.start()
         yield
         connection.shutdown(socket.SHUT_RDWR)
         reader.join()
 
 
-def _opening(target: str) -> bytes:
+def _preface(target: str) -> bytes:
     headers = [
         (":method", "POST"),
         (":scheme", "http"),
@@ -64,7 +64,7 @@ def _opening(target: str) -> bytes:
     )
 
 
-def _creation() -> bytes:
+def _create_request() -> bytes:
     create = WatchCreateRequest(key=KEYS[0], range_end=KEYS[-1] + b"\0")
     message = WatchRequest(create_request=create).SerializeToString()
     return frame(DATA, 0, STREAM, b"\0" + struct.pack(">I", len(message)) + message)
@@ -74,8 +74,8 @@ def _length(head: bytes) -> int:
     return int.from_bytes(head[:3], "big")
 
 
-def _throw_away(connection: socket.socket) -> None:
+def _discard(connection: socket.socket) -> None:
     buffer = bytearray(1 << 20)
-    with suppress(ConnectionResetError):  # it is closed while events are under way
+    with suppress(ConnectionResetError):  # the socket is closed with events in flight
         while connection.recv_into(buffer):
             pass

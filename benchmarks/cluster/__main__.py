@@ -16,7 +16,7 @@ from benchmarks import pages, report
 from benchmarks.cluster import page, tables
 from benchmarks.cluster.run import Bench, Plan
 from benchmarks.cluster.samples import Sample, Samples
-from benchmarks.cluster.sides import ETCD, OURS, side
+from benchmarks.cluster.sides import BUNDLED, ETCD, side
 from benchmarks.earlier import server_of
 
 FULL = Plan(rounds=5, seconds=1.0, fanout_puts=20, sizes=(1_000, 10_000, 100_000, 1_000_000))
@@ -91,7 +91,7 @@ def measure(plan: Plan, console: Console, instead_of_etcd: Path | None = None) -
     with ExitStack() as stack:
         with console.status("starting both clusters"):
             sides = {
-                name: stack.enter_context(side(name, instead_of_etcd)) for name in (ETCD, OURS)
+                name: stack.enter_context(side(name, instead_of_etcd)) for name in (ETCD, BUNDLED)
             }
             bench = Bench(plan, sides, stack)
         with Progress(console=console, transient=True) as progress:

@@ -1,4 +1,4 @@
-"""Measures how long an event takes to reach many watchers of one key, on one stream."""
+"""Watch fan-out latency: the time for one event to reach many watchers on one stream."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ KEY = b"benchmark/fanout"
 DEADLINE_SECONDS = 60.0
 
 
-def until_all_have_it_ms(put_target: str, watch_target: str, watchers: int, puts: int) -> float:
-    """Return the median time from a put to the last watcher's event, over so many puts."""
+def fanout_latency_ms(put_target: str, watch_target: str, watchers: int, puts: int) -> float:
+    """Return the median time in ms from a put until the last watcher receives its event."""
     return asyncio.run(_measure(put_target, watch_target, watchers, puts))
 
 

@@ -10,9 +10,9 @@ from matplotlib.axes import Axes
 
 from benchmarks import pages
 from benchmarks.cluster import tables
-from benchmarks.cluster.run import CROWD, GROWTH, Load, Plan, growth_row
+from benchmarks.cluster.run import GROWTH, MAX_CALLERS, Load, Plan, growth_row
 from benchmarks.cluster.samples import Samples
-from benchmarks.cluster.sides import ETCD, OURS
+from benchmarks.cluster.sides import BUNDLED, ETCD
 from benchmarks.report import counted, number, span
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, INK, PALE
@@ -37,7 +37,7 @@ def blocks(samples: Samples, plan: Plan, facts: Mapping[str, str]) -> dict[str, 
     speed = tables.speed_table("Throughput and latency", samples, tables.labels(plan))
     rounds = f"{counted(plan.rounds, 'round')} of {plan.seconds:g} s"
     note = f"Medians of {rounds}. A plain get is linearizable."
-    crowded = {load.row: load.label for load in plan.loads if load.callers == CROWD}
+    crowded = {load.row: load.label for load in plan.loads if load.callers == MAX_CALLERS}
     costs = tables.cost_table("CPU time per request (µs)", samples, crowded)
     shown = [
         replace(speed, note=note),
@@ -69,10 +69,10 @@ def draw(path: Path, samples: Samples, plan: Plan, facts: Mapping[str, str]) -> 
 
 def _draw_bars(plot: Axes, samples: Samples, loads: Sequence[Load]) -> None:
     positions = range(len(loads))
-    for side, color, offset in ((ETCD, PALE, -0.19), (OURS, BLUE, 0.19)):
+    for side, color, offset in ((ETCD, PALE, -0.19), (BUNDLED, BLUE, 0.19)):
         rates = [samples.median(side, load.row, "rate") or 0.0 for load in loads]
         bars = plot.barh([at + offset for at in positions], rates, height=0.38, color=color)
-        if side == OURS:
+        if side == BUNDLED:
             ratios = (tables.throughput_ratio(samples, load.row) for load in loads)
             shares = [f"{number(ratio, '.0%')} of etcd" for ratio in ratios]
             plot.bar_label(bars, shares, padding=4, size=9, color=BLUE)

@@ -6,16 +6,16 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 
-from benchmarks.cluster.fanout import until_all_have_it_ms
+from benchmarks.cluster.fanout import fanout_latency_ms
 from benchmarks.cluster.samples import Sample
-from benchmarks.cluster.sides import ETCD, OURS, Side
+from benchmarks.cluster.sides import BUNDLED, ETCD, Side
 from benchmarks.report import counted
 from benchmarks.throughput.contenders import WIRE, WorkerFailed, working
 from benchmarks.throughput.wire import SERIALIZABLE_GET
 from benchmarks.throughput.worker import KEYS
 
 LEADER, FOLLOWER = "the leader", "a follower"
-CROWD = 128
+MAX_CALLERS = 128
 MEGABYTE = 1 << 20
 
 
@@ -49,7 +49,7 @@ class Plan:
     """Duration of one measurement."""
     fanout_puts: int
     watchers: Sequence[int] = (1, 100, 1000)
-    callers: Sequence[int] = (1, 32, CROWD)
+    callers: Sequence[int] = (1, 32, MAX_CALLERS)
     sizes: Sequence[int] = (1_000, 10_000, 100_000)
     """Store sizes to measure, in keys."""
 
@@ -60,9 +60,9 @@ class Plan:
             Load(operation, callers, at)
             for operation in ("get", SERIALIZABLE_GET)
             for at in (LEADER, FOLLOWER)
-            for callers in (1, CROWD)
+            for callers in (1, MAX_CALLERS)
         ]
-        return [*puts, Load("put", CROWD, FOLLOWER), *gets]
+        return [*puts, Load("put", MAX_CALLERS, FOLLOWER), *gets]
 
     @property
     def steps(self) -> int:
@@ -72,9 +72,9 @@ class Plan:
 
 
 GROWTH = (
-    Load("put", CROWD, LEADER),
-    Load("get", CROWD, LEADER),
-    Load(SERIALIZABLE_GET, CROWD, FOLLOWER),
+    Load("put", MAX_CALLERS, LEADER),
+    Load("get", MAX_CALLERS, LEADER),
+    Load(SERIALIZABLE_GET, MAX_CALLERS, FOLLOWER),
 )
 GROWTH_WATCHERS = 100
 
@@ -103,12 +103,12 @@ class Bench:
     def run(self, done: Callable[[], None]) -> Iterator[Sample]:
         """Take every sample; ``done`` is called after each."""
         for side in self._sides.values():
-            self._turn(side, Load("put", len(KEYS), LEADER), 0.0)  # so that gets find something
+            self._turn(side, Load("put", len(KEYS), LEADER), 0.0)  # so that gets find their keys
         for number in range(self._plan.rounds):
             for load in self._plan.loads:
-                yield from self._both(number, load.row, self._measured(load), done)
+                yield from self._both(number, load.row, self._load_measurement(load), done)
             for watchers in self._plan.watchers:
-                measured = self._fanned_out(watchers)
+                measured = self._fanout_measurement(watchers)
                 yield from self._both(number, fanout_row(watchers), measured, done)
         filled = 0
         for size in self._plan.sizes:
@@ -118,9 +118,9 @@ class Bench:
             for number in range(self._plan.rounds):
                 for load in GROWTH:
                     row = growth_row(size, load.row)
-                    yield from self._both(number, row, self._measured(load), done)
+                    yield from self._both(number, row, self._load_measurement(load), done)
                 row = growth_row(size, fanout_row(GROWTH_WATCHERS))
-                yield from self._both(number, row, self._fanned_out(GROWTH_WATCHERS), done)
+                yield from self._both(number, row, self._fanout_measurement(GROWTH_WATCHERS), done)
 
     def _both(
         self,
@@ -129,14 +129,14 @@ class Bench:
         measure: Callable[[Side], Mapping[str, float]],
         done: Callable[[], None],
     ) -> Iterator[Sample]:
-        for name in (ETCD, OURS) if number % 2 else (OURS, ETCD):
+        for name in (ETCD, BUNDLED) if number % 2 else (BUNDLED, ETCD):
             try:
                 yield Sample(name, row, number, measure(self._sides[name]))
             except (WorkerFailed, OSError, AssertionError, TimeoutError) as error:
                 yield Sample(name, row, number, {}, str(error) or repr(error))
             done()
 
-    def _measured(self, load: Load) -> Callable[[Side], Mapping[str, float]]:
+    def _load_measurement(self, load: Load) -> Callable[[Side], Mapping[str, float]]:
         def measure(side: Side) -> Mapping[str, float]:
             side.find_leader()
             self._turn(side, load, self._plan.seconds / 4)
@@ -156,11 +156,11 @@ class Bench:
 
         return measure
 
-    def _fanned_out(self, watchers: int) -> Callable[[Side], Mapping[str, float]]:
+    def _fanout_measurement(self, watchers: int) -> Callable[[Side], Mapping[str, float]]:
         def measure(side: Side) -> Mapping[str, float]:
             side.find_leader()
             leader, follower = side.leader.endpoint, side.followers[0].endpoint
-            took_ms = until_all_have_it_ms(leader, follower, watchers, self._plan.fanout_puts)
+            took_ms = fanout_latency_ms(leader, follower, watchers, self._plan.fanout_puts)
             return {"all_ms": took_ms}
 
         return measure

@@ -34,12 +34,12 @@ class Samples:
         found = [values[name] for values in rounds.values() if name in values]
         return median(found) if found else None
 
-    def ratio(self, row: str, name: str, mine: str, theirs: str) -> float | None:
+    def ratio(self, row: str, name: str, side: str, baseline: str) -> float | None:
         """Return the median of the ratios within a round; None if no round has both."""
-        ours, others = self._by_row.get((mine, row), {}), self._by_row.get((theirs, row), {})
+        measured, others = self._by_row.get((side, row), {}), self._by_row.get((baseline, row), {})
         ratios = [
-            ours[number][name] / others[number][name]
-            for number in ours
-            if number in others and name in ours[number] and others[number].get(name)
+            measured[number][name] / others[number][name]
+            for number in measured
+            if number in others and name in measured[number] and others[number].get(name)
         ]
         return median(ratios) if ratios else None

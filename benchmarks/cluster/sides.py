@@ -17,10 +17,10 @@ from etcd_pinwheel.protos.etcdserverpb import PutRequest, RequestOp, TxnRequest
 from etcd_pinwheel.protos.rpcs import KV_TXN
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 
-ETCD, OURS = "etcd", "etcd-pinwheel"
+ETCD, BUNDLED = "etcd", "etcd-pinwheel"
 SIZE = 3
-PUTS_IN_A_TXN = 100
-TXNS_AT_A_TIME = 16
+PUTS_PER_TXN = 100
+CONCURRENT_TXNS = 16
 FILLER_BYTES = 64
 
 
@@ -56,7 +56,7 @@ class Side:
 
 @contextmanager
 def side(name: str, instead_of_etcd: Path | None = None) -> Iterator[Side]:
-    """Run etcd's cluster or ours until the block ends."""
+    """Run a cluster of etcd or of the bundled server until the block ends."""
     cluster = (
         LocalCluster(size=SIZE, binary=instead_of_etcd or etcd_binary())
         if name == ETCD
@@ -70,16 +70,20 @@ def side(name: str, instead_of_etcd: Path | None = None) -> Iterator[Side]:
 
 
 def _sorted_by_role(members: list[LocalMember]) -> tuple[LocalMember, list[LocalMember]]:
-    """Return the leader and the followers. Raises StopIteration if there is no leader."""
+    """Return the leader and the followers.
+
+    Raises:
+        ConnectionError: No member reports that it is the leader.
+    """
     with Client([member.endpoint for member in members]) as client:
         client.put("benchmark/ready", "")
-        leader = next(
-            member for member in members if _leads(client.maintenance.status(member.endpoint))
-        )
+        leaders = (each for each in members if _is_leader(client.maintenance.status(each.endpoint)))
+        if (leader := next(leaders, None)) is None:
+            raise ConnectionError("the cluster has no leader")
     return leader, [member for member in members if member is not leader]
 
 
-def _leads(status: object) -> bool:
+def _is_leader(status: object) -> bool:
     return status.leader == status.header.member_id  # type: ignore[attr-defined]
 
 
@@ -89,13 +93,13 @@ def _cpu_seconds(member: LocalMember) -> float:
 
 
 async def _fill(target: str, first: int, end: int) -> None:
-    starts = iter(range(first, end, PUTS_IN_A_TXN))
+    starts = iter(range(first, end, PUTS_PER_TXN))
 
     async def writer(txn: grpc.aio.UnaryUnaryMultiCallable) -> None:
         for start in starts:
             puts = (
                 PutRequest(key=b"filler/%08d" % number, value=b"v" * FILLER_BYTES)
-                for number in range(start, min(start + PUTS_IN_A_TXN, end))
+                for number in range(start, min(start + PUTS_PER_TXN, end))
             )
             request = TxnRequest(success=[RequestOp(request_put=put) for put in puts])
             await txn(request, timeout=30.0)
@@ -104,4 +108,4 @@ async def _fill(target: str, first: int, end: int) -> None:
         txn = channel.unary_unary(
             KV_TXN.path, KV_TXN.request.SerializeToString, KV_TXN.reply.FromString
         )
-        await asyncio.gather(*(writer(txn) for _ in range(TXNS_AT_A_TIME)))
+        await asyncio.gather(*(writer(txn) for _ in range(CONCURRENT_TXNS)))

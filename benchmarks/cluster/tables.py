@@ -6,27 +6,27 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from benchmarks.cluster.run import (
-    CROWD,
     GROWTH,
     GROWTH_WATCHERS,
     LEADER,
+    MAX_CALLERS,
     Load,
     Plan,
     fanout_row,
     growth_row,
 )
 from benchmarks.cluster.samples import Samples
-from benchmarks.cluster.sides import ETCD, OURS
+from benchmarks.cluster.sides import BUNDLED, ETCD
 from benchmarks.report import number
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
-SIDES: Final = (ETCD, OURS)
-CROWD_PUTS: Final = Load("put", CROWD, LEADER)
+SIDES: Final = (ETCD, BUNDLED)
+CONCURRENT_PUTS: Final = Load("put", MAX_CALLERS, LEADER)
 
 
 def throughput_ratio(samples: Samples, row: str) -> float | None:
     """Return the bundled server's throughput as a fraction of etcd's."""
-    return samples.ratio(row, "rate", OURS, ETCD)
+    return samples.ratio(row, "rate", BUNDLED, ETCD)
 
 
 def labels(plan: Plan) -> dict[str, str]:
@@ -91,7 +91,10 @@ def change_table(commit: str, samples: Samples, plan: Plan) -> Table:
     """Tabulate a run in which an earlier commit took etcd's place."""
     names = ("leader_us", "follower_us", "rate")
     rows = [
-        [load.label, *(number(samples.ratio(load.row, name, OURS, ETCD), ".2f") for name in names)]
+        [
+            load.label,
+            *(number(samples.ratio(load.row, name, BUNDLED, ETCD), ".2f") for name in names),
+        ]
         for load in plan.loads
     ]
     header = ("Workload", "Leader CPU time", "Follower CPU time", "Throughput")
@@ -102,7 +105,7 @@ def store_size_table(samples: Samples, plan: Plan) -> Table:
     """Tabulate relative throughput, put latency and memory at each store size."""
 
     def both(size: int, name: str) -> str:
-        row = growth_row(size, CROWD_PUTS.row)
+        row = growth_row(size, CONCURRENT_PUTS.row)
         return " / ".join(number(samples.median(side, row, name), ",.0f") for side in SIDES)
 
     rows = [
@@ -124,7 +127,7 @@ def store_size_table(samples: Samples, plan: Plan) -> Table:
         "Leader RSS, etcd / bundled (MiB)",
     )
     note = "Puts and gets go to the leader, and serializable gets to a follower."
-    return Table(f"Throughput by store size, {CROWD} callers", header, rows, note)
+    return Table(f"Throughput by store size, {MAX_CALLERS} callers", header, rows, note)
 
 
 def fanout_table(samples: Samples, plan: Plan, *, by_size: bool = True) -> Table:
@@ -136,7 +139,7 @@ def fanout_table(samples: Samples, plan: Plan, *, by_size: bool = True) -> Table
         [
             name,
             *(number(samples.median(side, name, "all_ms"), ".2f") for side in SIDES),
-            number(samples.ratio(name, "all_ms", OURS, ETCD), ".2f"),
+            number(samples.ratio(name, "all_ms", BUNDLED, ETCD), ".2f"),
         ]
         for name in names
     ]

@@ -1,5 +1,5 @@
-"""The failover benchmark: what clients experience when a cluster member fails.
+"""The failover benchmark, which measures clients while a cluster member fails.
 
-``plan`` says what to run, ``run`` injects one fault under load, and ``benchmark`` runs a plan and
-reports the results. Each client runs in its own ``worker`` process.
+``plan`` describes the runs, ``run`` injects one fault under load, and ``benchmark`` executes a plan
+and reports the results. Each client runs in a separate ``worker`` process.
 """

@@ -1,6 +1,6 @@
 """Run the failover benchmark in a checkout.
 
-This is ``pinwheel bench failover`` plus options for maintainers: it can compare other projects'
+This is `pinwheel bench failover` plus options for maintainers: it can compare other projects'
 clients and update the docs. It is not installed with the package.
 """
 
@@ -30,19 +30,46 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.failover", description=__doc__)
     add = parser.add_argument
     many = {"nargs": "+", "action": "extend", "default": []}
-    add("--fault", metavar="NAME", help=f"any of: {', '.join(faults.BY_NAME)}", **many)
-    add("--balancer", "--policy", metavar="NAME", help="names or module:attribute", **many)
+    add("--fault", metavar="NAME", help=f"faults to inject: {', '.join(faults.BY_NAME)}", **many)
+    add(
+        "--balancer",
+        "--policy",
+        metavar="NAME",
+        help="policies to compare, by name or as module:attribute",
+        **many,
+    )
     add("--config", type=Path, metavar="FILE", help="use the client settings in this file")
-    add("--etcd", nargs="?", const="", metavar="PATH", help="default PATH: from `make etcds`")
+    add(
+        "--etcd",
+        nargs="?",
+        const="",
+        metavar="PATH",
+        help="run on this etcd binary (without PATH: the newest from `make etcds`)",
+    )
     add("--repeats", type=int, default=1, help="runs per fault")
-    add("--output", type=Path, metavar="DIR", help="default: a new directory in results/")
+    add(
+        "--output",
+        type=Path,
+        metavar="DIR",
+        help="directory for the results (default: a new one in results/)",
+    )
     add("--claims", action="store_true", help="check the full set of claims")
     add("--quick", action="store_true", help="check the claims under four faults only")
     add("--targets", action="store_true", help="measure the routing targets of health_aware")
     add("--peers", action="store_true", help="compare with other projects' clients, on etcd")
-    add("--only", choices=("claims", "numbers"), help="--claims, or --peers without other clients")
+    add(
+        "--only",
+        choices=("claims", "numbers"),
+        help="claims: same as --claims; numbers: the load of --peers, without third-party clients",
+    )
     add("--every-ms", type=float, default=EVERY_MS, help="interval between puts, and between gets")
-    add("--at-most", type=float, default=inf, metavar="SECONDS", help="time limit")
+    add(
+        "--at-most",
+        type=float,
+        default=inf,
+        metavar="SECONDS",
+        help="do not start runs that would exceed this time limit",
+    )
     add("--write-docs", action="store_true", help="update the results in docs/benchmarks/")
     return parser.parse_args(argv)
 

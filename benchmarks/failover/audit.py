@@ -1,4 +1,4 @@
-"""Compare what a client was told with what the store contains."""
+"""The audit that compares a client's acknowledged writes and events with the store."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The faults as data: what happens to which member, and when."""
+"""The faults as data: the action, the affected member and the timing of each."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The measures that matter for a particular fault, beyond those of the comparison table."""
+"""Additional measures for particular faults, beyond those of the comparison table."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Describe in words what happened in a run. Every statement is computed from the recordings."""
+"""Text summaries of a run. Every statement is computed from the recordings."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ _ELECTION: Final = Measure("election time", "s", lambda run: run.election_second
 
 
 def election(outcomes: Sequence[Outcome]) -> str:
-    """Say how long it took to elect a new leader, or return "" if there was no election."""
+    """Describe the time to elect a new leader, or return "" if there was no election."""
     seconds = _ELECTION.values(outcomes)
     return f"new leader after {_ELECTION.range(seconds)}" if seconds else ""
 
 
 def requests(outcomes: Sequence[Outcome]) -> str:
-    """Say how one client's requests fared under one fault, summed over the repeats."""
+    """Describe one client's failed and slow requests under one fault, over all repeats."""
     exposed = [(call, run) for run in outcomes for call in run.exposed]
     failed = [(call, run) for call, run in exposed if call.error]
     parts = ["none failed"]
@@ -52,7 +52,7 @@ def requests(outcomes: Sequence[Outcome]) -> str:
 
 
 def streams(outcomes: Sequence[Outcome]) -> list[str]:
-    """List what went wrong with one client's lease and watch."""
+    """List the failures of one client's lease and watch."""
     parts = []
     if lost := sum(run.recording.lease.lost_at is not None for run in outcomes):
         parts.append("lease lost" + (f" in {lost} of {len(outcomes)} runs" * (len(outcomes) > 1)))
@@ -61,7 +61,7 @@ def streams(outcomes: Sequence[Outcome]) -> list[str]:
 
 
 def overload(outcomes: Sequence[Outcome]) -> str:
-    """Say how late requests started, or return "" if the load generator kept up."""
+    """Describe how late requests started, or return "" if the load generator kept up."""
     late = max((run.recording.latest_start for run in outcomes), default=0.0)
     return f"requests started up to {late:.1f} s late" if late > LATE_SECONDS else ""
 
@@ -78,7 +78,7 @@ def audit_summary(outcomes: Sequence[Outcome]) -> str:
 
 
 def problems(plan: Plan, results: Results) -> list[str]:
-    """List what makes the benchmark fail: unmeasured runs and broken guarantees."""
+    """List the reasons for a failing exit code: unmeasured runs and broken guarantees."""
     titles = {fault.name: fault.title for fault in plan.faults}
     by_reason: dict[tuple[str, str], list[Missing]] = {}
     for missing in results.missing:

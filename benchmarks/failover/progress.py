@@ -1,4 +1,4 @@
-"""Show how far a benchmark has come: a bar on a terminal, plain lines anywhere else."""
+"""Progress output: a bar on a terminal, and plain lines anywhere else."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ MIN_WINDOW_SECONDS: Final = 6.0
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What one client recorded in one run. Times are in seconds since the load began."""
+    """One client's recording of one run. Times are in seconds since the load began."""
 
     fault: str
     client: str

@@ -98,7 +98,7 @@ def _testbed(fault: Fault, binary: Path | None) -> Iterator[Testbed]:
 
 @dataclass(frozen=True)
 class _Timeline:
-    """What actually happened when, in seconds since the load began."""
+    """The actual times of a run's events, in seconds since the load began."""
 
     injected_at: float
     recovered_at: float

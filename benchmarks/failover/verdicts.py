@@ -1,4 +1,4 @@
-"""Judge the claims against the results."""
+"""Evaluation of the claims against the results."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """A worker process: one client with open-loop puts and gets, a watch and a lease.
 
-Every put writes its own key once, so the key's version shows afterwards whether the put was lost
+Every put writes its own key once, so the key's version shows afterward whether the put was lost
 or duplicated. Every get reads the newest acknowledged key, which detects stale reads. ``job.py``
 describes the protocol with the parent.
 """

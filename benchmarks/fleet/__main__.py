@@ -20,7 +20,7 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 
 
 def simulate(policy: str, fault: int, fleet: Fleet) -> Outcome:
-    """Simulate one run. Processes get the fault by its number, since it cannot be pickled."""
+    """Simulate one run. The fault is passed by index, because it cannot be pickled."""
     return Run(policy, FAULTS[fault], fleet).simulate()
 
 
@@ -79,7 +79,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         ProcessPoolExecutor(options.jobs) as pool,
     ):
         futures = [pool.submit(simulate, *run) for run in runs]
-        for _ in progress.track(as_completed(futures), len(futures), description="runs"):
+        for _ in progress.track(as_completed(futures), len(futures), description="simulating"):
             pass
     outcomes = [each.result() for each in futures[:compared]]
     watchers = [watchers_table([each.result() for each in futures[compared:]])]

@@ -92,19 +92,19 @@ class Header(NamedTuple):
 
 @dataclass
 class Tally:
-    """What the callers of all clients saw."""
+    """The request counters of all clients."""
 
     calls: int = 0
     failed: int = 0
     slow: int = 0
     retries: Counter[int] = field(default_factory=Counter)
-    """By second, including hedges."""
+    """The retries in each second, including hedges."""
     moves: list[tuple[float, Member]] = field(default_factory=list)
-    """When a watch was drained, and from which member."""
+    """The time at which each watch was drained, and the member that it left."""
 
 
 @dataclass(slots=True, eq=False)
-class Line:
+class Connection:
     """A client's connection to one member."""
 
     member: Member
@@ -112,7 +112,7 @@ class Line:
     wanted: bool = False
     up: bool = False
     dial: int = 0
-    """The number of the attempt; results of earlier ones are ignored."""
+    """The number of the current connection attempt. Results of earlier ones are ignored."""
     calls: dict[Call, None] = field(default_factory=dict)
 
 
@@ -127,11 +127,11 @@ class Call:
     unanswered: int = 0
     has_waited: bool = False
     tried: list[str] = field(default_factory=list)
-    line: Line | None = None
+    connection: Connection | None = None
 
 
 class SimulatedClient:
-    """A client that calls at random times, at a given rate."""
+    """A client that sends requests at random times, at a given mean rate."""
 
     def __init__(
         self,
@@ -151,23 +151,23 @@ class SimulatedClient:
         self._hedges = HedgePolicy(self._safeguards.hedge_ratio)
         self._cluster = cluster
         self._watches = watches
-        self.watch: Line | None = None
+        self.watch: Connection | None = None
         """The connection of the client's idle watch."""
         self._table = policy.table
         self._limits = AttemptTimeouts(policy.first_attempt_share)
         self._retry_rule = retry_rule
         self._tally = tally
         self._rate = calls_per_second
-        self._lines = {
-            member.name: Line(member, ReconnectBackoff(MAX_RECONNECT_SECONDS, random))
+        self._connections = {
+            member.name: Connection(member, ReconnectBackoff(MAX_RECONNECT_SECONDS, random))
             for member in cluster.members
         }
         self._waiting: list[Call] = []
-        self._alarm = 0
+        self._timer_id = 0
 
     def start(self) -> None:
-        """Connect, and start calling."""
-        self._report(EndpointsChanged(tuple(self._lines)))
+        """Connect, and start sending requests."""
+        self._report(EndpointsChanged(tuple(self._connections)))
         if self._rate:
             self._clock.at(self._next_call(), self._call)
         if self._watches:
@@ -188,59 +188,59 @@ class SimulatedClient:
         for action in actions:
             match action:
                 case Connect(endpoint):
-                    line = self._lines[endpoint]
-                    if not line.wanted:
-                        line.wanted = True
-                        self._dial(line)
+                    connection = self._connections[endpoint]
+                    if not connection.wanted:
+                        connection.wanted = True
+                        self._dial(connection)
                 case Disconnect(endpoint):
-                    line = self._lines[endpoint]
-                    line.wanted = False
-                    line.attempts.end()
-                    line.dial += 1
-                    self._lose(line, keep_calls=True)
+                    connection = self._connections[endpoint]
+                    connection.wanted = False
+                    connection.attempts.end()
+                    connection.dial += 1
+                    self._lose(connection, keep_calls=True)
                     self._report(Disconnected(endpoint, "closed on request"))
                 case Probe():
                     self._probe(action)
                 case CheckQuorum(endpoint, seconds):
-                    self._check_quorum(self._lines[endpoint].member, seconds)
+                    self._check_quorum(self._connections[endpoint].member, seconds)
                 case FindLeader(endpoint, seconds):
-                    self._find_leader(self._lines[endpoint].member, seconds)
+                    self._find_leader(self._connections[endpoint].member, seconds)
                 case WakeCalls():
                     self._clock.at(self._clock.now, self._wake_calls)
-                case Drain(endpoint) if self.watch is self._lines[endpoint]:
-                    self._tally.moves.append((self._clock.now, self._lines[endpoint].member))
+                case Drain(endpoint) if self.watch is self._connections[endpoint]:
+                    self._tally.moves.append((self._clock.now, self._connections[endpoint].member))
                     self._clock.at(self._clock.now, self._move_watch)
                 case SetBalancerTimer(time):
-                    self._alarm += 1
+                    self._timer_id += 1
                     late = max(time, self._clock.now) + TIMER_SECONDS
-                    self._clock.at(late, self._wake, self._alarm)
+                    self._clock.at(late, self._wake, self._timer_id)
 
-    def _wake(self, alarm: int) -> None:
-        if alarm == self._alarm:
+    def _wake(self, timer_id: int) -> None:
+        if timer_id == self._timer_id:
             self._report(TimerFired())
 
     def _probe(self, probe: Probe) -> None:
         now = self._clock.now
-        member = self._lines[probe.endpoint].member
+        member = self._connections[probe.endpoint].member
         member.probes[int(now)] += 1
-        taken, health = self._examine(member, probe)
+        taken, health = self._simulate_probe(member, probe)
         self._clock.at(now + taken, self._report, Probed(probe.endpoint, health))
 
-    def _examine(self, member: Member, probe: Probe) -> tuple[float, Health]:
-        """Return how long a probe takes, and its result. An unanswered question is the last one."""
+    def _simulate_probe(self, member: Member, probe: Probe) -> tuple[float, Health]:
+        """Return a probe's duration and result. A probe stops at its first unanswered request."""
         now, timeout = self._clock.now, probe.timeout_seconds
         unanswered = timeout, Health(serving=False, reason="no response", answered=False)
         first = SERVICE_SECONDS if probe.brief else LOCAL_SECONDS
-        if not member.answers or member.seconds_to_answer(now, first) > timeout:
+        if not member.is_responsive or member.response_seconds(now, first) > timeout:
             return unanswered
         health = Health(serving=True, has_leader=member.knows_a_leader(now))
-        if probe.linearizable and member.cut_off_at is not None and health.has_leader:
+        if probe.linearizable and member.partitioned_at is not None and health.has_leader:
             leaderless = Health(serving=True, has_leader=False)
             return unanswered if probe.brief else (timeout, leaderless)
-        if probe.brief:  # it was the first question, and is queued already
-            return member.seconds_to_answer(now, 0.0), health
+        if probe.brief:  # the only request of a brief probe is already queued
+            return member.response_seconds(now, 0.0), health
         read = SERVICE_SECONDS if probe.linearizable and health.has_leader else 0.0
-        return member.seconds_to_answer(now, LOCAL_SECONDS + read), health
+        return member.response_seconds(now, LOCAL_SECONDS + read), health
 
     def _check_quorum(self, member: Member, timeout: float) -> None:
         def ended(is_answered: bool) -> None:
@@ -253,7 +253,7 @@ class SimulatedClient:
     def _find_leader(self, member: Member, timeout: float) -> None:
         now, cluster = self._clock.now, self._cluster
         member.checks[int(now)] += 1
-        taken = member.seconds_to_answer(now, LOCAL_SECONDS) if member.answers else timeout
+        taken = member.response_seconds(now, LOCAL_SECONDS) if member.is_responsive else timeout
         found = LeaderFound(cluster.id_of(cluster.leader), cluster.term)
         is_known = taken < timeout and now >= cluster.elected_at
         self._clock.at(
@@ -263,80 +263,80 @@ class SimulatedClient:
     # The watch
 
     def _move_watch(self) -> None:
-        """Open the watch, on another member if it was open before. Only the balancer notices."""
+        """Open the watch, or move it to another member. Only the balancer sees its traffic."""
         left, now = self.watch, self._clock.now
         if left is not None:
             self._report(StreamsChanged(left.member.name, 0))
-        self.watch = line = self._pick(STREAM, [left.member.name] if left else [])
-        if line is None:
+        self.watch = connection = self._pick(STREAM, [left.member.name] if left else [])
+        if connection is None:
             self._clock.at(now + WATCH_AFTER_SECONDS, self._move_watch)
             return
-        self._report(StreamsChanged(line.member.name, 1))
-        taken = line.member.seconds_to_answer(now, SERVICE_SECONDS)
-        self._clock.at(now + taken, self._done, line, STREAM, None, now)
+        self._report(StreamsChanged(connection.member.name, 1))
+        taken = connection.member.response_seconds(now, SERVICE_SECONDS)
+        self._clock.at(now + taken, self._done, connection, STREAM, None, now)
 
     # Connections
 
-    def _dial(self, line: Line) -> None:
-        now, member = self._clock.now, line.member
-        line.attempts.begin(now)
-        line.dial += 1
+    def _dial(self, connection: Connection) -> None:
+        now, member = self._clock.now, connection.member
+        connection.attempts.begin(now)
+        connection.dial += 1
         member.dials[int(now)] += 1
         taken = CONNECT_TIMEOUT_SECONDS
-        if member.answers:
-            taken = member.seconds_to_answer(now, HANDSHAKE_SECONDS)
+        if member.is_responsive:
+            taken = member.response_seconds(now, HANDSHAKE_SECONDS)
         elif member.reachable:
             taken = 0.001  # refused
         taken += self._random.uniform(0.0, 0.004)
-        self._clock.at(now + taken, self._dialled, line, line.dial)
+        self._clock.at(now + taken, self._dialed, connection, connection.dial)
 
-    def _dialled(self, line: Line, dial: int, identity: Identity | None = None) -> None:
-        if dial != line.dial or not line.wanted:
+    def _dialed(self, connection: Connection, dial: int, identity: Identity | None = None) -> None:
+        if dial != connection.dial or not connection.wanted:
             return
-        now, member = self._clock.now, line.member
-        if member.answers and self._safeguards.verify_cluster and identity is None:
-            taken = member.seconds_to_answer(now, LOCAL_SECONDS)
+        now, member = self._clock.now, connection.member
+        if member.is_responsive and self._safeguards.verify_cluster and identity is None:
+            taken = member.response_seconds(now, LOCAL_SECONDS)
             identity = Identity(1, self._cluster.id_of(member), seconds=taken)
-            self._clock.at(now + taken, self._dialled, line, dial, identity)
-        elif member.answers:
-            line.up = True
+            self._clock.at(now + taken, self._dialed, connection, dial, identity)
+        elif member.is_responsive:
+            connection.up = True
             self._limits.latest = self._limits.latest or (identity.seconds if identity else 0.0)
-            line.attempts.succeed(self._clock.now)
-            line.member.connections += 1
-            self._report(Connected(line.member.name, identity))
+            connection.attempts.succeed(self._clock.now)
+            connection.member.connections += 1
+            self._report(Connected(connection.member.name, identity))
         else:
-            self._dial_again(line)
-            self._report(Disconnected(line.member.name, "refused"))
+            self._dial_again(connection)
+            self._report(Disconnected(connection.member.name, "refused"))
 
-    def _dial_again(self, line: Line) -> None:
-        line.attempts.fail(self._clock.now)
-        self._redial_when_due(line)
+    def _dial_again(self, connection: Connection) -> None:
+        connection.attempts.fail(self._clock.now)
+        self._redial_when_due(connection)
 
-    def _redial_when_due(self, line: Line) -> None:
-        if line.attempts.due is not None:
-            self._clock.at(line.attempts.due, self._redial, line, line.dial)
+    def _redial_when_due(self, connection: Connection) -> None:
+        if connection.attempts.due is not None:
+            self._clock.at(connection.attempts.due, self._redial, connection, connection.dial)
 
-    def _redial(self, line: Line, dial: int) -> None:
-        if dial == line.dial and line.wanted:
-            self._dial(line)
+    def _redial(self, connection: Connection, dial: int) -> None:
+        if dial == connection.dial and connection.wanted:
+            self._dial(connection)
 
-    def _lose(self, line: Line, *, keep_calls: bool = False) -> None:
+    def _lose(self, connection: Connection, *, keep_calls: bool = False) -> None:
         """Lose the connection. Calls on one that the balancer closes still end normally."""
-        if line.up:
-            line.up = False
-            line.member.connections -= 1
-        calls, line.calls = line.calls, {}
+        if connection.up:
+            connection.up = False
+            connection.member.connections -= 1
+        calls, connection.calls = connection.calls, {}
         for call in calls if not keep_calls else ():
             self._failed(call, Cause.BROKEN)
 
     def broken(self, name: str) -> None:
         """Lose the connection to a member, if there is one."""
-        line = self._lines[name]
-        if line.up:
-            self._lose(line)
-            self._dial_again(line)
+        connection = self._connections[name]
+        if connection.up:
+            self._lose(connection)
+            self._dial_again(connection)
             self._report(Disconnected(name, "lost"))
-            if self.watch is line:
+            if self.watch is connection:
                 self._move_watch()
 
     # Calls
@@ -349,20 +349,20 @@ class SimulatedClient:
         self._tally.calls += 1
         self._attempt(Call(SMALL_READ if self._random.random() < 0.5 else WRITE, self._clock.now))
 
-    def _pick(self, request: PickInfo, tried: Sequence[str]) -> Line | None:
+    def _pick(self, request: PickInfo, tried: Sequence[str]) -> Connection | None:
         name = self._balancer.pick_for(request, self._clock.now, tried)
-        return None if name is None else self._lines[name]
+        return None if name is None else self._connections[name]
 
     def _done(
         self,
-        line: Line,
+        connection: Connection,
         request: PickInfo,
         failure: Failure | None,
         sent: float,
         *,
         lost: bool = False,
     ) -> None:
-        now, member, cluster = self._clock.now, line.member, self._cluster
+        now, member, cluster = self._clock.now, connection.member, self._cluster
         header = None if failure else Header(1, cluster.id_of(member), 1, cluster.term)
         outcome = DoneInfo(request, failure, now - sent, header, lost)
         self._execute(self._balancer.done_for(member.name, outcome, now))
@@ -373,19 +373,21 @@ class SimulatedClient:
         if left <= 0:
             self._tally.failed += 1
             return
-        line = self._pick(call.request, call.tried)
-        if line is None:
+        connection = self._pick(call.request, call.tried)
+        if connection is None:
             self._wait(call)
             return
-        call.line, call.sent = line, now
-        line.calls[call] = None
-        line.member.picks[int(now)] += 1
+        call.connection, call.sent = connection, now
+        connection.calls[call] = None
+        connection.member.picks[int(now)] += 1
         is_read = call.request is SMALL_READ
-        if is_read and (call.unanswered or not call.has_waited) and len(self._lines) > 1:
+        if is_read and (call.unanswered or not call.has_waited) and len(self._connections) > 1:
             left = self._limits.seconds(KV_RANGE, READ, left, call.unanswered)
         if is_read and (delay := self._hedges.delays[call.request.kind]):
             self._clock.at(now + delay, self._hedge, call, call.attempts, now + left)
-        self._send(line.member, is_read, now + left, partial(self._ended, call, call.attempts))
+        self._send(
+            connection.member, is_read, now + left, partial(self._ended, call, call.attempts)
+        )
 
     def _wait(self, call: Call) -> None:
         """Park a call until the next event. If its deadline passes first, it fails then."""
@@ -394,11 +396,11 @@ class SimulatedClient:
             self._clock.at(call.started + DEADLINE_SECONDS, self._give_up, call)
         call.has_waited = True
         self._waiting.append(call)
-        for line in self._lines.values():
-            due = line.attempts.due
-            line.attempts.bring_forward(now)
-            if line.attempts.due != due:
-                self._redial_when_due(line)
+        for connection in self._connections.values():
+            due = connection.attempts.due
+            connection.attempts.bring_forward(now)
+            if connection.attempts.due != due:
+                self._redial_when_due(connection)
         self._execute(self._balancer.update_for(CallWaiting(call.request), now))
 
     def _give_up(self, call: Call) -> None:
@@ -409,81 +411,81 @@ class SimulatedClient:
     def _send(
         self, member: Member, is_read: bool, until: float, then: Callable[[bool], None]
     ) -> None:
-        """Send a request that needs a quorum. ``then`` learns whether it was answered in time."""
+        """Send a request that needs a quorum, and tell ``then`` whether it completed in time."""
         now, elected_at = self._clock.now, self._cluster.elected_at
         if is_read and now < elected_at < until:
             self._clock.at(elected_at, self._send, member, is_read, until, then)
-        elif now < elected_at or not member.answers or member.cut_off_at is not None:
+        elif now < elected_at or not member.is_responsive or member.partitioned_at is not None:
             self._clock.at(until, then, False)
         else:
-            answered_at = now + member.seconds_to_answer(now, SERVICE_SECONDS)
+            answered_at = now + member.response_seconds(now, SERVICE_SECONDS)
             self._clock.at(min(answered_at, until), self._arrive, member, until, then)
 
     def _arrive(self, member: Member, until: float, then: Callable[[bool], None]) -> None:
-        if self._clock.now < until and member.answers and member.cut_off_at is None:
+        if self._clock.now < until and member.is_responsive and member.partitioned_at is None:
             then(True)
         else:
             self._clock.at(until, then, False)
 
     def _ended(self, call: Call, attempt: int, is_answered: bool) -> None:
         """Handle the response, or the timeout if there is none."""
-        line, now = call.line, self._clock.now
-        if line is None or call.attempts != attempt:
-            return  # it has ended already
+        connection, now = call.connection, self._clock.now
+        if connection is None or call.attempts != attempt:
+            return  # the attempt has already ended
         if is_answered:
             self._limits.answered(KV_RANGE, READ, now - call.sent)
             self._hedges.succeeded(call.request.kind, now - call.sent, now)
-            self._succeeded(call, line)
-            self._done(line, call.request, None, call.sent)
+            self._succeeded(call, connection)
+            self._done(connection, call.request, None, call.sent)
         else:
             out_of_time = now >= call.started + DEADLINE_SECONDS - 1e-9
             self._failed(call, Cause.DEADLINE_EXCEEDED if out_of_time else Cause.SERVER_CANCELLED)
 
-    def _succeeded(self, call: Call, line: Line) -> None:
-        line.calls.pop(call, None)
-        call.line = None
+    def _succeeded(self, call: Call, connection: Connection) -> None:
+        connection.calls.pop(call, None)
+        call.connection = None
         self._tally.slow += self._clock.now - call.started > SLOW_SECONDS
 
     def _hedge(self, call: Call, attempt: int, until: float) -> None:
-        first, sent = call.line, self._clock.now
+        first, sent = call.connection, self._clock.now
         if first is None or call.attempts != attempt or not self._hedges.spend():
             return
-        line = self._pick(HEDGE, [*call.tried, first.member.name])
-        if line is None:
+        connection = self._pick(HEDGE, [*call.tried, first.member.name])
+        if connection is None:
             self._hedges.refund()
             return
 
         def ended(is_answered: bool) -> None:
-            self._done(line, HEDGE, None if is_answered else Failure.TIMED_OUT, sent)
-            if is_answered and call.line is first and call.attempts == attempt:
+            self._done(connection, HEDGE, None if is_answered else Failure.TIMED_OUT, sent)
+            if is_answered and call.connection is first and call.attempts == attempt:
                 self._hedges.won()
                 self._succeeded(call, first)
                 self._done(first, call.request, Failure.CANCELLED, call.sent, lost=True)
 
         self._tally.retries[int(sent)] += 1
-        line.member.picks[int(sent)] += 1
-        self._send(line.member, True, until, ended)
+        connection.member.picks[int(sent)] += 1
+        self._send(connection.member, True, until, ended)
 
     def _failed(self, call: Call, cause: Cause) -> None:
-        now, line = self._clock.now, call.line
-        assert line is not None
-        line.calls.pop(call, None)
-        call.line = None
+        now, connection = self._clock.now, call.connection
+        assert connection is not None
+        connection.calls.pop(call, None)
+        call.connection = None
         call.attempts += 1
-        name = line.member.name
+        name = connection.member.name
         call.tried.append(name)
-        self._done(line, call.request, FAILURES[cause], call.sent)
+        self._done(connection, call.request, FAILURES[cause], call.sent)
         if FAILURES[cause] is Failure.TIMED_OUT:
             self._limits.timed_out(call.sent, now)
             call.unanswered += 1
         kind = Idempotency.IDEMPOTENT if call.request is SMALL_READ else Idempotency.NON_IDEMPOTENT
-        verdict = self._table.verdict(cause, kind)
-        if verdict in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
+        decision = self._table.verdict(cause, kind)
+        if decision in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
             self._report(FailedOver(name, FAILURES[cause]))
-        pause = self._retry_rule.seconds_before_retry(call.attempts, len(self._lines))
-        ends = verdict in (RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE)
-        if ends or now + pause >= call.started + DEADLINE_SECONDS:
+        delay = self._retry_rule.seconds_before_retry(call.attempts, len(self._connections))
+        ends = decision in (RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE)
+        if ends or now + delay >= call.started + DEADLINE_SECONDS:
             self._tally.failed += 1
             return
         self._tally.retries[int(now)] += 1
-        self._clock.at(now + pause, self._attempt, call)
+        self._clock.at(now + delay, self._attempt, call)

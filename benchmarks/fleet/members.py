@@ -10,11 +10,11 @@ from itertools import count
 from typing import Any
 
 SERVICE_SECONDS = 0.0003
-"""The time that a member needs for a call. It serves one at a time, 3,300 a second at most."""
+"""A member's service time per request. Requests are serial, so the limit is 3,300 per second."""
 LOCAL_SECONDS = 0.0001
-"""The time for a request that involves neither the disk nor its peers, such as Status."""
+"""The service time of a request that needs neither the disk nor peers, such as Status."""
 HANDSHAKE_SECONDS = 0.0005
-"""The time that it needs for a new connection, mostly for TLS."""
+"""The service time of a new connection, mostly for TLS."""
 ROUND_TRIP_SECONDS = 0.001
 UNNOTICED_SECONDS = 1.5
 """Time until a member notices that it is partitioned from its peers."""
@@ -34,7 +34,7 @@ class Clock:
         heapq.heappush(self._events, (time, next(self._numbers), event, arguments))
 
     def run(self, until: float) -> None:
-        """Run all events that are due until then."""
+        """Run all events that are due by ``until``."""
         events = self._events
         while events and events[0][0] <= until:
             self.now, _, event, arguments = heapq.heappop(events)
@@ -44,15 +44,15 @@ class Clock:
 
 @dataclass(eq=False)
 class Member:
-    """A server as its clients see it, with what they sent it in each second."""
+    """A simulated member, with per-second counters of the traffic that it receives."""
 
     name: str
     slowness: float = 1.0
     """A factor for all its service times."""
     running: bool = True
     reachable: bool = True
-    """Whether what clients send arrives; if not, they get no error."""
-    cut_off_at: float | None = None
+    """Whether client traffic arrives. If not, it is dropped without an error."""
+    partitioned_at: float | None = None
     """The start of its partition from its peers."""
     connections: int = 0
     picks: Counter[int] = field(default_factory=Counter)
@@ -61,20 +61,20 @@ class Member:
     checks: Counter[int] = field(default_factory=Counter)
     """Quorum checks and leader lookups."""
     held: dict[int, int] = field(default_factory=dict)
-    """How many connections there were at the end of each second."""
+    """The number of open connections at the end of each second."""
     _busy_until: float = 0.0
 
-    def seconds_to_answer(self, now: float, work_seconds: float) -> float:
+    def response_seconds(self, now: float, work_seconds: float) -> float:
         """Queue some work; return the time until the response arrives."""
         self._busy_until = max(now, self._busy_until) + self.slowness * work_seconds
         return self._busy_until - now + ROUND_TRIP_SECONDS
 
     @property
-    def answers(self) -> bool:
+    def is_responsive(self) -> bool:
         return self.running and self.reachable
 
     def knows_a_leader(self, now: float) -> bool:
-        return self.cut_off_at is None or now - self.cut_off_at < UNNOTICED_SECONDS
+        return self.partitioned_at is None or now - self.partitioned_at < UNNOTICED_SECONDS
 
 
 @dataclass

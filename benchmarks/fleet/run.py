@@ -13,7 +13,7 @@ from etcd_pinwheel.client.balancing import policy_of
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 
 PING_SECONDS, PING_TIMEOUT_SECONDS = 10.0, 5.0
-"""The client's own keepalive, which finds dead connections."""
+"""The client's keepalive interval and timeout, which detect dead connections."""
 START_SECONDS = 12.0
 """All clients start within this time."""
 EVEN_WITHIN = 0.1
@@ -23,11 +23,11 @@ EVEN_SECONDS = 3
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """What happens to the first member, and for how long."""
+    """A fault of the first member, and its duration."""
 
     name: str
-    strike: Callable[[Run], None]
-    undo: Callable[[Run], None]
+    inject: Callable[[Run], None]
+    recover: Callable[[Run], None]
     lasts_seconds: float
     hits_leader: bool = False
     """Whether the first member leads until the fault. Otherwise the last one leads throughout."""
@@ -40,10 +40,13 @@ class Fleet:
     clients: int = 10_000
     members: int = 5
     calls_per_second: float = 0.5
-    """Of each client."""
+    """The request rate of each client."""
     slowness: float = 1.0
-    """Of the members. With ten times slower members a tenth of the clients queue just as long, and
-    are simulated in a tenth of the time."""
+    """A factor for the members' service times.
+
+    With members that are ten times slower, a tenth of the clients see the same queueing delay and
+    take a tenth of the time to simulate.
+    """
     struck_at: float = 20.0
     seconds_after: float = 25.0
     """Simulated time after the fault ends."""
@@ -100,8 +103,8 @@ class Run:
         """Run the simulation and return its outcome."""
         for client in self.clients:
             self.clock.at(self.random.uniform(0.0, START_SECONDS), client.start)
-        self.clock.at(self.fleet.struck_at, self.fault.strike, self)
-        self.clock.at(self.undone_at, self.fault.undo, self)
+        self.clock.at(self.fleet.struck_at, self.fault.inject, self)
+        self.clock.at(self.undone_at, self.fault.recover, self)
         for second in range(self.seconds):
             self.clock.run(second + 1 - 1e-9)
             for member in self.members:
@@ -111,7 +114,7 @@ class Run:
 
 @dataclass(frozen=True)
 class Outcome:
-    """The numbers of a run. Lists are by second; those of members in the members' order."""
+    """The results of a run. Lists are indexed by second, or by member and then by second."""
 
     policy: str
     fault: str
@@ -159,37 +162,37 @@ class Outcome:
 
     @property
     def connections_before(self) -> int:
-        """How many connections the members have before the fault."""
+        """The total number of connections before the fault."""
         return sum(held[int(self.struck_at) - 1] for held in self.held)
 
     @property
-    def most_picks(self) -> float:
-        """The most picks of one member in a second from the fault on, in shares of an even load."""
+    def peak_load(self) -> float:
+        """The peak request rate of any member since the fault, relative to an even share."""
         from_then = int(self.struck_at)
         return max(max(picks[from_then:]) for picks in self.picks) / self.fleet.even_picks
 
     @property
-    def most_dials_once_back(self) -> int:
-        """The most attempts to connect to the faulted member in a second after it is back."""
+    def peak_dials_after_recovery(self) -> int:
+        """The peak connection attempts per second at the faulted member after it recovers."""
         return max(self.dials[0][int(self.undone_at) :])
 
     @property
-    def most_dials_elsewhere(self) -> int:
-        """The most attempts to connect to another member in a second from the fault on."""
+    def peak_dials_elsewhere(self) -> int:
+        """The peak connection attempts per second at any other member since the fault."""
         return max(max(dials[int(self.struck_at) :]) for dials in self.dials[1:])
 
     @property
-    def most_retries(self) -> int:
+    def peak_retries(self) -> int:
         return max(self.retries)
 
     @property
-    def most_probes_once_back(self) -> int:
-        """The most probes of the faulted member in a second after it is back."""
+    def peak_probes_after_recovery(self) -> int:
+        """The peak probes per second at the faulted member after it recovers."""
         return max(self.probes[0][int(self.undone_at) :])
 
     @property
     def probes_before(self) -> float:
-        """Probes of all members a second, in the last 5 s before the fault."""
+        """Probes per second over all members, in the last 5 s before the fault."""
         quiet = range(int(self.struck_at) - 5, int(self.struck_at))
         return sum(probes[second] for probes in self.probes for second in quiet) / len(quiet)
 
@@ -201,7 +204,7 @@ class Outcome:
 
     @property
     def seconds_until_even(self) -> float | None:
-        """After how long the load is even again; None: not in this run."""
+        """The seconds from recovery until the load is even, or None if not within the run."""
         first = int(self.undone_at)
         for second in range(first, len(self.retries) - EVEN_SECONDS + 1):
             if all(self._is_even(second + more) for more in range(EVEN_SECONDS)):
@@ -211,7 +214,8 @@ class Outcome:
     def _is_even(self, second: int) -> bool:
         picks = [each[second] for each in self.picks[:-1]]  # the last member leads by now
         even = sum(picks) / len(picks)
-        allowed = max(EVEN_WITHIN * even, 4.0 * math.sqrt(even))  # the latter: random variation
+        # the square root allows for random variation
+        allowed = max(EVEN_WITHIN * even, 4.0 * math.sqrt(even))
         return picks[0] > 0 and all(abs(each - even) <= allowed for each in picks)
 
 
@@ -230,12 +234,12 @@ def _start(run: Run) -> None:
     run.faulted.running = True
 
 
-def _hide(run: Run) -> None:
-    """Drop what clients send. Each client finds out by its next ping."""
+def _partition_from_clients(run: Run) -> None:
+    """Drop all client traffic. Each client notices when its next ping times out."""
     run.faulted.reachable = False
     for client in run.clients:
-        found_out = run.random.uniform(0.0, PING_SECONDS) + PING_TIMEOUT_SECONDS
-        run.clock.at(run.clock.now + found_out, _ping_lost, run, client)
+        detected_after = run.random.uniform(0.0, PING_SECONDS) + PING_TIMEOUT_SECONDS
+        run.clock.at(run.clock.now + detected_after, _ping_lost, run, client)
 
 
 def _ping_lost(run: Run, client: SimulatedClient) -> None:
@@ -243,21 +247,21 @@ def _ping_lost(run: Run, client: SimulatedClient) -> None:
         client.broken(run.faulted.name)
 
 
-def _show(run: Run) -> None:
+def _heal_clients(run: Run) -> None:
     run.faulted.reachable = True
 
 
-def _cut_off(run: Run) -> None:
-    run.faulted.cut_off_at = run.clock.now
+def _partition_from_peers(run: Run) -> None:
+    run.faulted.partitioned_at = run.clock.now
 
 
-def _rejoin(run: Run) -> None:
-    run.faulted.cut_off_at = None
+def _heal_peers(run: Run) -> None:
+    run.faulted.partitioned_at = None
 
 
 FAULTS = (
     Fault("restart", _stop, _start, 5.0),
-    Fault("partition from clients", _hide, _show, 25.0),
-    Fault("partition from peers", _cut_off, _rejoin, 15.0),
+    Fault("partition from clients", _partition_from_clients, _heal_clients, 25.0),
+    Fault("partition from peers", _partition_from_peers, _heal_peers, 15.0),
     Fault("leader restart", _stop_leader, _start, 5.0, hits_leader=True),
 )

@@ -23,7 +23,7 @@ def callers_table(outcomes: Sequence[Outcome]) -> Table:
                 f"{each.failed:,} ({each.failed / each.calls:.2%})",
                 f"{each.slow / each.calls:.2%}",
                 f"{sum(each.retries):,}",
-                f"{each.most_retries:,}",
+                f"{each.peak_retries:,}",
             )
             for each in outcomes
         ],
@@ -49,9 +49,9 @@ def members_table(outcomes: Sequence[Outcome]) -> Table:
                 each.fault.capitalize(),
                 each.policy,
                 f"{each.connections_before:,}",
-                f"{each.most_picks:.0%}",
-                f"{each.most_dials_once_back:,} / {each.most_dials_elsewhere:,}",
-                f"{each.most_probes_once_back:,}",
+                f"{each.peak_load:.0%}",
+                f"{each.peak_dials_after_recovery:,} / {each.peak_dials_elsewhere:,}",
+                f"{each.peak_probes_after_recovery:,}",
                 "never" if each.seconds_until_even is None else f"{each.seconds_until_even:g} s",
             )
             for each in outcomes

@@ -15,7 +15,7 @@ SETTLE_SECONDS = 60.0
 
 
 def watching_fleets(fleet: Fleet) -> list[Fleet]:
-    """Return a fleet that only watches, one that also calls, and one with too slow a cluster."""
+    """Return three fleets: watches only, watches with requests, and an overloaded cluster."""
     busy = replace(fleet, watches=True, struck_at=SETTLE_SECONDS, seconds_after=1.0)
     idle = replace(busy, calls_per_second=0.0)
     return [idle, busy, replace(idle, slowness=2 * fleet.slowness)]

@@ -1,1 +1,1 @@
-"""What ``/metrics`` shows while members fail: recorded, drawn, and replayed to the alert rules."""
+"""Server metrics during faults, recorded for charts and for tests of the alert rules."""

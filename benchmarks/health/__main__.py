@@ -1,4 +1,4 @@
-"""Record the metrics of a failing cluster: ``python -m benchmarks.health [--etcd] [...]``."""
+"""Record the metrics of a cluster during faults, and chart them or save them as test data."""
 
 from __future__ import annotations
 
@@ -15,26 +15,36 @@ from benchmarks import report
 from benchmarks.health import replay
 from benchmarks.health.faults import FAULTS, SLOW_SYNC_MS, Fault
 from benchmarks.health.metrics import draw
-from benchmarks.health.run import AS_IN_PRODUCTION, QUICK, record
+from benchmarks.health.run import PRODUCTION, QUICK, record
 from benchmarks.real_etcd import etcd_binary
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.server_stub.local import LocalMemberError
 
 OPERATIONS: Final = report.ROOT / "docs" / "operations"
 RECORDED: Final = report.ROOT / "tests" / "data" / "recorded-faults"
-BETWEEN_STARTS_SECONDS: Final = 10.0
+START_INTERVAL_SECONDS: Final = 10.0
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.health", description=__doc__)
     names = [fault.name for fault in FAULTS]
-    parser.add_argument("--only", nargs="+", choices=names, help="some of the faults")
-    parser.add_argument("--etcd", action="store_true", help="use etcd, not the bundled server")
-    parser.add_argument("--write-docs", action="store_true", help="update the chart in the manual")
+    parser.add_argument(
+        "--only",
+        nargs="+",
+        choices=names,
+        metavar="FAULT",
+        help=f"record only these faults: {', '.join(names)}",
+    )
+    parser.add_argument(
+        "--etcd", action="store_true", help="use etcd instead of the bundled server"
+    )
+    parser.add_argument(
+        "--write-docs", action="store_true", help="update the chart in docs/operations"
+    )
     parser.add_argument(
         "--for-rules",
         action="store_true",
-        help="record for four minutes, as Prometheus does, for the tests of the alert rules",
+        help="record four minutes at a 10 s scrape interval, as test data for the alert rules",
     )
     return parser.parse_args(argv)
 
@@ -47,11 +57,11 @@ def main(argv: Sequence[str] | None = None) -> int:
     facts = hardware.machine()
     chosen = [each for each in FAULTS if not options.only or each.name in options.only]
     for fault in list(chosen):
-        why = "" if fault.is_possible else f"{fault.program} is not installed"
+        reason = "" if fault.is_possible else f"{fault.program} is not installed"
         if options.for_rules and not fault.alerts:
-            why = "it raises no alert"
-        if why:
-            console.print(f"left out: {fault.heading}: {why}")
+            reason = "it raises no alert"
+        if reason:
+            console.print(f"skipped: {fault.heading}: {reason}")
             chosen.remove(fault)
     if not chosen:
         return 1
@@ -59,37 +69,37 @@ def main(argv: Sequence[str] | None = None) -> int:
         return record_for_rules(chosen, name, server, binary)
     records = {}
     for fault in chosen:
-        console.print(f"{fault.heading} ...")
+        console.print(f"recording: {fault.heading}")
         records[fault] = record(fault, QUICK, binary)
     folder = OPERATIONS if options.write_docs else report.RESULTS
     disk = "on a RAM disk" if gettempdir().startswith("/dev/shm") else "on one disk"
-    when = (
+    caption = (
         f"Three members {disk}, one put every 50 ms. The slow disk adds {SLOW_SYNC_MS} ms"
         f" to each fsync. {facts['cpu']}, {facts['date']}."
     )
-    drawn = draw(folder / f"monitoring-{name}.svg", f"Metrics of {server}", records, when)
+    drawn = draw(folder / f"monitoring-{name}.svg", f"Metrics of {server}", records, caption)
     console.print(f"chart: {drawn}")
     return 0
 
 
 def record_for_rules(chosen: Sequence[Fault], name: str, server: str, binary: Path | None) -> int:
-    """Record the faults at the same time, each in its own process; return the exit code."""
+    """Record the faults concurrently in separate processes, and return the exit code."""
     console = report.console()
     exit_code = 0
     with ProcessPoolExecutor(len(chosen), get_context("spawn")) as pool:
         running = []
         for fault in chosen:
-            running.append((fault, pool.submit(record, fault, AS_IN_PRODUCTION, binary)))
-            time.sleep(BETWEEN_STARTS_SECONDS)
+            running.append((fault, pool.submit(record, fault, PRODUCTION, binary)))
+            time.sleep(START_INTERVAL_SECONDS)
         for fault, future in running:
             try:
-                seen = future.result()
+                recording = future.result()
             except LocalMemberError as error:  # the machine is too busy to start a cluster
                 console.print(f"not recorded: {fault.heading}: {error}")
                 exit_code = 1
             else:
                 path = RECORDED / f"{fault.name}-on-{name}.yml"
-                console.print(f"recorded: {replay.write(path, fault, seen, server)}")
+                console.print(f"recorded: {replay.write(path, fault, recording, server)}")
     return exit_code
 
 

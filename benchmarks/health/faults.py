@@ -1,4 +1,4 @@
-"""What is done to a cluster while its metrics are recorded."""
+"""The faults that are injected while metrics are recorded."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ STRACE_SECONDS: Final = 10.0
 
 @dataclass(slots=True)
 class Target:
-    """The cluster, the member that is struck, and the load."""
+    """The cluster, the faulted member and the write load."""
 
     cluster: LocalCluster
     victim: AnyMember
@@ -30,7 +30,7 @@ def kill(target: Target) -> None:
     target.victim.kill()
 
 
-def start_again(target: Target) -> None:
+def restart(target: Target) -> None:
     target.victim.launch()
 
 
@@ -42,7 +42,7 @@ def resume(target: Target) -> None:
     target.victim.resume()
 
 
-def cut_off(target: Target) -> None:
+def partition(target: Target) -> None:
     target.cluster.isolate(target.victim)
 
 
@@ -51,7 +51,7 @@ def reconnect(target: Target) -> None:
 
 
 def slow_disk(target: Target) -> None:
-    """Make every fsync of the member return later."""
+    """Delay every fsync of the faulted member."""
     assert isinstance(target.victim, LocalMember)
     calls = "fsync,fdatasync"
     inject = f"inject={calls}:delay_exit={SLOW_SYNC_MS * 1000}"
@@ -61,7 +61,7 @@ def slow_disk(target: Target) -> None:
 
 def fast_disk(target: Target) -> None:
     assert target.strace is not None
-    target.strace.terminate()  # it lets go of the member
+    target.strace.terminate()  # strace detaches from the member
     target.strace.wait(STRACE_SECONDS)
 
 
@@ -69,29 +69,29 @@ def write_large_values(target: Target) -> None:
     target.load.value_bytes = 200_000
 
 
-def write_much(target: Target) -> None:
+def write_burst(target: Target) -> None:
     target.load.puts = 200
 
 
-def write_little(target: Target) -> None:
+def write_normally(target: Target) -> None:
     target.load.puts, target.load.value_bytes = 1, 100
 
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """A fault, and how it is undone."""
+    """A fault, with the functions that inject it and recover from it."""
 
     name: str
     heading: str
-    strike: Callable[[Target], object]
-    undo: Callable[[Target], object]
-    strikes_leader: bool = False
+    inject: Callable[[Target], object]
+    recover: Callable[[Target], object]
+    targets_leader: bool = False
     partitions: bool = False
     flags: tuple[str, ...] = ()
     alerts: tuple[str, ...] = ()
-    """Those of examples/monitoring/alerts.yml that it raises within three minutes."""
+    """The alerts of examples/monitoring/alerts.yml that the fault raises within three minutes."""
     program: str = ""
-    """What must be installed."""
+    """An external program that the fault requires."""
 
     @property
     def is_possible(self) -> bool:
@@ -103,15 +103,15 @@ FAULTS: Final = (
         "leader-killed",
         "leader killed",
         kill,
-        start_again,
-        strikes_leader=True,
+        restart,
+        targets_leader=True,
         alerts=("EtcdMemberDown",),
     ),
     Fault("follower-hangs", "follower hangs", hang, resume, alerts=("EtcdMemberDown",)),
     Fault(
         "follower-cut-off",
         "follower partitioned",
-        cut_off,
+        partition,
         reconnect,
         partitions=True,
         alerts=("EtcdMemberWithoutLeader",),
@@ -121,7 +121,7 @@ FAULTS: Final = (
         "slow leader disk",
         slow_disk,
         fast_disk,
-        strikes_leader=True,
+        targets_leader=True,
         alerts=("EtcdCommitSlow", "EtcdLogSyncSlow"),
         program="strace",
     ),
@@ -129,10 +129,10 @@ FAULTS: Final = (
         "quota",
         "database fills up",
         write_large_values,
-        write_little,
-        strikes_leader=True,
+        write_normally,
+        targets_leader=True,
         flags=(f"--quota-backend-bytes={QUOTA_BYTES}",),
         alerts=("EtcdDatabaseNearQuota",),
     ),
-    Fault("burst", "write burst", write_much, write_little, strikes_leader=True),
+    Fault("burst", "write burst", write_burst, write_normally, targets_leader=True),
 )

@@ -1,4 +1,4 @@
-"""Steady writes to a cluster, which can become larger or more for a while."""
+"""A steady write load whose rate and value size can change while it runs."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from etcd_pinwheel import AsyncClient, EtcdError
 
 EVERY_SECONDS: Final = 0.05
 TIMEOUT_SECONDS: Final = 2.0
-MOST_AT_ONCE: Final = 400
+MAX_IN_FLIGHT: Final = 400
 
 
 @dataclass(slots=True)
 class Load:
-    """What is written; changed by another thread while it runs."""
+    """The parameters of the load. Another thread changes them while it runs."""
 
     value_bytes: int = 100
     puts: int = 1
-    """How many puts begin at a time."""
+    """The number of puts that start at each interval."""
 
 
 @contextmanager
@@ -40,14 +40,14 @@ def load_on(endpoints: list[str]) -> Iterator[Load]:
 
 async def _write(endpoints: list[str], load: Load, done: threading.Event) -> None:
     async def put(number: int) -> None:
-        with suppress(EtcdError):  # what fails is seen in the metrics
+        with suppress(EtcdError):  # failures show up in the metrics
             await etcd.put(f"health/{number % 1000}", b"v" * load.value_bytes)
 
     number = 0
     async with AsyncClient(endpoints, timeout=TIMEOUT_SECONDS) as etcd:
         running: set[asyncio.Task[None]] = set()
         while not done.is_set():
-            for _ in range(min(load.puts, MOST_AT_ONCE - len(running))):
+            for _ in range(min(load.puts, MAX_IN_FLIGHT - len(running))):
                 number += 1
                 task = asyncio.create_task(put(number))
                 running.add(task)

@@ -1,4 +1,4 @@
-"""The metrics that matter, and their picture: a row for each, a column for each fault."""
+"""The chart of the key metrics, with one row per metric and one column per fault."""
 
 from __future__ import annotations
 
@@ -17,24 +17,24 @@ from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, FAULT, ORANGE, PALE, RED, TEAL
 
 WINDOW: Final = 4
-"""Rates and percentiles are of so many scrapes."""
+"""The number of scrapes that each rate and percentile covers."""
 OTHERS: Final = (BLUE, TEAL)
 
 Values = Sequence[tuple[float, float | None]]
-"""Times with values; None where there is none."""
+"""Pairs of time and value. The value is None where it is missing."""
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A metric, and its scale."""
+    """A charted metric and its axis."""
 
     title: str
     metric: str
     values: Callable[[Sequence[Scrape]], Values]
     ticks: tuple[tuple[float, str], ...]
-    """Values with their labels, from the lowest to the highest on the scale."""
+    """Tick values and labels, in ascending order."""
     limit: float | None = None
-    """Above it something is wrong."""
+    """The threshold above which the metric is unhealthy."""
     is_log: bool = False
 
 
@@ -45,7 +45,7 @@ def gauge(name: str) -> Callable[[Sequence[Scrape]], Values]:
 
 
 def increase(name: str) -> Callable[[Sequence[Scrape]], Values]:
-    """Return how much a counter has grown since the first scrape; a restart begins at zero."""
+    """Return a function for a counter's increase since the first scrape, allowing for resets."""
 
     def grown(scrapes: Sequence[Scrape]) -> Values:
         found: list[tuple[float, float | None]] = []
@@ -79,8 +79,8 @@ def rate(name: str) -> Callable[[Sequence[Scrape]], Values]:
     ]
 
 
-def slowest(name: str) -> Callable[[Sequence[Scrape]], Values]:
-    """Return the 99th percentile of a histogram, in seconds."""
+def p99(name: str) -> Callable[[Sequence[Scrape]], Values]:
+    """Return a function for a histogram's 99th percentile, in seconds."""
     return lambda scrapes: [
         (
             after.at,
@@ -139,7 +139,7 @@ ROWS: Final = (
     Row(
         "WAL fsync latency, p99",
         "etcd_disk_wal_fsync_duration_seconds",
-        slowest("etcd_disk_wal_fsync_duration_seconds"),
+        p99("etcd_disk_wal_fsync_duration_seconds"),
         ((0.001, "1 ms"), (0.01, "10 ms"), (0.1, "0.1 s"), (1.1, "")),
         limit=0.01,
         is_log=True,
@@ -154,8 +154,8 @@ ROWS: Final = (
 )
 
 
-def draw(path: Path, title: str, records: Mapping[Fault, Recording], when: str) -> Path:
-    """Draw all recordings, on the same scales; ``when``: how they were made, for below."""
+def draw(path: Path, title: str, records: Mapping[Fault, Recording], caption: str) -> Path:
+    """Chart all recordings on shared axes, with ``caption`` underneath."""
     height = 75 * len(ROWS) + 110
     heights = [0.7, *(1 for _ in ROWS)]
     figure, (states, *rows) = plots.grid(
@@ -164,7 +164,7 @@ def draw(path: Path, title: str, records: Mapping[Fault, Recording], when: str) 
     for (fault, record), plot, *below in zip(records.items(), states, *rows, strict=True):
         plot.set_title(f"{fault.heading}\n", size=9)
         for each in (plot, *below):
-            each.axvspan(record.struck, record.undone, color=FAULT, linewidth=0)
+            each.axvspan(record.injected_at, record.recovered_at, color=FAULT, linewidth=0)
             plots.show_seconds(each, record.seconds)
         _draw_states(plot, record)
         for row, each in zip(ROWS, below, strict=True):
@@ -177,33 +177,33 @@ def draw(path: Path, title: str, records: Mapping[Fault, Recording], when: str) 
         _name_metric(last, row.metric)
     legend = {"faulted or leader": ORANGE, "others": BLUE, "no leader, threshold": RED}
     plots.head(figure, title, {**legend, "fault active": FAULT})
-    figure.supxlabel(when, x=0.01, ha="left", size=9, color=PALE)
+    figure.supxlabel(caption, x=0.01, ha="left", size=9, color=PALE)
     return plots.save(figure, path)
 
 
 def _name_metric(plot: Axes, name: str) -> None:
-    """Write a metric's name above a row, as far to the left as it needs."""
+    """Write a metric's name above a row, right-aligned."""
     end = plot.annotate(name, (1, 1), (0, 6), "axes fraction", "offset points", ha="right", size=9)
     end.set(color=PALE, in_layout=False)
 
 
-def _colours(record: Recording) -> Iterator[tuple[str, Sequence[Scrape]]]:
+def _colors(record: Recording) -> Iterator[tuple[str, Sequence[Scrape]]]:
     others = iter(OTHERS)
     for member, scrapes in by_member(record):
         yield ORANGE if member == record.victim else next(others), scrapes
 
 
 def _draw_row(plot: Axes, row: Row, record: Recording) -> None:
-    for colour, scrapes in _colours(record):
+    for color, scrapes in _colors(record):
         values = row.values(scrapes)
         known = [math.nan if value is None else value for _, value in values]
-        least = row.ticks[0][0] if row.is_log else -math.inf
-        plot.plot([at for at, _ in values], [max(value, least) for value in known], color=colour)
+        floor = row.ticks[0][0] if row.is_log else -math.inf
+        plot.plot([at for at, _ in values], [max(value, floor) for value in known], color=color)
     if row.is_log:
         plot.set_yscale("log")
     low, high = row.ticks[0][0], row.ticks[-1][0]
-    room = (high / low) ** 0.08 if row.is_log else 0.08 * (high - low)
-    plot.set_ylim(*((low / room, high * room) if row.is_log else (low - room, high + room)))
+    margin = (high / low) ** 0.08 if row.is_log else 0.08 * (high - low)
+    plot.set_ylim(*((low / margin, high * margin) if row.is_log else (low - margin, high + margin)))
     named = [(value, label) for value, label in row.ticks if label]
     plot.set_yticks([value for value, _ in named], [label for _, label in named])
     if row.limit is not None:
@@ -211,17 +211,17 @@ def _draw_row(plot: Axes, row: Row, record: Recording) -> None:
 
 
 def _draw_states(plot: Axes, record: Recording) -> None:
-    """Draw a line for each member while it answers, in red while it has no leader."""
+    """Draw a line for each member while it responds, in red while it has no leader."""
 
     def state(each: Scrape) -> str:
         if each.values is None:
             return ""
         return "led" if total(each.values, "etcd_server_has_leader") else "alone"
 
-    for number, (colour, scrapes) in enumerate(_colours(record)):
-        for how, run in groupby(scrapes, state):
+    for number, (color, scrapes) in enumerate(_colors(record)):
+        for label, run in groupby(scrapes, state):
             times = [each.at for each in run]
-            if how:
-                ink = colour if how == "led" else RED
+            if label:
+                ink = color if label == "led" else RED
                 plot.hlines(-number, times[0], times[-1] + record.every_seconds, ink, linewidth=5)
     plot.set_ylim(-2.7, 0.7)

@@ -1,4 +1,4 @@
-"""Writes recordings as unit tests of the alert rules, for ``promtool test rules``."""
+"""Export of recordings as unit tests of the alert rules, for ``promtool test rules``."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from benchmarks.health.scrape import Recording
 from benchmarks.report import ROOT
 
 RULES: Final = ROOT / "examples" / "monitoring" / "alerts.yml"
-NOT_ABOUT_SPEED: Final = (
+LOAD_INDEPENDENT_ALERTS: Final = (
     "EtcdDatabaseNearQuota",
     "EtcdFileDescriptorsRunOut",
     "EtcdLeaderChangesOften",
@@ -22,7 +22,7 @@ NOT_ABOUT_SPEED: Final = (
     "EtcdMemberWithoutLeader",
     "EtcdQuorumLost",
 )
-"""Alerts that a busy machine does not raise."""
+"""Alerts that a busy machine cannot raise by accident."""
 METRIC: Final = re.compile(r"\b(?:etcd|os_fd)_[a-z_]+\b")
 
 
@@ -32,22 +32,22 @@ def metrics_in(text: str) -> set[str]:
 
 
 def input_series(record: Recording, names: set[str]) -> Iterator[tuple[str, str]]:
-    """Return the series with these names in promtool's notation, one after the other."""
+    """Yield each series of these metrics, with its values in promtool's notation."""
     for member, scrapes in record.scrapes.items():
         labels = f'job="etcd",instance="{member}"'
         yield f"up{{{labels}}}", notation([float(each.values is not None) for each in scrapes])
-        answers: list[Mapping[str, float]] = [each.values or {} for each in scrapes]
-        series = {series for answer in answers for series in answer}
+        responses: list[Mapping[str, float]] = [each.values or {} for each in scrapes]
+        series = {series for response in responses for series in response}
         for name in sorted(each for each in series if each.partition("{")[0] in names):
-            metric, _, own = name.rstrip("}").partition("{")
-            whole = f"{metric}{{{labels}{',' if own else ''}{own}}}"
-            yield whole, notation([answer.get(name) for answer in answers])
+            metric, _, series_labels = name.rstrip("}").partition("{")
+            selector = f"{metric}{{{labels}{',' if series_labels else ''}{series_labels}}}"
+            yield selector, notation([response.get(name) for response in responses])
 
 
 def notation(values: Sequence[float | None]) -> str:
-    """Write values as promtool reads them: ``1+0x3`` is four times 1, ``_x2`` twice no value.
+    """Format values for promtool: ``1+0x3`` is four 1s, and ``_x2`` is two missing values.
 
-    A series that ends is marked stale, as Prometheus does after a scrape that failed.
+    A series that ends is marked stale, as Prometheus does after a failed scrape.
     """
     parts: list[str] = []
     for value, run in groupby(values):
@@ -64,21 +64,21 @@ def notation(values: Sequence[float | None]) -> str:
 
 
 def write(path: Path, fault: Fault, record: Recording, server: str) -> Path:
-    """Write a unit test of the alert rules: what was recorded, and the alerts it has to raise."""
+    """Write a unit test of the alert rules, with the recorded series and the expected alerts."""
     path.parent.mkdir(exist_ok=True)
     names = metrics_in(RULES.read_text())
     rules = os.path.relpath(RULES, path.parent)
-    watched = sorted({*NOT_ABOUT_SPEED, *fault.alerts})
+    watched = sorted({*LOAD_INDEPENDENT_ALERTS, *fault.alerts})
     lines = [
         f"# Recorded from {server} by benchmarks/health: {fault.heading}",
-        f"# from {record.struck:.0f} s to {record.undone:.0f} s.",
+        f"# from {record.injected_at:.0f} s to {record.recovered_at:.0f} s.",
         f"rule_files: [{rules}]",
         f"evaluation_interval: {record.every_seconds:g}s",
         "tests:",
         f"  - interval: {record.every_seconds:g}s",
         "    promql_expr_test:",
-        *_expected(watched, record.struck, []),
-        *_expected(watched, record.undone - 2 * record.every_seconds, fault.alerts),
+        *_expected(watched, record.injected_at, []),
+        *_expected(watched, record.recovered_at - 2 * record.every_seconds, fault.alerts),
         "    input_series:",
     ]
     for series, values in input_series(record, names):
@@ -89,7 +89,7 @@ def write(path: Path, fault: Fault, record: Recording, server: str) -> Path:
 
 
 def _expected(watched: Sequence[str], at_seconds: float, alerts: Sequence[str]) -> Iterator[str]:
-    """Write which of the watched alerts fire at a time: these, and no others."""
+    """Yield a check that exactly ``alerts``, among the watched ones, fire at ``at_seconds``."""
     firing = f"ALERTS{{alertstate='firing',alertname=~'{'|'.join(watched)}'}}"
     yield f"      - expr: count by (alertname) ({firing}) > bool 0"
     yield f"        eval_time: {at_seconds:.0f}s"

@@ -1,4 +1,4 @@
-"""Scrapes ``/metrics`` of all members at fixed intervals, as Prometheus does."""
+"""A scraper that reads every member's ``/metrics`` at a fixed interval, like Prometheus."""
 
 from __future__ import annotations
 
@@ -14,30 +14,30 @@ from urllib.request import urlopen
 
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 
-LEAST_PATIENCE_SECONDS: Final = 1.0
-"""A member with a slow disk may answer late."""
+MIN_TIMEOUT_SECONDS: Final = 1.0
+"""Lower bound of the scrape timeout, because a member with a slow disk may respond late."""
 SERIES: Final = re.compile(r"^((?:etcd|os_fd)_[a-z_]+(?:\{[^}]*\})?) (\S+)$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
 class Scrape:
-    """What one member answered; times are in seconds since the recording began."""
+    """One scrape of one member. ``at`` is in seconds since the recording began."""
 
     at: float
     values: Mapping[str, float] | None
-    """By series, with its labels as exported; None: there was no answer in time."""
+    """The values by series, including labels, or None if the scrape failed or timed out."""
 
 
 @dataclass(slots=True)
 class Recording:
-    """All scrapes of a cluster, by member, and the fault that struck one of them."""
+    """All scrapes of a cluster by member, and the timing of the fault."""
 
     every_seconds: float
     began: float = field(default_factory=time.monotonic)
     scrapes: dict[str, list[Scrape]] = field(default_factory=dict)
     victim: str = ""
-    struck: float = 0.0
-    undone: float = 0.0
+    injected_at: float = 0.0
+    recovered_at: float = 0.0
 
     @property
     def now(self) -> float:
@@ -49,16 +49,16 @@ class Recording:
 
 
 def parsed(text: str) -> dict[str, float]:
-    """Return etcd's own metrics of an answer, by series."""
+    """Parse etcd's metrics from a ``/metrics`` response, by series."""
     return {name: float(value) for name, value in SERIES.findall(text)}
 
 
 def scrape(member: AnyMember, timeout_seconds: float) -> dict[str, float] | None:
-    """Ask a member for its metrics; None if it does not answer."""
+    """Fetch a member's metrics, or return None if it does not respond."""
     try:
-        with urlopen(f"http://{member.endpoint}/metrics", timeout=timeout_seconds) as answer:
-            return parsed(answer.read().decode())
-    except (OSError, HTTPException):  # it may end while it answers
+        with urlopen(f"http://{member.endpoint}/metrics", timeout=timeout_seconds) as response:
+            return parsed(response.read().decode())
+    except (OSError, HTTPException):  # the member may exit in the middle of a response
         return None
 
 
@@ -79,11 +79,11 @@ def recording(cluster: LocalCluster, every_seconds: float) -> Iterator[Recording
 
 
 def _follow(member: AnyMember, record: Recording, done: threading.Event) -> None:
-    """Scrape one member at every tick, unless it is still busy with the last scrape."""
-    patience = max(0.9 * record.every_seconds, LEAST_PATIENCE_SECONDS)
+    """Scrape one member at every tick, skipping the ticks that a slow scrape overruns."""
+    timeout = max(0.9 * record.every_seconds, MIN_TIMEOUT_SECONDS)
     tick = 0
     while not done.wait(max(0.0, tick * record.every_seconds - record.now)):
-        values = scrape(member, timeout_seconds=patience)
+        values = scrape(member, timeout_seconds=timeout)
         record.scrapes[member.name].append(Scrape(tick * record.every_seconds, values))
         tick = max(tick + 1, int(record.now / record.every_seconds))
 
@@ -94,7 +94,7 @@ def total(values: Mapping[str, float], name: str) -> float:
 
 
 def quantile(before: Mapping[str, float], after: Mapping[str, float], name: str) -> float | None:
-    """Return the upper limit of the bucket with the 99th percentile of what came in between."""
+    """Return the upper bound of the p99 bucket of the observations between two scrapes."""
     buckets: dict[float, float] = {}
     for series, value in after.items():
         metric, _, labels = series.partition("{")
@@ -108,5 +108,5 @@ def quantile(before: Mapping[str, float], after: Mapping[str, float], name: str)
 
 
 def by_member(record: Recording) -> Sequence[tuple[str, list[Scrape]]]:
-    """Return the scrapes with the struck member last, so that it is drawn on top."""
+    """Return the scrapes with the faulted member last, so that it is drawn on top."""
     return sorted(record.scrapes.items(), key=lambda each: each[0] == record.victim)

@@ -1,1 +1,1 @@
-"""What happens inside a cluster: the way of a put and of a get, and the replacement of a member."""
+"""The paths of a put and a get through a cluster, and the time to replace a member."""

@@ -1,4 +1,4 @@
-"""Request timelines and member replacement times: ``python -m benchmarks.inside [...]``."""
+"""Trace puts and gets through a cluster, and time the replacement of a member."""
 
 from __future__ import annotations
 
@@ -21,7 +21,9 @@ MEGABYTES: Final = (0, 100)
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.inside", description=__doc__)
-    parser.add_argument("--calls", type=int, default=200, help="requests per kind (%(default)s)")
+    parser.add_argument(
+        "--calls", type=int, default=200, help="requests per path (default: %(default)s)"
+    )
     parser.add_argument(
         "--write-docs", action="store_true", help="update docs/operations/request-paths.md"
     )
@@ -56,7 +58,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def calls_table(typical: Mapping[str, Sequence[Typical]]) -> Table:
-    """Lay out how long each part of a call takes, on both servers."""
+    """Tabulate the duration of each phase of a request, on both servers."""
     rows = []
     for name, found in typical.items():
         for each in found:
@@ -76,18 +78,18 @@ def calls_table(typical: Mapping[str, Sequence[Typical]]) -> Table:
 def _parts(typical: Typical) -> Iterator[float | None]:
     at, steps = typical.at, typical.path.steps
     yield at[0] + typical.total - at[-1]
-    asked = next((n for n, each in enumerate(steps) if each.receiver == VOTER), None)
-    if asked is None:
+    to_voter = next((n for n, each in enumerate(steps) if each.receiver == VOTER), None)
+    if to_voter is None:
         yield from (None, None, at[-1] - at[0])
         return
-    assert steps[asked + 1].receiver == LEADER
-    yield at[asked] - at[0]
-    yield at[asked + 1] - at[asked]
-    yield at[-1] - at[asked + 1]
+    assert steps[to_voter + 1].receiver == LEADER
+    yield at[to_voter] - at[0]
+    yield at[to_voter + 1] - at[to_voter]
+    yield at[-1] - at[to_voter + 1]
 
 
 def replacement_table(replaced: Mapping[str, Sequence[Replacement]]) -> Table:
-    """Lay out how long each step of a replacement takes."""
+    """Tabulate the duration of each step of a member replacement."""
     rows = [
         (
             f"{each.megabytes} MB",

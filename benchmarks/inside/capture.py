@@ -1,7 +1,7 @@
-"""Captures when the members and the client send each other something, with tcpdump.
+"""Packet capture of the traffic between the members and the client, using tcpdump.
 
-Nothing is changed or slowed down in the members, so any server can be measured. The kernel passes
-on only packets from and to the members' ports.
+The members need no instrumentation and are not slowed down, so any server can be measured. The
+kernel filter passes only packets to and from the members' ports.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ READY_SECONDS: Final = 10.0
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """Data on its way from one to another: members by name, or the client."""
+    """One captured packet. The sender and receiver are member names or ``CLIENT``."""
 
     at: float
-    """As by ``time.time()``."""
+    """The capture time, on the clock of ``time.time()``."""
     sender: str
     receiver: str
     size: int
@@ -39,25 +39,25 @@ class Message:
 
 @dataclass(slots=True)
 class Capture:
-    """What was sent; complete after the block."""
+    """The captured messages, available once the ``capturing`` block exits."""
 
     messages: list[Message] = field(default_factory=list)
 
 
 @contextmanager
 def capturing(cluster: LocalCluster) -> Iterator[Capture]:
-    """Record all messages of the block. The connections must exist until its end."""
+    """Capture all messages during the block. Connections must stay open until it exits."""
     members = [each for each in cluster if isinstance(each, LocalMember)]
     ports = [port for each in members for port in (each.client_port, each.peer_port)]
     command = ["tcpdump", "-i", "lo", "-l", "-n", "-q", "-tt", "--immediate-mode"]
     condition = f"tcp and ({' or '.join(f'port {port}' for port in ports)})"
     capture = Capture()
     with TemporaryDirectory() as folder:
-        output, said = Path(folder, "packets"), Path(folder, "said")
-        with output.open("w") as packets, said.open("w") as words:
-            tcpdump = subprocess.Popen([*command, condition], stdout=packets, stderr=words)
+        output, log = Path(folder, "packets"), Path(folder, "stderr")
+        with output.open("w") as packets, log.open("w") as stderr:
+            tcpdump = subprocess.Popen([*command, condition], stdout=packets, stderr=stderr)
         try:
-            _wait_for(said, "listening on")
+            _wait_for(log, "listening on")
             yield capture
             owners = _owners(members)
             # tcpdump discards its unread packets at SIGINT, so wait until it prints a last one
@@ -78,21 +78,21 @@ def _wait_for(output: Path, expected: str) -> None:
 
 
 def _owners(members: list[LocalMember]) -> Mapping[int, str]:
-    """Return whose each port is; all others are the client's."""
+    """Return the member that owns each local port. All other ports belong to the client."""
     owners = {}
     for member in members:
         for name in os.listdir(f"/proc/{member.pid}/fd"):
-            with suppress(FileNotFoundError):  # closed meanwhile
+            with suppress(FileNotFoundError):  # closed since the listing
                 inode = os.readlink(f"/proc/{member.pid}/fd/{name}")
                 if port := _port_of(inode):
                     owners[port] = member.name
-    for member in members:  # also own the connections that they have accepted
+    for member in members:  # a member also owns the connections that it accepted
         owners |= dict.fromkeys((member.client_port, member.peer_port), member.name)
     return owners
 
 
 def _port_of(inode: str) -> int | None:
-    """Return the own port of a connection."""
+    """Return the local port of a socket, or None if it is not a TCP socket."""
     for line in Path("/proc/net/tcp").read_text().splitlines()[1:]:
         fields = line.split()
         if f"socket:[{fields[9]}]" == inode:

@@ -1,4 +1,4 @@
-"""Draws typical calls on one time scale: a line for each member, and the messages between them."""
+"""Sequence diagrams of typical requests on a shared time axis, with one lane per member."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from matplotlib.axes import Axes
 
 from benchmarks.inside.capture import CLIENT
 from benchmarks.inside.run import Typical
-from benchmarks.inside.steps import ASKED, LEADER, VOTER, Path
+from benchmarks.inside.steps import CONTACTED, LEADER, VOTER, Path
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, TEAL
 
-NAMES: Final = {CLIENT: "client", ASKED: "follower", LEADER: "leader", VOTER: "follower"}
+NAMES: Final = {CLIENT: "client", CONTACTED: "follower", LEADER: "leader", VOTER: "follower"}
 
 
 def draw(path: File, title: str, typical: Sequence[Typical]) -> File:
-    """Draw every call below the other."""
+    """Draw one diagram per request path, stacked vertically."""
     heights = [len(lanes(each.path)) + 1 for each in typical]
     height = 26 * sum(heights) + 60
     figure, rows = plots.grid(len(typical), 1, height, sharex=True, height_ratios=heights)
@@ -32,16 +32,16 @@ def draw(path: File, title: str, typical: Sequence[Typical]) -> File:
 
 
 def name_of(path: Path) -> str:
-    """Name a kind of call."""
+    """Return the label of a request path."""
     return f"{path.name}, sent to {'the leader' if path.at_leader else 'a follower'}"
 
 
 def lanes(path: Path) -> list[str]:
-    """Return the roles that take part, the client first."""
+    """Return the roles that take part in a request, starting with the client."""
     used = {role for step in path.steps for role in (step.sender, step.receiver)}
     if path.at_leader:
-        used.discard(ASKED)  # it is the leader
-    return [role for role in (CLIENT, ASKED, LEADER, VOTER) if role in used]
+        used.discard(CONTACTED)  # the contacted member is the leader
+    return [role for role in (CLIENT, CONTACTED, LEADER, VOTER) if role in used]
 
 
 def _draw(plot: Axes, typical: Typical) -> None:
@@ -49,7 +49,7 @@ def _draw(plot: Axes, typical: Typical) -> None:
     roles = lanes(path)
 
     def lane(role: str) -> int:
-        return roles.index(LEADER if path.at_leader and role == ASKED else role)
+        return roles.index(LEADER if path.at_leader and role == CONTACTED else role)
 
     plot.set_title(name_of(path))
     plot.set_yticks(range(len(roles)), [NAMES[role] for role in roles])
@@ -60,8 +60,8 @@ def _draw(plot: Axes, typical: Typical) -> None:
     for (step, after), (x, end) in zip(pairwise(path.steps), pairwise(at), strict=True):
         y = lane(step.receiver)
         plot.hlines(y, x, end, color=TEAL, linewidth=4)
-        # On the side where the next message does not cross it
+        # Put the label on the side that the next message does not cross.
         up, aligned = (4, "bottom") if lane(after.receiver) > y else (-4, "top")
         plot.annotate(step.then, (x, y), (4, up), textcoords="offset points", va=aligned)
-    whole = f"{typical.total:.1f} ms"
-    plot.annotate(whole, (typical.total, 0), (5, 0), textcoords="offset points", va="center")
+    label = f"{typical.total:.1f} ms"
+    plot.annotate(label, (typical.total, 0), (5, 0), textcoords="offset points", va="center")

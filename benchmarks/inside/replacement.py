@@ -1,4 +1,4 @@
-"""Replaces a dead member by way of a learner, and measures each step."""
+"""Timing of each step in replacing a dead member through a learner."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ VALUE: Final = b"v" * 1_000_000
 
 @dataclass(frozen=True, slots=True)
 class Replacement:
-    """How long each step took, in seconds."""
+    """The duration of each step, in seconds."""
 
     megabytes: int
     removed: float
@@ -27,7 +27,7 @@ class Replacement:
 
 
 def replace_member(binary: Path | None, megabytes: int) -> Replacement:
-    """Replace a follower of three that has died, with so much data in the store."""
+    """Replace a dead follower in a three-member cluster that stores ``megabytes`` of data."""
     with LocalCluster(processes=True, binary=binary, environment=COMPILED) as cluster:
         leader = cluster.wait_for_leader()
         with Client(cluster.endpoints, timeout=30.0) as etcd:

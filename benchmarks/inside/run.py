@@ -1,4 +1,4 @@
-"""Makes calls of each kind, and finds the typical one."""
+"""The runner that sends requests along each path and computes their typical timeline."""
 
 from __future__ import annotations
 
@@ -18,49 +18,49 @@ KEY: Final = "benchmark/inside"
 PAUSE_SECONDS: Final = 0.02
 WARM_UP: Final = 10
 UNDISTURBED: Final = 4
-"""One call in so many counts: the fastest, which nothing else on the machine has disturbed."""
+"""Only the fastest ``1 / UNDISTURBED`` of requests count, to exclude other load on the machine."""
 
 
 @dataclass(frozen=True, slots=True)
 class Typical:
-    """The medians of undisturbed calls, in milliseconds since the call began."""
+    """Median timings of the fastest requests, in milliseconds since each request started."""
 
     path: Path
     at: tuple[float, ...]
-    """When each message was sent."""
+    """The send time of each message."""
     total: float
 
 
 def measure(binary: File | None, calls: int) -> Iterator[Typical]:
-    """Return the typical call of each kind."""
+    """Yield the typical timeline of each request path."""
     with LocalCluster(processes=True, binary=binary) as cluster:
         leader = cluster.wait_for_leader()
         follower = next(each for each in cluster if each is not leader)
         for path in PATHS:
-            asked = leader if path.at_leader else follower
-            yield _typical(path, cluster, leader, asked, calls)
+            contacted = leader if path.at_leader else follower
+            yield _typical(path, cluster, leader, contacted, calls)
 
 
 def _typical(
-    path: Path, cluster: LocalCluster, leader: AnyMember, asked: AnyMember, calls: int
+    path: Path, cluster: LocalCluster, leader: AnyMember, contacted: AnyMember, calls: int
 ) -> Typical:
-    with Client(asked.endpoint) as etcd:
+    with Client(contacted.endpoint) as etcd:
         call = _call(etcd, path)
         for _ in range(WARM_UP):
             call()
         with capturing(cluster) as capture:
-            made = [_timed(call) for _ in range(calls)]
+            timings = [_timed(call) for _ in range(calls)]
     members = [each.name for each in cluster]
     found: list[tuple[float, ...]] = []
-    fastest = sorted(made, key=lambda each: each[1] - each[0])[: max(1, calls // UNDISTURBED)]
+    fastest = sorted(timings, key=lambda each: each[1] - each[0])[: max(1, calls // UNDISTURBED)]
     for began, ended in fastest:
         during = [each for each in capture.messages if began <= each.at <= ended]
-        if way := times(path, leader.name, asked.name, members, during):
-            found.append(tuple(1e3 * (at - began) for at in (*way, ended)))
+        if sent_at := times(path, leader.name, contacted.name, members, during):
+            found.append(tuple(1e3 * (at - began) for at in (*sent_at, ended)))
     if not found:
-        raise SystemExit(f"{path.name}: no call took the usual way; does another member lead now?")
-    *at, whole = (median(same) for same in zip(*found, strict=True))
-    return Typical(path, tuple(at), whole)
+        raise SystemExit(f"no {path.name} followed the expected path; the leader may have changed")
+    *at, total = (median(same) for same in zip(*found, strict=True))
+    return Typical(path, tuple(at), total)
 
 
 def _call(etcd: Client, path: Path) -> Callable[[], object]:

@@ -1,4 +1,4 @@
-"""The steps of a call, found among the messages that were sent meanwhile."""
+"""The expected messages of each request path, and their matching against captured packets."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ from typing import Final
 
 from benchmarks.inside.capture import CLIENT, Message
 
-ASKED, LEADER, VOTER = "asked", "leader", "voter"
-"""Roles: the member that the client calls, the leader, the follower that completes the quorum."""
+CONTACTED, LEADER, VOTER = "asked", "leader", "voter"
+"""The member that the client contacts, the leader, and the follower that completes the quorum."""
 VALUE_BYTES: Final = 1000
-"""The size of what is put, by which its messages are recognised."""
+"""The size of a put's value, which identifies the messages that carry it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A message, and what its receiver does until it sends the next one."""
+    """A message, and the label for its receiver's work until the next message."""
 
     sender: str
     receiver: str
     then: str
-    least_bytes: int = 0
+    min_bytes: int = 0
 
 
 @dataclass(frozen=True, slots=True)
 class Path:
-    """A kind of call, and its messages in order."""
+    """A kind of request and its messages, in order."""
 
     name: str
     at_leader: bool
@@ -34,19 +34,19 @@ class Path:
 
 
 PUT, GET, SERIALIZABLE = "put", "get", "serializable get"
-ANSWER: Final = Step(ASKED, CLIENT, "")
+RESPONSE: Final = Step(CONTACTED, CLIENT, "")
 
 
 def _put(*before: Step, after: Sequence[Step] = (), leader_then: str) -> tuple[Step, ...]:
-    """Return the steps of a put: it is saved by a quorum in between."""
+    """Return the steps of a put, in which a quorum persists the entry."""
     saved = Step(LEADER, VOTER, "persists", VALUE_BYTES)
-    return (*before, saved, Step(VOTER, LEADER, leader_then), *after, ANSWER)
+    return (*before, saved, Step(VOTER, LEADER, leader_then), *after, RESPONSE)
 
 
 def _get(*before: Step, after: Sequence[Step] = (), leader_then: str) -> tuple[Step, ...]:
-    """Return the steps of a linearizable get: a quorum confirms the leader in between."""
+    """Return the steps of a linearizable get, in which a quorum confirms the leader."""
     confirmed = Step(LEADER, VOTER, "confirms")
-    return (*before, confirmed, Step(VOTER, LEADER, leader_then), *after, ANSWER)
+    return (*before, confirmed, Step(VOTER, LEADER, leader_then), *after, RESPONSE)
 
 
 PATHS: Final = (
@@ -54,7 +54,7 @@ PATHS: Final = (
         PUT,
         True,
         _put(
-            Step(CLIENT, ASKED, "validates, proposes", VALUE_BYTES),
+            Step(CLIENT, CONTACTED, "validates, proposes", VALUE_BYTES),
             leader_then="applies, responds",
         ),
     ),
@@ -62,48 +62,50 @@ PATHS: Final = (
         PUT,
         False,
         _put(
-            Step(CLIENT, ASKED, "validates", VALUE_BYTES),
-            Step(ASKED, LEADER, "proposes", VALUE_BYTES),
-            after=[Step(LEADER, ASKED, "applies, responds")],
+            Step(CLIENT, CONTACTED, "validates", VALUE_BYTES),
+            Step(CONTACTED, LEADER, "proposes", VALUE_BYTES),
+            after=[Step(LEADER, CONTACTED, "applies, responds")],
             leader_then="commits",
         ),
     ),
     Path(
         GET,
         True,
-        _get(Step(CLIENT, ASKED, "sends heartbeats"), leader_then="reads, responds"),
+        _get(Step(CLIENT, CONTACTED, "sends heartbeats"), leader_then="reads, responds"),
     ),
     Path(
         GET,
         False,
         _get(
-            Step(CLIENT, ASKED, "sends ReadIndex"),
-            Step(ASKED, LEADER, "sends heartbeats"),
-            after=[Step(LEADER, ASKED, "reads, responds")],
+            Step(CLIENT, CONTACTED, "sends ReadIndex"),
+            Step(CONTACTED, LEADER, "sends heartbeats"),
+            after=[Step(LEADER, CONTACTED, "reads, responds")],
             leader_then="returns the index",
         ),
     ),
-    Path(SERIALIZABLE, False, (Step(CLIENT, ASKED, "reads, responds"), ANSWER)),
+    Path(SERIALIZABLE, False, (Step(CLIENT, CONTACTED, "reads, responds"), RESPONSE)),
 )
 
 
 def times(
-    path: Path, leader: str, asked: str, members: Sequence[str], messages: Sequence[Message]
+    path: Path, leader: str, contacted: str, members: Sequence[str], messages: Sequence[Message]
 ) -> list[float] | None:
-    """Return when each message of a call was sent; None if one is missing.
+    """Return the send time of each message of a request, or None if one is missing.
 
-    ``messages``: all that were sent during the call. Of the followers, the one counts that has
-    completed the quorum first.
+    ``messages`` has all packets that were captured during the request. The follower that completed
+    the quorum first takes the voter's role.
     """
-    ways = [
-        _by_way_of({LEADER: leader, ASKED: asked, VOTER: voter, CLIENT: CLIENT}, path, messages)
+    matches = [
+        _match_steps(
+            {LEADER: leader, CONTACTED: contacted, VOTER: voter, CLIENT: CLIENT}, path, messages
+        )
         for voter in members
         if voter != leader
     ]
-    return min((way for way in ways if way), key=lambda way: way[-2], default=None)
+    return min((match for match in matches if match), key=lambda match: match[-2], default=None)
 
 
-def _by_way_of(
+def _match_steps(
     names: dict[str, str], path: Path, messages: Sequence[Message]
 ) -> list[float] | None:
     found: list[float] = []
@@ -113,11 +115,11 @@ def _by_way_of(
             each.at
             for each in messages
             if (each.sender, each.receiver) == ends
-            and each.size >= step.least_bytes
+            and each.size >= step.min_bytes
             and (not found or each.at > found[-1])
         ]
         if not sent:
             return None
-        # The member may send the client something else before the answer
-        found.append(sent[-1] if step is ANSWER else sent[0])
+        # The member may send the client other frames before the response.
+        found.append(sent[-1] if step is RESPONSE else sent[0])
     return found

@@ -28,7 +28,13 @@ Runs = dict[tuple[str, str], Record]
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.membership", description=__doc__)
     names = [each.name for each in CASES]
-    parser.add_argument("--only", nargs="+", choices=names, help="run only these scenarios")
+    parser.add_argument(
+        "--only",
+        nargs="+",
+        choices=names,
+        metavar="SCENARIO",
+        help=f"run only these scenarios: {', '.join(map(repr, names))}",
+    )
     parser.add_argument(
         "--etcd", action="store_true", help="use etcd instead of the bundled server"
     )
@@ -72,7 +78,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def run(case: Case, kind: str, binary: Path | None, newcomer: Path | None) -> Record:
-    """Run one case once, with these programs for the cluster and the new member."""
+    """Run one scenario, with these server binaries for the cluster and the new member."""
     flags = (*case.flags, *(() if kind == CHECKED else UNCHECKED))
     with testbed(
         case.size, flags, as_learner=kind == LEARNER, binary=binary, newcomer=newcomer

@@ -10,13 +10,13 @@ from typing import Final
 from benchmarks.membership.testbed import Testbed
 from etcd_pinwheel import Client
 
-CALM_SECONDS: Final = 1.0
-TROUBLE_SECONDS: Final = 5.0
+STEADY_SECONDS: Final = 1.0
+FAULT_SECONDS: Final = 5.0
 SETTLE_SECONDS: Final = 3.0
 BIG_KEYS, BIG_BYTES = 400, 100_000
-"""The store that a new member must be sent in the case "overload": 40 MB."""
+"""The 40 MB store that the new member must receive in the "overload" scenario."""
 SMALL_LOG: Final = ("--snapshot-count=100", "--snapshot-catchup-entries=50")
-"""Makes the new member need a snapshot, because the log does not reach back far enough."""
+"""Flags that truncate the log, so that the new member needs a snapshot."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,10 +36,10 @@ def overload(testbed: Testbed) -> None:
     with Client(testbed.cluster.endpoints, timeout=30.0) as client:
         for number in range(BIG_KEYS):
             client.put(f"benchmark/big/{number}", b"v" * BIG_BYTES)
-    time.sleep(CALM_SECONDS)
+    time.sleep(STEADY_SECONDS)
     if testbed.add_and_start():
-        time.sleep(TROUBLE_SECONDS)
-        testbed.try_to_undo()
+        time.sleep(FAULT_SECONDS)
+        testbed.try_to_remove()
 
 
 def isolated_leader(testbed: Testbed) -> None:
@@ -61,57 +61,57 @@ def two_and_two(testbed: Testbed) -> None:
         others = testbed.followers
         testbed.record.mark("2 + 2")
         testbed.cluster.partition(others)
-        time.sleep(TROUBLE_SECONDS)
-        testbed.try_to_undo()
+        time.sleep(FAULT_SECONDS)
+        testbed.try_to_remove()
 
 
 def added_during_a_partition(testbed: Testbed) -> None:
     """Add a member that is not started yet, while one of three is partitioned."""
-    time.sleep(CALM_SECONDS)
+    time.sleep(STEADY_SECONDS)
     testbed.record.mark("follower isolated")
     testbed.cluster.isolate(testbed.followers[0])
-    time.sleep(CALM_SECONDS)
-    if testbed.announce():
-        time.sleep(TROUBLE_SECONDS)
-        testbed.try_to_undo()
+    time.sleep(STEADY_SECONDS)
+    if testbed.add_without_starting():
+        time.sleep(FAULT_SECONDS)
+        testbed.try_to_remove()
 
 
 def one_to_two(testbed: Testbed) -> None:
     """Add a second member to a single one, and start it 5 s later."""
-    time.sleep(CALM_SECONDS)
+    time.sleep(STEADY_SECONDS)
     if testbed.add_and_start(start=False):
-        time.sleep(TROUBLE_SECONDS)
+        time.sleep(FAULT_SECONDS)
         testbed.start_newcomer()
         time.sleep(SETTLE_SECONDS)
-        testbed.try_to_undo()
+        testbed.try_to_remove()
 
 
 def wrong_url(testbed: Testbed) -> None:
     """Add a member with a wrong peer URL."""
-    time.sleep(CALM_SECONDS)
-    if testbed.announce():
-        time.sleep(TROUBLE_SECONDS)
-        testbed.try_to_undo()
+    time.sleep(STEADY_SECONDS)
+    if testbed.add_without_starting():
+        time.sleep(FAULT_SECONDS)
+        testbed.try_to_remove()
 
 
 def wrong_url_then_a_loss(testbed: Testbed) -> None:
     """Add a member with a wrong peer URL, then kill a follower."""
-    time.sleep(CALM_SECONDS)
-    if testbed.announce():
-        time.sleep(CALM_SECONDS)
+    time.sleep(STEADY_SECONDS)
+    if testbed.add_without_starting():
+        time.sleep(STEADY_SECONDS)
         testbed.record.mark("follower killed")
         testbed.followers[0].kill()
-        time.sleep(TROUBLE_SECONDS)
-        testbed.try_to_undo()
+        time.sleep(FAULT_SECONDS)
+        testbed.try_to_remove()
 
 
 def _newcomer_settled(testbed: Testbed) -> bool:
-    time.sleep(CALM_SECONDS)
+    time.sleep(STEADY_SECONDS)
     if not testbed.add_and_start():
         return False
     assert testbed.newcomer_process is not None
     testbed.newcomer_process.wait_until_ready()
-    time.sleep(CALM_SECONDS)
+    time.sleep(STEADY_SECONDS)
     return True
 
 
@@ -120,8 +120,8 @@ def _mark_and_isolate(testbed: Testbed, who: str) -> None:
     victim = testbed.leader if who == "leader" else testbed.newcomer_process
     assert victim is not None
     testbed.cluster.isolate(victim)
-    time.sleep(TROUBLE_SECONDS)
-    testbed.try_to_undo()
+    time.sleep(FAULT_SECONDS)
+    testbed.try_to_remove()
 
 
 CASES: Final = (

@@ -1,4 +1,4 @@
-"""A cluster under a steady load of writes, while members are added and the network breaks."""
+"""A cluster under a steady write load, for adding members and injecting partitions."""
 
 from __future__ import annotations
 
@@ -26,55 +26,55 @@ from etcd_pinwheel.server_stub.local import (
 
 WRITE_EVERY_SECONDS: Final = 0.02
 WRITE_TIMEOUT_SECONDS: Final = 1.0
-LOOK_EVERY_SECONDS: Final = 0.05
-LONGEST_SECONDS: Final = 600.0
-"""No run takes so long."""
+POLL_SECONDS: Final = 0.05
+MAX_RUN_SECONDS: Final = 600.0
+"""An upper bound on the duration of a run."""
 CHANGE_TIMEOUT_SECONDS: Final = 4.0
-"""After so long a change of the membership counts as impossible."""
+"""A membership change that takes longer counts as impossible."""
 
 
 @dataclass(slots=True)
 class Record:
-    """What was seen of one run; all times are in seconds since it began."""
+    """The observations of one run. All times are in seconds since it began."""
 
     began: float = field(default_factory=time.monotonic)
     writes: list[Call] = field(default_factory=list)
     looks: list[tuple[float, bool]] = field(default_factory=list)
-    """The times at which the members were asked, and whether a majority had a leader."""
+    """The time of each status poll, and whether a majority had a leader."""
     marks: list[tuple[float, str]] = field(default_factory=list)
-    """What was done at which time."""
+    """The time and label of each step."""
     elections: int = 0
     newcomer_bytes: int = 0
     refused: str = ""
-    """The error, if the cluster refused the new member."""
+    """The error message, if the cluster rejected the new member."""
     undone: str = ""
-    """Whether the new member could be removed again, or why not."""
+    """The result of removing the new member: "yes", or "no" with the reason."""
 
     @property
     def now(self) -> float:
         return time.monotonic() - self.began
 
-    def look(self, statuses: Iterable[MemberStatus], voters: int) -> None:
+    def add_poll(self, statuses: Iterable[MemberStatus], voters: int) -> None:
         """Record whether a majority of the voters follows one leader."""
         following = Counter(
             (status.leader_id, status.term)
             for status in statuses
             if status.leader_id and not status.is_learner
         )
-        most = max(following.values(), default=0)
-        self.looks.append((self.now, most > voters // 2))
+        largest = max(following.values(), default=0)
+        self.looks.append((self.now, largest > voters // 2))
 
     def mark(self, what: str) -> None:
         self.marks.append((self.now, what))
 
     @property
     def seconds_without_leader(self) -> float:
-        """How long there was no leader, from one look to the next."""
+        """The total time without a leader, at the resolution of the status polls."""
         return sum(after - before for (before, led), (after, _) in pairwise(self.looks) if not led)
 
     @property
     def seconds_without_write(self) -> float:
-        """The longest time in which no write succeeded, up to the end."""
+        """The longest time without a successful write, including at the end of the run."""
         ended = sorted(write.ended for write in self.writes if not write.error)
         last = max((write.due for write in self.writes), default=0.0)
         return max((after - before for before, after in pairwise([0.0, *ended, last])), default=0.0)
@@ -85,23 +85,23 @@ class Record:
 
     @property
     def slowest_ms(self) -> float:
-        """How long the slowest successful write took."""
+        """The latency of the slowest successful write."""
         return max((w.ended - w.due for w in self.writes if not w.error), default=0.0) * 1e3
 
 
 class Testbed:
-    """The cluster of a case, and the member that is added."""
+    """The cluster of one scenario, and the member that is added to it."""
 
     def __init__(
         self, cluster: LocalCluster, record: Record, *, as_learner: bool, newcomer: Path | None
     ) -> None:
-        """``newcomer`` is the program of the new member; None: the bundled server."""
-        self._program = newcomer
+        """Wrap a cluster. ``newcomer`` is the new member's binary, or None for the bundled one."""
+        self._binary = newcomer
         self.cluster = cluster
         self.record = record
         self.as_learner = as_learner
         self.voters = len(cluster)
-        """How many voters the cluster has, started or not."""
+        """The number of voters, including any that have not started."""
         self.newcomer: Member | None = None
         self.newcomer_process: AnyMember | None = None
         self._unused = ReservedPorts(1)
@@ -115,10 +115,10 @@ class Testbed:
         leader = self.leader
         return [each for each in self.cluster if each not in (leader, self.newcomer_process)]
 
-    def announce(self, peer_url: str | None = None) -> bool:
-        """Add a member without starting it; return whether the cluster accepted it.
+    def add_without_starting(self, peer_url: str | None = None) -> bool:
+        """Add a member without starting it, and return whether the cluster accepted it.
 
-        Without a URL it gets one where no member will ever run.
+        The default peer URL has a port on which no member will ever listen.
         """
         url = peer_url or f"http://127.0.0.1:{self._unused.numbers[0]}"
         with Client([self.leader.endpoint], timeout=CHANGE_TIMEOUT_SECONDS) as client:
@@ -140,7 +140,7 @@ class Testbed:
         add = self.cluster.add_learner if self.as_learner else self.cluster.add_member
         try:
             self.newcomer_process = add(
-                start=False, timeout_seconds=CHANGE_TIMEOUT_SECONDS, binary=self._program
+                start=False, timeout_seconds=CHANGE_TIMEOUT_SECONDS, binary=self._binary
             )
         except LocalMemberError as error:
             self.record.refused = _reason(error)
@@ -156,8 +156,8 @@ class Testbed:
         self.newcomer_process.launch()
         self.record.mark("started")
 
-    def try_to_undo(self) -> None:
-        """Ask every member in turn to remove the new one again."""
+    def try_to_remove(self) -> None:
+        """Try to remove the new member, through each of the other members until one succeeds."""
         self.record.mark("remove")
         reasons = []
         for endpoint in self._voters():
@@ -196,7 +196,7 @@ def _reason(error: Exception) -> str:
 def testbed(
     size: int, flags: Sequence[str], *, as_learner: bool, binary: Path | None, newcomer: Path | None
 ) -> Iterator[Testbed]:
-    """Run a cluster under load until the block ends; then the record is complete."""
+    """Run a cluster under load. The record is complete once the block exits."""
     with LocalCluster(
         *flags, size=size, partitions=True, processes=binary is None, binary=binary
     ) as cluster:
@@ -205,17 +205,17 @@ def testbed(
         first_term = _term(cluster)
         done = threading.Event()
         bed = Testbed(cluster, record, as_learner=as_learner, newcomer=newcomer)
-        watched = [
+        threads = [
             threading.Thread(target=_write, args=(cluster.endpoints, record, done)),
-            threading.Thread(target=_look, args=(bed, done)),
+            threading.Thread(target=_poll, args=(bed, done)),
         ]
-        for thread in watched:
+        for thread in threads:
             thread.start()
         try:
             yield bed
         finally:
             done.set()
-            for thread in watched:
+            for thread in threads:
                 thread.join()
         record.elections = max(0, _term(cluster) - first_term)
         if bed.newcomer_process is not None:
@@ -230,10 +230,10 @@ def _term(cluster: LocalCluster) -> int:
     return max((status.term for status in cluster.statuses().values()), default=0)
 
 
-def _look(bed: Testbed, done: threading.Event) -> None:
-    while not done.wait(LOOK_EVERY_SECONDS):
+def _poll(bed: Testbed, done: threading.Event) -> None:
+    while not done.wait(POLL_SECONDS):
         statuses = bed.cluster.statuses(timeout_seconds=0.3)
-        bed.record.look(statuses.values(), bed.voters)
+        bed.record.add_poll(statuses.values(), bed.voters)
 
 
 def _write(endpoints: list[str], record: Record, done: threading.Event) -> None:
@@ -252,7 +252,7 @@ async def _write_steadily(endpoints: list[str], record: Record, done: threading.
         )
         record.writes = writes.calls
         stopped = asyncio.Event()
-        running = asyncio.create_task(writes.run(record.began, LONGEST_SECONDS, stopped))
+        running = asyncio.create_task(writes.run(record.began, MAX_RUN_SECONDS, stopped))
         await asyncio.to_thread(done.wait)
         stopped.set()
         await running

@@ -13,12 +13,12 @@ from benchmarks.membership.testbed import Record
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import INK, ORANGE, PALE, RED
 
-TOGETHER: Final = 0.35
+LABEL_SPAN: Final = 0.35
 """Steps within this fraction of a run share one label."""
 
 
 def draw(path: Path, title: str, runs: Mapping[str, tuple[Record, Record]]) -> Path:
-    """Draw a row for each case: with a voter on the left, with a learner on the right."""
+    """Draw one row per scenario, with the voter on the left and the learner on the right."""
     figure, rows = plots.grid(len(runs), 2, 90 * len(runs) + 50, sharey=True)
     for records, row in zip(runs.values(), rows, strict=True):
         for record, plot in zip(records, row, strict=True):
@@ -43,7 +43,7 @@ def _draw(plot: Axes, record: Record) -> None:
     plot.set_ylim(-20, 100)
     for when, _ in record.marks:
         plot.axvline(when, color=PALE, linewidth=0.8)
-    for when, words in _labels(record.marks, TOGETHER * seconds):
+    for when, words in _labels(record.marks, LABEL_SPAN * seconds):
         side = "right" if when > 0.8 * seconds else "left"
         plot.text(when, 104, words, color=PALE, ha=side, size=9)
     if record.refused:

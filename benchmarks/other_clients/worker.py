@@ -19,7 +19,7 @@ from etcd_pinwheel.benchmarks.failover.recording import PUT, Recording
 from etcd_pinwheel.loadgen.open_loop import OpenLoop
 
 TIMEOUT_SECONDS = 3.0
-LONGEST_SECONDS = 20.0
+MAX_CALL_SECONDS = 20.0
 """The limit for a client that does not enforce its own timeout."""
 THREADS = 1000
 """One for each request in flight, for a blocking client."""
@@ -34,7 +34,7 @@ async def python_etcd3(endpoints: list[str]) -> AsyncIterator[Put]:
     split = [endpoint.rpartition(":") for endpoint in endpoints]
     known = [Endpoint(host, int(port), secure=False) for host, _, port in split]
     etcd = MultiEndpointEtcd3Client(known, timeout=TIMEOUT_SECONDS, failover=True)
-    etcd._current_endpoint_label = known[0].netloc  # else one at random
+    etcd._current_endpoint_label = known[0].netloc  # otherwise it picks one at random
     loop = asyncio.get_running_loop()
     with ThreadPoolExecutor(THREADS) as pool:
         yield lambda key: loop.run_in_executor(pool, etcd.put, key, VALUE)
@@ -64,7 +64,7 @@ async def etcd_client_py(endpoints: list[str]) -> AsyncIterator[Put]:
 async def aetcd(endpoints: list[str]) -> AsyncIterator[Put]:
     import aetcd  # type: ignore[import-not-found]
 
-    host, _, port = endpoints[0].rpartition(":")  # it takes only one
+    host, _, port = endpoints[0].rpartition(":")  # aetcd accepts only one endpoint
     async with aetcd.Client(host, int(port), timeout=TIMEOUT_SECONDS) as etcd:
         yield lambda key: etcd.put(key.encode(), VALUE)
 
@@ -86,10 +86,10 @@ async def main(client: str, job: Job) -> None:
     async with CLIENTS[client](list(job.endpoints)) as put:
 
         async def call(number: int) -> str:
-            await asyncio.wait_for(put(f"{job.prefix}{number:08}"), LONGEST_SECONDS)
+            await asyncio.wait_for(put(f"{job.prefix}{number:08}"), MAX_CALL_SECONDS)
             return ""
 
-        await asyncio.wait_for(put(f"{job.prefix}warm"), LONGEST_SECONDS)
+        await asyncio.wait_for(put(f"{job.prefix}warm"), MAX_CALL_SECONDS)
         print(READY, flush=True)
         word, when = await received()
         assert word == BEGIN

@@ -1,1 +1,1 @@
-"""What etcd's most important flags do, on etcd and on the bundled server."""
+"""The effects of etcd's most important flags, on etcd and on the bundled server."""

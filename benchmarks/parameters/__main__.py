@@ -1,6 +1,6 @@
-"""Effects of etcd's key flags: ``python -m benchmarks.parameters [--write-docs]``.
+"""Measure the effects of etcd's key flags, on etcd and on the bundled server.
 
-On etcd and on the bundled server, in about five minutes.
+Takes about five minutes.
 """
 
 from __future__ import annotations
@@ -23,18 +23,18 @@ def main(argv: Sequence[str] | None = None) -> int:
     options = parser.parse_args(argv)
     console = report.console()
     facts = report.machine_with_etcd()
-    with console.status("updating keys"):
+    with console.status("measuring auto-compaction"):
         sizes = history.measure(options.seconds)
-    with console.status("killing leaders"):
+    with console.status("measuring elections"):
         outages = elections.measure(options.kills)
-    with console.status("starting members"):
-        weights = snapshots.measure(options.entries)
-    with console.status("filling stores"):
+    with console.status("measuring --snapshot-count"):
+        footprints = snapshots.measure(options.entries)
+    with console.status("measuring quota recovery"):
         steps = quota.measure()
     sections = [
         history.table(sizes),
         elections.table(outages),
-        snapshots.table(weights, options.entries),
+        snapshots.table(footprints, options.entries),
         quota.table(steps),
     ]
     report.show(console, sections)

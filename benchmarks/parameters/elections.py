@@ -1,4 +1,4 @@
-"""How long no write works after the leader is killed, by heartbeat and election timeout."""
+"""Write outage after the leader is killed, by heartbeat interval and election timeout."""
 
 from __future__ import annotations
 
@@ -9,20 +9,20 @@ from itertools import product
 from statistics import median
 from typing import Final
 
-from benchmarks.parameters.servers import ETCD, OURS, cluster
+from benchmarks.parameters.servers import BUNDLED, ETCD, cluster
 from benchmarks.steady import SteadyCalls
 from etcd_pinwheel import Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 WRITE_EVERY_SECONDS: Final = 0.02
 WRITE_TIMEOUT_SECONDS: Final = 2.0
-"""The writes that the former leader took with it end then."""
-PATIENCE_SECONDS: Final = 60.0
+"""Bounds the writes that were in flight on the killed leader."""
+MAX_OUTAGE_SECONDS: Final = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """The two flags, in milliseconds."""
+    """The heartbeat interval and the election timeout, in milliseconds."""
 
     heartbeat: int
     election: int
@@ -40,15 +40,15 @@ Outages = Mapping[tuple[str, Timing], Sequence[float]]
 
 
 def measure(kills: int) -> Outages:
-    """Kill the leader so often with each timing, on each server; return the outages in seconds."""
+    """Kill the leader ``kills`` times per timing and server, and return the outages in seconds."""
     return {
         (server, timing): list(outages(server, timing, kills))
-        for timing, server in product(TIMINGS, (ETCD, OURS))
+        for timing, server in product(TIMINGS, (ETCD, BUNDLED))
     }
 
 
 def outages(server: str, timing: Timing, kills: int) -> Iterator[float]:
-    """Yield how long no write worked after each kill."""
+    """Yield the seconds until a write succeeds after each kill."""
     with (
         cluster(server, *timing.flags) as members,
         Client(members.endpoints, timeout=WRITE_TIMEOUT_SECONDS) as etcd,
@@ -56,10 +56,11 @@ def outages(server: str, timing: Timing, kills: int) -> Iterator[float]:
     ):
         for _ in range(kills):
             leader = members.wait_for_leader()
-            writes.outage_seconds(time.monotonic(), PATIENCE_SECONDS)
+            writes.outage_seconds(time.monotonic(), MAX_OUTAGE_SECONDS)
             leader.kill()
-            killed = time.monotonic()  # not earlier: it may still have taken a write
-            yield writes.outage_seconds(killed, PATIENCE_SECONDS)
+            # not earlier, because a dying leader may still accept a write
+            killed = time.monotonic()
+            yield writes.outage_seconds(killed, MAX_OUTAGE_SECONDS)
             leader.restart()
 
 
@@ -67,7 +68,7 @@ def table(found: Outages) -> Table:
     rows = []
     for timing in TIMINGS:
         cells = []
-        for server in (ETCD, OURS):
+        for server in (ETCD, BUNDLED):
             seconds = found[server, timing]
             cells += [f"{median(seconds):.1f} s", f"{max(seconds):.1f} s"]
         rows.append((str(timing), *cells))

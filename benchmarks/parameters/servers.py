@@ -1,4 +1,4 @@
-"""The two servers, which take turns."""
+"""The two servers that the benchmarks alternate between."""
 
 from __future__ import annotations
 
@@ -6,22 +6,22 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from benchmarks.cluster.sides import ETCD, OURS
+from benchmarks.cluster.sides import BUNDLED, ETCD
 from benchmarks.real_etcd import etcd_binary
 from benchmarks.report import COMPILED
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 
-__all__ = ["ETCD", "LABELS", "OURS", "cluster", "member"]
+__all__ = ["BUNDLED", "ETCD", "LABELS", "cluster", "member"]
 
-LABELS: Final = {ETCD: "etcd", OURS: "Bundled server"}
-PROGRAMS: Final[Mapping[str, Path | None]] = {ETCD: etcd_binary(), OURS: None}
+LABELS: Final = {ETCD: "etcd", BUNDLED: "Bundled server"}
+PROGRAMS: Final[Mapping[str, Path | None]] = {ETCD: etcd_binary(), BUNDLED: None}
 
 
 def member(server: str, *flags: str) -> LocalMember:
-    """Return a member of its own, to be started."""
+    """Return a standalone member that is not started yet."""
     return LocalMember(*flags, binary=PROGRAMS[server], environment=COMPILED)
 
 
 def cluster(server: str, *flags: str) -> LocalCluster:
-    """Return a cluster of three, each a process, to be started."""
+    """Return a three-member cluster of separate processes that is not started yet."""
     return LocalCluster(*flags, binary=PROGRAMS[server], processes=True, environment=COMPILED)

@@ -1,4 +1,4 @@
-"""What a member keeps between snapshots, and what it costs to start it after a kill."""
+"""Memory use and restart cost of a member, by ``--snapshot-count``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Final
 
 import psutil  # type: ignore[import-untyped]
 
-from benchmarks.parameters.servers import ETCD, OURS, member
+from benchmarks.parameters.servers import BUNDLED, ETCD, member
 from benchmarks.throughput.wire import put_of, take_turn
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -19,51 +19,51 @@ COUNTS: Final = (1_000, 100_000)
 VALUE_BYTES: Final = 1024
 CALLERS: Final = 128
 TURN_SECONDS: Final = 0.05
-"""So short that a faster server does not write many more entries than a slow one."""
+"""Short enough that a fast server does not write many more entries than a slow one."""
 STARTS: Final = 3
 MEGABYTE: Final = 1e6
 
 
 @dataclass(frozen=True, slots=True)
-class Weight:
-    """What one member needs."""
+class Footprint:
+    """The memory and the startup CPU time of one member."""
 
     memory_mb: float
     start_cpu_seconds: float
 
 
-def measure(entries: int) -> Mapping[tuple[str, int], Weight]:
-    """Write so many entries with each ``--snapshot-count``, on each server."""
+def measure(entries: int) -> Mapping[tuple[str, int], Footprint]:
+    """Write ``entries`` log entries with each ``--snapshot-count``, on each server."""
     return {
-        (server, count): _weigh(server, count, entries)
-        for count, server in product(COUNTS, (ETCD, OURS))
+        (server, count): _measure_member(server, count, entries)
+        for count, server in product(COUNTS, (ETCD, BUNDLED))
     }
 
 
-def _weigh(server: str, count: int, entries: int) -> Weight:
-    with member(server, f"--snapshot-count={count}") as one:
-        while one.status().applied_index < entries:
-            tally = take_turn(one.endpoint, put_of(VALUE_BYTES), CALLERS, TURN_SECONDS)
+def _measure_member(server: str, count: int, entries: int) -> Footprint:
+    with member(server, f"--snapshot-count={count}") as target:
+        while target.status().applied_index < entries:
+            tally = take_turn(target.endpoint, put_of(VALUE_BYTES), CALLERS, TURN_SECONDS)
             if tally.error:
                 raise RuntimeError(f"{server}: {tally.error}")
-        memory = psutil.Process(one.pid).memory_info().rss / MEGABYTE
-        return Weight(memory, median(_start_cpu_seconds(one) for _ in range(STARTS)))
+        memory = psutil.Process(target.pid).memory_info().rss / MEGABYTE
+        return Footprint(memory, median(_start_cpu_seconds(target) for _ in range(STARTS)))
 
 
-def _start_cpu_seconds(one: LocalMember) -> float:
-    """Start it after a kill; return its processor time, which other programs hardly change."""
-    one.kill()
-    one.start()
-    times = psutil.Process(one.pid).cpu_times()
+def _start_cpu_seconds(target: LocalMember) -> float:
+    """Kill and restart a member, and return its CPU time, which other load barely affects."""
+    target.kill()
+    target.start()
+    times = psutil.Process(target.pid).cpu_times()
     return float(times.user + times.system)
 
 
-def table(found: Mapping[tuple[str, int], Weight], entries: int) -> Table:
+def table(found: Mapping[tuple[str, int], Footprint], entries: int) -> Table:
     rows = []
     for count in COUNTS:
-        weights = [found[server, count] for server in (ETCD, OURS)]
+        footprints = [found[server, count] for server in (ETCD, BUNDLED)]
         cells = [
-            (f"{each.memory_mb:.0f} MB", f"{each.start_cpu_seconds:.2f} s") for each in weights
+            (f"{each.memory_mb:.0f} MB", f"{each.start_cpu_seconds:.2f} s") for each in footprints
         ]
         rows.append((f"{count:,}", *cells[0], *cells[1]))
     header = (

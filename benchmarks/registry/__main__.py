@@ -36,25 +36,25 @@ HERE: Final = Path(__file__).parent
 SERVICES: Final = 20
 PROCESSES: Final = 4
 DOWN_SECONDS: Final = 3.0
-PATIENCE_SECONDS: Final = 90.0
-WAYS: Final = {"with its data": False, "with an empty store": True}
-"""Whether the data is deleted, by kind of restart."""
+TIMEOUT_SECONDS: Final = 90.0
+RESTARTS: Final = {"with its data": False, "with an empty store": True}
+"""The kinds of restart, and whether each deletes the data."""
 
 
 @dataclass
 class Samples:
     """Up-to-date and empty watchers reported by each process, in steps of 0.1 s."""
 
-    right: dict[tuple[int, int], int] = field(default_factory=dict)
+    current: dict[tuple[int, int], int] = field(default_factory=dict)
     empty: dict[tuple[int, int], int] = field(default_factory=dict)
 
     def add(self, process: int, line: str) -> None:
-        at, right, empty = line.split()
-        place = process, round(float(at) * 10)
-        self.right[place], self.empty[place] = int(right), int(empty)
+        at, current, empty = line.split()
+        key = process, round(float(at) * 10)
+        self.current[key], self.empty[key] = int(current), int(empty)
 
     def total(self, counts: Mapping[tuple[int, int], int], at: float) -> int:
-        """Return the sum over all processes of their last report before a moment."""
+        """Sum the last report of each process before the time ``at``."""
         step, total = round(at * 10), 0
         for process in range(PROCESSES):
             seen = (counts[process, step - n] for n in range(50) if (process, step - n) in counts)
@@ -75,7 +75,7 @@ class Outcome:
 
 
 class Fleet:
-    """The programs of one kind, in several processes."""
+    """The worker processes of one implementation."""
 
     def __init__(self, command: Sequence[str], instances: int, endpoints: Sequence[str]) -> None:
         self.samples = Samples()
@@ -108,7 +108,7 @@ class Fleet:
                 self.samples.add(number, line)
 
     def expect(self, more: Sequence[int]) -> None:
-        """Say what is right from now on; the first process starts these instances."""
+        """Send the workers the expected instance count. The first worker also starts ``more``."""
         for process in self._processes:
             assert process.stdin is not None
             numbers = more if process is self._processes[0] else []
@@ -122,11 +122,11 @@ class Fleet:
         self._per_service += 1
         self.expect(new)
 
-    def wait_until_right(self, since: float, views: int) -> float | None:
-        """Wait until all views are right; return how many seconds that took."""
-        while time.time() < since + PATIENCE_SECONDS:
+    def wait_until_converged(self, since: float, watchers: int) -> float | None:
+        """Return the seconds from ``since`` until all watchers are current, or None."""
+        while time.time() < since + TIMEOUT_SECONDS:
             time.sleep(0.1)
-            if self.samples.total(self.samples.right, now := time.time()) == views:
+            if self.samples.total(self.samples.current, now := time.time()) == watchers:
                 return now - since
         return None
 
@@ -143,8 +143,8 @@ class Fleet:
             process.stdout.close()
 
 
-def restart(cluster: LocalCluster, fleet: Fleet, views: int, *, empty: bool) -> Outcome:
-    """Restart all members, and see what the views do."""
+def restart(cluster: LocalCluster, fleet: Fleet, watchers: int, *, empty: bool) -> Outcome:
+    """Restart all members, and record how the watchers recover."""
     down_since = time.time()
     for member in cluster:
         member.kill()
@@ -155,12 +155,12 @@ def restart(cluster: LocalCluster, fleet: Fleet, views: int, *, empty: bool) -> 
             shutil.rmtree(member.data_dir / "data")
     since = time.time()
     cluster.start()
-    taken = fleet.wait_until_right(since, views)
+    taken = fleet.wait_until_converged(since, watchers)
     until = time.time()
     samples = fleet.samples
     steps = [down_since + step / 10 for step in range(round((until - down_since) * 10) + 10)]
     return Outcome(
-        [(at - since, samples.total(samples.right, at)) for at in steps],
+        [(at - since, samples.total(samples.current, at)) for at in steps],
         max(samples.total(samples.empty, at) for at in steps),
         taken,
         sum(map(messages_received, cluster.endpoints)),
@@ -172,26 +172,26 @@ def messages_received(endpoint: str) -> int:
     url = f"http://{endpoint.removeprefix('http://')}/metrics"
     with urllib.request.urlopen(url, timeout=10) as response:
         lines = response.read().decode().splitlines()
-    own = (line for line in lines if line.startswith("grpc_server_msg_received_total"))
-    return round(sum(float(line.rpartition(" ")[2]) for line in own))
+    counters = (line for line in lines if line.startswith("grpc_server_msg_received_total"))
+    return round(sum(float(line.rpartition(" ")[2]) for line in counters))
 
 
 def measure(command: Sequence[str], instances: int) -> dict[str, Outcome]:
-    """Register everything, and restart the cluster in each way."""
+    """Run each kind of restart on a new cluster with all instances registered."""
     outcomes = {}
-    for way, empty in WAYS.items():
+    for scenario, empty in RESTARTS.items():
         with LocalCluster(size=3, binary=etcd_binary()) as cluster:
             cluster.wait_for_leader()
             with Client(cluster.endpoints) as etcd:
                 etcd.put("ready", "")
             fleet = Fleet(command, instances, cluster.endpoints)
             try:
-                if fleet.wait_until_right(time.time(), instances) is None:
+                if fleet.wait_until_converged(time.time(), instances) is None:
                     raise SystemExit(
                         f"the watchers of {command[-1]} did not converge before the restart; "
                         "if the machine is overloaded, lower --instances"
                     )
-                outcomes[way] = restart(cluster, fleet, instances, empty=empty)
+                outcomes[scenario] = restart(cluster, fleet, instances, empty=empty)
             finally:
                 fleet.close()
     return outcomes
@@ -201,13 +201,13 @@ def table(measured: Mapping[str, Mapping[str, Outcome]]) -> Table:
     """Tabulate each implementation's recovery from each kind of restart."""
     rows = [
         (
-            f"Restart {way}",
+            f"Restart {scenario}",
             client,
-            _converged(outcomes[way]),
-            f"{outcomes[way].most_empty:,}",
-            f"{outcomes[way].requests:,}",
+            _converged(outcomes[scenario]),
+            f"{outcomes[scenario].most_empty:,}",
+            f"{outcomes[scenario].requests:,}",
         )
-        for way in WAYS
+        for scenario in RESTARTS
         for client, outcomes in measured.items()
     ]
     header = ("Scenario", "Client", "Converged after", "Peak empty watchers", "Messages to etcd")
@@ -219,7 +219,7 @@ def table(measured: Mapping[str, Mapping[str, Outcome]]) -> Table:
 
 
 def _converged(outcome: Outcome) -> str:
-    return f"{outcome.seconds:.1f} s" if outcome.seconds else f"over {PATIENCE_SECONDS:g} s"
+    return f"{outcome.seconds:.1f} s" if outcome.seconds else f"over {TIMEOUT_SECONDS:g} s"
 
 
 def summary(measured: Mapping[str, Mapping[str, Outcome]], etcd_version: str) -> str:
@@ -227,7 +227,7 @@ def summary(measured: Mapping[str, Mapping[str, Outcome]], etcd_version: str) ->
     ranges = []
     for client, outcomes in measured.items():
         seconds = [each.seconds for each in outcomes.values()]
-        took = f"over {PATIENCE_SECONDS:g}" if None in seconds else report.span(seconds, ".1f")
+        took = f"over {TIMEOUT_SECONDS:g}" if None in seconds else report.span(seconds, ".1f")
         ranges.append(f"{took} s with `{client}`")
     return (
         f"After a full restart of a real etcd {etcd_version} cluster, service discovery converges "
@@ -247,12 +247,12 @@ def blocks(
 
 def draw(path: Path, measured: Mapping[str, Mapping[str, Outcome]]) -> Path:
     """Chart the number of up-to-date watchers over time, for each kind of restart."""
-    figure, rows = plots.grid(len(WAYS), 1, 320)
+    figure, rows = plots.grid(len(RESTARTS), 1, 320)
     legend = dict(zip(measured, (BLUE, ORANGE), strict=True))
-    for way, (plot,) in zip(WAYS, rows, strict=True):
-        plot.set_title(f"Restart {way}")
+    for scenario, (plot,) in zip(RESTARTS, rows, strict=True):
+        plot.set_title(f"Restart {scenario}")
         for kind, outcomes in measured.items():
-            plot.plot(*zip(*outcomes[way].curve, strict=True), color=legend[kind], linewidth=2)
+            plot.plot(*zip(*outcomes[scenario].curve, strict=True), color=legend[kind], linewidth=2)
         plot.axvspan(plot.dataLim.xmin, 0, color=FAULT, linewidth=0)
         plot.margins(x=0)
         plot.xaxis.set_major_formatter("{x:g} s")
@@ -262,25 +262,34 @@ def draw(path: Path, measured: Mapping[str, Mapping[str, Outcome]]) -> Path:
     return plots.save(figure, path)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+def main(argv: Sequence[str] | None = None) -> None:
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.registry", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument(
-        "--instances", type=int, default=1000, help="number of instances, and of watchers"
+        "--instances", type=int, default=1000, help="number of instances and of watchers"
     )
     parser.add_argument(
         "--write-docs", action="store_true", help="update docs/benchmarks/fleet.md and its chart"
     )
-    options = parser.parse_args()
+    options = parser.parse_args(argv)
+    if options.instances < SERVICES or options.instances % SERVICES:
+        parser.error(
+            f"--instances must be a positive multiple of {SERVICES}; got {options.instances}"
+        )
     commands = {
-        "etcd-pinwheel": [sys.executable, "-m", "benchmarks.registry.ours"],
-        PYTHON_ETCD3.requirements[0]: [str(interpreter(PYTHON_ETCD3)), str(HERE / "by_hand.py")],
+        "etcd-pinwheel": [sys.executable, "-m", "benchmarks.registry.pinwheel_worker"],
+        PYTHON_ETCD3.requirements[0]: [
+            str(interpreter(PYTHON_ETCD3)),
+            str(HERE / "etcd3_worker.py"),
+        ],
     }
     facts = report.machine_with_etcd() | {"instances": f"{options.instances:,}"}
     measured = {kind: measure(command, options.instances) for kind, command in commands.items()}
     console = report.console()
     report.show(console, [table(measured)])
     results = {
-        client: {way: asdict(outcome) for way, outcome in outcomes.items()}
+        client: {scenario: asdict(outcome) for scenario, outcome in outcomes.items()}
         for client, outcomes in measured.items()
     }
     console.print(f"results: {report.save_json('registry', {'machine': facts, **results})}")

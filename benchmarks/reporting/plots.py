@@ -27,7 +27,7 @@ FAULT: Final = "#dbe2ea"
 WIDTH: Final = 750.0
 """The width of a page's text column."""
 STEP_SECONDS: Final = 0.5
-SHORTER: Final = {
+MINIFY_RULES: Final = {
     r"(\d\.\d)\d+(?=[^<>]*>)": r"\1",  # coordinates, but not numbers in text, to 0.1 pixels
     r'<g id="[^"]*"': "<g",
     r"<g>\s*<g/>\s*</g>": "",  # empty tick marks
@@ -85,7 +85,7 @@ def grid(
 def head(figure: Figure, title: str, legend: Mapping[str, str]) -> None:
     """Add a title, and a legend to its right."""
     figure.suptitle(title, x=0.01, ha="left")
-    patches = [Patch(color=color, label=words) for words, color in legend.items()]
+    patches = [Patch(color=color, label=label) for label, color in legend.items()]
     figure.legend(handles=patches, loc="outside upper right", ncols=len(patches))
 
 
@@ -116,7 +116,7 @@ def show_bad_calls(plot: Axes, calls: Sequence[Call], seconds: float) -> None:
         edges = [STEP_SECONDS * at for at in changes]
         plot.stairs([shares[at] for at in changes[:-1]], edges, fill=True, color=color)
     plot.set_ylim(0, 100)
-    plot.set_yticks([0, 50, 100], ["0 %", "50 %", "100 %"])
+    plot.set_yticks([0, 50, 100], ["0%", "50%", "100%"])
 
 
 def _share(count: int, calls: Sequence[Call]) -> float:
@@ -126,11 +126,11 @@ def _share(count: int, calls: Sequence[Call]) -> float:
 def save(figure: Figure, path: Path) -> Path:
     """Write a figure as minified SVG, and return its path."""
     drawn = StringIO()
-    nothing = dict.fromkeys(("Creator", "Date", "Format", "Type"))
-    figure.savefig(drawn, format="svg", metadata=nothing)
+    no_metadata = dict.fromkeys(("Creator", "Date", "Format", "Type"))
+    figure.savefig(drawn, format="svg", metadata=no_metadata)
     text = drawn.getvalue()
-    for seen, kept in SHORTER.items():
-        text = re.sub(seen, kept, text)
+    for pattern, replacement in MINIFY_RULES.items():
+        text = re.sub(pattern, replacement, text)
     text = POLYLINE.sub(_relative, text)
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text.replace('pt"', '"', 2).strip() + "\n", "utf-8")

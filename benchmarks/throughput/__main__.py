@@ -12,7 +12,7 @@ from rich.console import Console
 from rich.progress import Progress
 
 from benchmarks import pages, report
-from benchmarks.throughput import hand_over, overhead, page, servers, tables
+from benchmarks.throughput import overhead, page, servers, tables, thread_switch
 from benchmarks.throughput.contenders import BARE_AIO, DEFAULT_POLICY, GO, TASKS, THREADS, WIRE
 from benchmarks.throughput.run import Bench, Plan
 from benchmarks.throughput.turn import Turn, Turns
@@ -29,14 +29,19 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, help="measurements per client and workload")
     parser.add_argument("--seconds", type=float, help="duration of each measurement")
     parser.add_argument("--callers", type=int, nargs="+", help="numbers of concurrent callers")
-    parser.add_argument("--servers", nargs="+", choices=[servers.ETCD, servers.OURS])
-    parser.add_argument("--runtimes", nargs="+", choices=[THREADS.name, TASKS.name])
+    parser.add_argument(
+        "--servers", nargs="+", choices=[servers.ETCD, servers.BUNDLED], help="servers to measure"
+    )
+    parser.add_argument(
+        "--runtimes", nargs="+", choices=[THREADS.name, TASKS.name], help="client APIs to measure"
+    )
     parser.add_argument(
         "--policies",
         nargs="+",
         choices=list(BUILT_IN),
         default=["round_robin", DEFAULT_POLICY],
-        help="balancers to measure; the first one also runs over the grpcio transport",
+        metavar="NAME",
+        help=f"balancers to measure ({', '.join(BUILT_IN)}); the first also runs over grpcio",
     )
     parser.add_argument("--no-peers", action="store_true", help="skip third-party clients")
     parser.add_argument(
@@ -74,10 +79,10 @@ def plan_of(options: argparse.Namespace) -> Plan:
     runtimes = {
         runtime.name: replace(
             runtime,
-            ours=runtime.ours.under(first),
+            pinwheel=runtime.pinwheel.under(first),
             variants=(
-                *(runtime.ours.under(policy) for policy in others),
-                runtime.ours.under(first, "grpcio"),
+                *(runtime.pinwheel.under(policy) for policy in others),
+                runtime.pinwheel.under(first, "grpcio"),
             ),
             others=() if options.no_peers else runtime.others,
         )
@@ -103,15 +108,15 @@ def main(argv: Sequence[str] | None = None) -> int:
     picks = overhead.picks_us(plan.rounds) if plan.runtimes else {}
     if plan.runtimes:
         sections = [
-            *lay_out(turns, plan, bench),
+            *all_tables(turns, plan, bench),
             overhead.picks_table(picks),
-            hand_over.table(plan.callers, plan.rounds),
+            thread_switch.table(plan.callers, plan.rounds),
         ]
     else:
         sections = [tables.servers_table(turns, plan, WIRE)]
     report.show(console, sections)
     console.print("; ".join(f"{name}: {value}" for name, value in facts.items()))
-    for what, why in bench.left_out.items():
+    for what, why in bench.skipped.items():
         console.print(f"skipped: {what}: {why}")
     for turn in taken:
         if not turn.valid:
@@ -120,19 +125,19 @@ def main(argv: Sequence[str] | None = None) -> int:
     results = {
         "machine": facts,
         "releases": bench.releases,
-        "left out": bench.left_out,
+        "left out": bench.skipped,
         "picks_us": picks,
         "turns": [asdict(turn) for turn in taken],
     }
     console.print(f"results: {report.save_json('throughput', results)}")
-    if options.write_docs and bench.left_out:
+    if options.write_docs and bench.skipped:
         console.print("the pages were not updated because a client or server was skipped")
     elif options.write_docs:
         if plan.runtimes:
             console.print(f"chart: {page.draw(pages.PAGES / 'client.svg', turns, plan)}")
             console.print(f"page: {pages.write_blocks('client', page.client(turns, plan, facts))}")
         console.print(f"page: {pages.write_blocks('server', page.server(turns, plan, facts))}")
-    return 1 if bench.left_out else 0
+    return 1 if bench.skipped else 0
 
 
 def measure(plan: Plan, console: Console) -> tuple[Bench, list[Turn]]:
@@ -155,7 +160,7 @@ def background_load(turns: Sequence[Turn]) -> str:
     return f"{median(busy):.2f} (median), {busy[len(busy) * 9 // 10]:.2f} (p90)"
 
 
-def lay_out(turns: Turns, plan: Plan, bench: Bench) -> list[Table]:
+def all_tables(turns: Turns, plan: Plan, bench: Bench) -> list[Table]:
     """Return all client and server tables, for the terminal."""
     clients = [
         table

@@ -26,11 +26,11 @@ from etcd_pinwheel import AsyncClient, Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 OPERATIONS: Final = ("put", "get", "delete")
-"""In this order, so that gets and deletions find their keys."""
+"""The order matters: gets and deletes need the keys that the puts created."""
 CLIENTS: Final = ("Client", "AsyncClient")
 GOROUTINES: Final = 32
 LOOP_SHARE: Final = 50
-"""A loop gets this many times fewer keys than a bulk call, so that both take similar time."""
+"""A loop gets ``1 / LOOP_SHARE`` of the keys of a bulk call, so that both take similar time."""
 TIMEOUT_SECONDS: Final = 30.0
 MIN_SPEEDUP: Final = 15.0
 MAX_CPU_RATIO: Final = 0.5
@@ -196,7 +196,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     )
     parser.add_argument("--rounds", type=int, default=7, help="measurements per contender")
     parser.add_argument("--keys", type=int, default=50_000, help="keys per bulk call")
-    parser.add_argument("--seconds", type=float, default=0.6, help="duration of clientv3's turns")
+    parser.add_argument(
+        "--seconds", type=float, default=0.6, help="duration of each clientv3 measurement"
+    )
     parser.add_argument(
         "--write-docs", action="store_true", help="update docs/benchmarks/client.md"
     )

@@ -1,4 +1,4 @@
-// The worker of worker.py with Go's own client: the same turns, keys and answers.
+// The Go clientv3 counterpart of worker.py, with the same protocol, keys and values.
 //
 // Usage: clientv3 HOST:PORT
 package main
@@ -58,12 +58,12 @@ func call(etcd *clientv3.Client, operation, key string) error {
 	}
 	found, err := etcd.Get(ctx, key)
 	if err == nil && (len(found.Kvs) != 1 || string(found.Kvs[0].Value) != value) {
-		return fmt.Errorf("%q has another value", key)
+		return fmt.Errorf("%q has an unexpected value", key)
 	}
 	return err
 }
 
-// take lets goroutines call as fast as they can, until the turn's time is up or a call fails.
+// take sends requests from goroutines as fast as possible, until time is up or a request fails.
 func take(etcd *clientv3.Client, t turn) (result tally) {
 	var (
 		over    atomic.Bool
@@ -112,10 +112,10 @@ func main() {
 		log.Fatal(err)
 	}
 	defer etcd.Close()
-	turns, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	turns, responses := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	releases := map[string]string{"clientv3": version.Version, "grpc-go": grpc.Version, "go": runtime.Version()}
-	err = answers.Encode(map[string]any{"releases": releases})
+	err = responses.Encode(map[string]any{"releases": releases})
 	for t := (turn{}); err == nil && turns.Decode(&t) == nil; {
-		err = answers.Encode(take(etcd, t))
+		err = responses.Encode(take(etcd, t))
 	}
 }

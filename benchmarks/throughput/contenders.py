@@ -20,7 +20,7 @@ from benchmarks.report import ROOT
 
 WORKER = Path(__file__).with_name("worker.py")
 DEFAULT_POLICY = "health_aware"
-PATIENCE_SECONDS = 30.0
+GRACE_SECONDS = 30.0
 """Grace period after a measurement before a worker counts as hung."""
 
 
@@ -33,7 +33,7 @@ class Contender:
     title: str
     """The name in tables."""
     peer: Peer | None = None
-    """Another project's client, which has its own environment."""
+    """A third-party client, which has a separate environment."""
 
     def under(self, policy: str, transport: str = "http2") -> Contender:
         """Return this etcd-pinwheel client with another policy and transport."""
@@ -49,14 +49,14 @@ class Contender:
             return [str(peers.go_program(WORKER.with_name("clientv3.go"))), target]
         python = peers.interpreter(self.peer) if self.peer else Path(sys.executable)
         # Without -P, the modules next to worker.py would shadow the libraries it imports
-        name, *how = self.name.split(":")
-        return [str(python), "-P", str(WORKER), name, target, *how]
+        name, *settings = self.name.split(":")
+        return [str(python), "-P", str(WORKER), name, target, *settings]
 
 
 BARE = Contender("bare", "grpcio stub")
-OURS = Contender("pinwheel", "Client").under("round_robin")
+PINWHEEL = Contender("pinwheel", "Client").under("round_robin")
 BARE_AIO = Contender("bare-aio", "grpc.aio stub")
-OURS_AIO = Contender("pinwheel-aio", "AsyncClient").under("round_robin")
+PINWHEEL_AIO = Contender("pinwheel-aio", "AsyncClient").under("round_robin")
 WIRE = Contender("wire", "raw-frame generator")
 GO = Contender("clientv3", f"Go clientv3 {BUILT['3.7']}")
 """etcd's official client. Its callers are goroutines, so both runtimes are compared with it."""
@@ -72,34 +72,34 @@ class Runtime:
     """Clients that use threads, or asyncio, and are compared with the same bare stub."""
 
     name: str
-    floor: Contender
-    ours: Contender
+    bare: Contender
+    pinwheel: Contender
     others: tuple[Contender, ...]
     variants: tuple[Contender, ...] = ()
     """etcd-pinwheel with other policies or transports."""
 
     @property
     def contenders(self) -> tuple[Contender, ...]:
-        return (self.floor, self.ours, *self.variants, *self.others)
+        return (self.bare, self.pinwheel, *self.variants, *self.others)
 
     @property
     def default(self) -> Contender:
         """etcd-pinwheel with its default policy and transport."""
-        return self.ours.under(DEFAULT_POLICY)
+        return self.pinwheel.under(DEFAULT_POLICY)
 
 
 THREADS = Runtime(
     "threads",
-    floor=BARE,
-    ours=OURS,
-    variants=(OURS.under("health_aware"), OURS.under("round_robin", "grpcio")),
+    bare=BARE,
+    pinwheel=PINWHEEL,
+    variants=(PINWHEEL.under("health_aware"), PINWHEEL.under("round_robin", "grpcio")),
     others=(third_party("python-etcd3", peers.PYTHON_ETCD3),),
 )
 TASKS = Runtime(
     "asyncio",
-    floor=BARE_AIO,
-    ours=OURS_AIO,
-    variants=(OURS_AIO.under("health_aware"), OURS_AIO.under("round_robin", "grpcio")),
+    bare=BARE_AIO,
+    pinwheel=PINWHEEL_AIO,
+    variants=(PINWHEEL_AIO.under("health_aware"), PINWHEEL_AIO.under("round_robin", "grpcio")),
     others=(
         third_party("aetcd", peers.AETCD),
         third_party("etcd3aio", peers.ETCD3AIO),
@@ -130,12 +130,12 @@ class Worker:
             self._process.stdin.flush()
         except OSError as error:
             raise self._failed() from error
-        return self.answer(seconds)
+        return self.receive(seconds)
 
-    def answer(self, seconds: float) -> dict[str, Any]:
+    def receive(self, seconds: float) -> dict[str, Any]:
         """Return the worker's next message. A worker that hangs is killed."""
         assert self._process.stdout is not None
-        watchdog = threading.Timer(seconds + PATIENCE_SECONDS, self._process.kill)
+        watchdog = threading.Timer(seconds + GRACE_SECONDS, self._process.kill)
         watchdog.start()
         try:
             line = self._process.stdout.readline()
@@ -149,8 +149,8 @@ class Worker:
     def _failed(self) -> WorkerFailed:
         self._process.kill()
         self._process.wait()
-        said = self._errors.read_text(errors="replace").strip().splitlines()
-        return WorkerFailed(f"{self.contender.name}: {said[-1] if said else 'died or hung'}")
+        lines = self._errors.read_text(errors="replace").strip().splitlines()
+        return WorkerFailed(f"{self.contender.name}: {lines[-1] if lines else 'died or hung'}")
 
 
 @contextmanager
@@ -168,7 +168,7 @@ def working(contender: Contender, target: str) -> Iterator[Worker]:
         )
         try:
             worker = Worker(contender, process, Path(errors.name))
-            worker.releases = worker.answer(PATIENCE_SECONDS)["releases"]
+            worker.releases = worker.receive(GRACE_SECONDS)["releases"]
             yield worker
         finally:
             stop(process)

@@ -1,4 +1,4 @@
-"""CPU time that the client's own layers add to a request, measured over an instant stub.
+"""Measure the CPU time that the client's layers add to a request, using an instant stub.
 
 ``benchmarks.throughput`` measures whole requests and is sensitive to other load on the machine.
 This benchmark uses no network and is stable on a busy machine. Run it before and after a change to
@@ -7,6 +7,7 @@ the request path: ``python -m benchmarks.throughput.overhead``.
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 import time
 import weakref
@@ -47,13 +48,13 @@ from etcd_pinwheel.protos.rpcs import KV_PUT, KV_RANGE
 KEY = KEYS[0]
 CALLS = 2_000
 REPEATS = 5
-"""The fastest repeat counts, since other programs can only slow it down."""
+"""Only the fastest repeat counts, because other processes can only slow one down."""
 ROUNDS = 20
 """Enough rounds that each case is measured at least once while the machine is idle."""
 
 HEADER = ResponseHeader(cluster_id=2**63, member_id=2**62, revision=123_456, raft_term=2)
 STORED = KeyValue(key=KEY, value=VALUE, create_revision=7, mod_revision=123_456, version=9)
-REPLIES = {
+RESPONSES = {
     KV_PUT.path: PutResponse(header=HEADER).SerializeToString(),
     KV_RANGE.path: RangeResponse(header=HEADER, kvs=[STORED], count=1).SerializeToString(),
 }
@@ -64,7 +65,7 @@ class InstantConnection:
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         parse = rpc.reply.FromString
-        reply = REPLIES.get(rpc.path, b"")  # balancer probes get an empty response
+        reply = RESPONSES.get(rpc.path, b"")  # balancer probes get an empty response
 
         def call(request: Any, timeout: float | None, metadata: Any, hedge: Any = None) -> Any:
             request.SerializeToString()
@@ -77,10 +78,10 @@ class InstantAioConnection(InstantConnection):
     """The instant stub for asyncio."""
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-        answer = super().unary(rpc)
+        respond = super().unary(rpc)
 
         async def call(*request: Any) -> Any:
-            return answer(*request)
+            return respond(*request)
 
         return call
 
@@ -188,8 +189,8 @@ def measure() -> list[tuple[str, float, float]]:
 def fastest(rounds: list[list[tuple[str, float, float]]]) -> list[tuple[str, float, float]]:
     """Return the minimum of each result over the rounds."""
     return [
-        (names[0], min(bare), min(ours))
-        for names, bare, ours in (zip(*rows, strict=True) for rows in zip(*rounds, strict=True))
+        (names[0], min(bare), min(total))
+        for names, bare, total in (zip(*rows, strict=True) for rows in zip(*rounds, strict=True))
     ]
 
 
@@ -197,7 +198,10 @@ def overhead_table(rows: list[tuple[str, float, float]]) -> Table:
     return Table(
         "Client overhead per request (µs of CPU time)",
         ("Request", "Serialization only", "With the client", "Overhead"),
-        [(name, f"{bare:.1f}", f"{ours:.1f}", f"{ours - bare:.1f}") for name, bare, ours in rows],
+        [
+            (name, f"{bare:.1f}", f"{total:.1f}", f"{total - bare:.1f}")
+            for name, bare, total in rows
+        ],
     )
 
 
@@ -224,10 +228,10 @@ def pick_us(policy: str) -> float:
 
 def picks_us(rounds: int = ROUNDS) -> dict[str, float]:
     """Return the cost of a pick with each policy: the minimum over all rounds."""
-    least = dict.fromkeys(BUILT_IN, inf)
+    minimums = dict.fromkeys(BUILT_IN, inf)
     for _ in range(rounds):
-        least = {policy: min(before, pick_us(policy)) for policy, before in least.items()}
-    return least
+        minimums = {policy: min(before, pick_us(policy)) for policy, before in minimums.items()}
+    return minimums
 
 
 def picks_table(picks: Mapping[str, float]) -> Table:
@@ -239,6 +243,9 @@ def picks_table(picks: Mapping[str, float]) -> Table:
 
 
 def main() -> None:
+    argparse.ArgumentParser(
+        prog="python -m benchmarks.throughput.overhead", description=(__doc__ or "").splitlines()[0]
+    ).parse_args()
     rounds = [[*measure(), *asyncio.run(measure_aio())] for _ in range(ROUNDS)]
     report.show(report.console(), [overhead_table(fastest(rounds)), picks_table(picks_us())])
 

@@ -29,7 +29,7 @@ from etcd_pinwheel.server_stub.local import LocalMemberError
 
 CLIENTS, SERVERS = "clients", "servers"
 """The two comparisons: clients on the same server, and servers under the same load."""
-CROWD = 128
+MAX_CALLERS = 128
 """The number of callers for the comparison of servers."""
 
 
@@ -41,9 +41,9 @@ class Plan:
     seconds: float
     """The duration of one measurement."""
     warm_up_seconds: float
-    callers: Sequence[int] = (1, 32, CROWD)
+    callers: Sequence[int] = (1, 32, MAX_CALLERS)
     operations: Sequence[str] = ("put", "get")
-    servers: Sequence[str] = (servers.ETCD, servers.OURS)
+    servers: Sequence[str] = (servers.ETCD, servers.BUNDLED)
     runtimes: Sequence[Runtime] = (THREADS, TASKS)
     has_go: bool = True
 
@@ -63,13 +63,13 @@ class Plan:
             for contender in rotated(self.contenders, number):
                 yield Cell(CLIENTS, server, contender.name, operation, callers)
         for operation in (*self.operations, "echo"):
-            yield from self.crowds(operation)
+            yield from self.server_cells(operation)
 
-    def crowds(self, operation: str) -> Iterator[Cell]:
+    def server_cells(self, operation: str) -> Iterator[Cell]:
         """Yield the turns that compare servers under the same load, back to back."""
         for load in (WIRE, BARE_AIO):
             for server in (ECHO,) if operation == "echo" else self.servers:
-                yield Cell(SERVERS, server, load.name, operation, CROWD)
+                yield Cell(SERVERS, server, load.name, operation, MAX_CALLERS)
 
     @property
     def turns(self) -> int:
@@ -82,7 +82,7 @@ class Bench:
 
     servers: dict[str, Server] = field(default_factory=dict)
     workers: dict[tuple[str, str], Worker] = field(default_factory=dict)
-    left_out: dict[str, str] = field(default_factory=dict)
+    skipped: dict[str, str] = field(default_factory=dict)
     """The skipped clients and servers, with the reasons."""
 
     def start(self, plan: Plan, stack: ExitStack) -> None:
@@ -91,21 +91,21 @@ class Bench:
             try:
                 server = stack.enter_context(servers.START[name]())
             except (OSError, ValueError, LocalMemberError) as error:
-                self.left_out[name] = str(error).strip() or repr(error)
+                self.skipped[name] = str(error).strip() or repr(error)
                 continue
             self.servers[name] = server
             clients = (BARE_AIO,) if server.name == ECHO else plan.contenders
             for contender in (*clients, WIRE):
                 self._start_worker(contender, server, stack)
             if server.name != ECHO:
-                # One put of every key, so that gets find something.
+                # Put every key once, so that gets find them.
                 self.workers[server.name, WIRE.name].turn("put", len(KEYS), 0.0)
 
     def _start_worker(self, contender: Contender, server: Server, stack: ExitStack) -> None:
         try:
             worker = stack.enter_context(working(contender, server.target))
         except (PeerUnavailable, WorkerFailed) as error:
-            self.left_out[f"{contender.name} on {server.name}"] = str(error)
+            self.skipped[f"{contender.name} on {server.name}"] = str(error)
         else:
             self.workers[server.name, contender.name] = worker
 
@@ -131,7 +131,7 @@ class Bench:
             machine_cpu = servers.machine_cpu_seconds() - machine_began
             server_cpu = server.cpu_seconds() - server_began
         except WorkerFailed as error:
-            self.left_out[f"{cell.contender} on {cell.server}"] = str(error)
+            self.skipped[f"{cell.contender} on {cell.server}"] = str(error)
             del self.workers[cell.server, cell.contender]
             return None
         return Turn(

@@ -15,7 +15,7 @@ from benchmarks.report import ROOT
 from benchmarks.throughput.contenders import stop
 from etcd_pinwheel.server_stub.local import LocalMember
 
-ETCD, OURS, ECHO = "etcd", "etcd-pinwheel", "grpc.aio echo"
+ETCD, BUNDLED, ECHO = "etcd", "etcd-pinwheel", "grpc.aio echo"
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,10 +47,10 @@ def etcd() -> Iterator[Server]:
 
 
 @contextmanager
-def ours() -> Iterator[Server]:
+def bundled() -> Iterator[Server]:
     """Run a single member of the bundled server."""
     with LocalMember() as member:
-        yield Server(OURS, member.endpoint, psutil.Process(member.pid))
+        yield Server(BUNDLED, member.endpoint, psutil.Process(member.pid))
 
 
 @contextmanager
@@ -73,6 +73,6 @@ def echo() -> Iterator[Server]:
 
 START: dict[str, Callable[[], AbstractContextManager[Server]]] = {
     ETCD: etcd,
-    OURS: ours,
+    BUNDLED: bundled,
     ECHO: echo,
 }

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from benchmarks.report import counted, number
 from benchmarks.throughput.contenders import DEFAULT_POLICY, GO, Contender
-from benchmarks.throughput.run import CLIENTS, CROWD, SERVERS, Plan
-from benchmarks.throughput.servers import ECHO, ETCD, OURS
+from benchmarks.throughput.run import CLIENTS, MAX_CALLERS, SERVERS, Plan
+from benchmarks.throughput.servers import BUNDLED, ECHO, ETCD
 from benchmarks.throughput.turn import Cell, Quantity, Turn, Turns
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
@@ -67,7 +67,7 @@ def client_tables(turns: Turns, server: str, plan: Plan) -> list[Table]:
             ),
         ]
         for runtime in plan.runtimes
-        for other in (*runtime.others, runtime.floor, *((GO,) if plan.has_go else ()))
+        for other in (*runtime.others, runtime.bare, *((GO,) if plan.has_go else ()))
     ]
     return [
         Table(
@@ -86,7 +86,7 @@ def client_tables(turns: Turns, server: str, plan: Plan) -> list[Table]:
 
 def _clients(plan: Plan) -> Iterator[tuple[str, Contender]]:
     for runtime in plan.runtimes:
-        for client in (runtime.ours, *runtime.variants, *runtime.others, runtime.floor):
+        for client in (runtime.pinwheel, *runtime.variants, *runtime.others, runtime.bare):
             yield f"{runtime.name}: {client.title}", client
     if plan.has_go:
         yield f"goroutines: {GO.title}", GO
@@ -96,17 +96,17 @@ def servers_table(turns: Turns, plan: Plan, load: Contender) -> Table:
     """Tabulate single-member throughput under one load generator."""
     rows = []
     for server, operation in (
-        *((server, operation) for operation in plan.operations for server in (ETCD, OURS)),
+        *((server, operation) for operation in plan.operations for server in (ETCD, BUNDLED)),
         (ECHO, "echo"),
     ):
-        cell = Cell(SERVERS, server, load.name, operation, CROWD)
-        ratio = turns.ratio(cell, Cell(SERVERS, ETCD, load.name, operation, CROWD), rate)
+        cell = Cell(SERVERS, server, load.name, operation, MAX_CALLERS)
+        ratio = turns.ratio(cell, Cell(SERVERS, ETCD, load.name, operation, MAX_CALLERS), rate)
         rows.append(
             [
-                {OURS: "Bundled", ECHO: "grpc.aio server"}.get(server, server),
+                {BUNDLED: "Bundled", ECHO: "grpc.aio server"}.get(server, server),
                 "empty RPC" if server == ECHO else operation,
                 number(turns.median(cell, rate), ",.0f"),
-                number(ratio, ".0%") if server == OURS else "",
+                number(ratio, ".0%") if server == BUNDLED else "",
                 number(turns.median(cell, server_cpu), ".0f"),
                 number(turns.median(cell, load_share), ".2f"),
             ]
@@ -123,4 +123,4 @@ def servers_table(turns: Turns, plan: Plan, load: Contender) -> Table:
         f"Medians of {counted(plan.rounds, 'round')}. The grpc.aio server does no work and shows "
         "the limit of a server built on grpcio."
     )
-    return Table(f"Single member, {CROWD} callers, {load.title}", header, rows, note)
+    return Table(f"Single member, {MAX_CALLERS} callers, {load.title}", header, rows, note)

@@ -37,7 +37,7 @@ Turn = dict[str, float]
 """CPU time per request in microseconds, by variant."""
 
 
-class Discarding(SpanExporter):
+class DiscardingExporter(SpanExporter):
     """Exporter that drops spans, because exporting is not part of the client's cost."""
 
     def export(self, spans: Sequence[ReadableSpan]) -> SpanExportResult:
@@ -45,9 +45,9 @@ class Discarding(SpanExporter):
 
 
 def provider(sampler: Sampler) -> TracerProvider:
-    made = TracerProvider(sampler, shutdown_on_exit=False)
-    made.add_span_processor(BatchSpanProcessor(Discarding()))
-    return made
+    tracer_provider = TracerProvider(sampler, shutdown_on_exit=False)
+    tracer_provider.add_span_processor(BatchSpanProcessor(DiscardingExporter()))
+    return tracer_provider
 
 
 VARIANTS: Final[Mapping[str, Mapping[str, Any]]] = {
@@ -139,8 +139,11 @@ def main(argv: Sequence[str] | None = None) -> None:
         with Client(member.endpoint) as etcd:
             for key in KEYS:
                 etcd.put(key, VALUE)
-        how = member.endpoint, options.rounds, options.calls
-        measured = {"Client": with_threads(*how), "AsyncClient": asyncio.run(with_asyncio(*how))}
+        arguments = member.endpoint, options.rounds, options.calls
+        measured = {
+            "Client": with_threads(*arguments),
+            "AsyncClient": asyncio.run(with_asyncio(*arguments)),
+        }
     found = table(measured)
     console = report.console()
     report.show(console, [found])

@@ -102,7 +102,7 @@ OPERATIONS = {
 }
 
 
-class Unexpected(Exception):
+class UnexpectedResponse(Exception):
     """The server sent something that this load generator does not support."""
 
 
@@ -141,7 +141,7 @@ class Connection:
     """One connection, with a constant number of calls in flight until the turn is over."""
 
     def __init__(
-        self, target: str, operation: str, callers: range, callers_in_all: int, token: str = ""
+        self, target: str, operation: str, callers: range, total_callers: int, token: str = ""
     ) -> None:
         host, _, port = target.rpartition(":")
         self.socket = socket.create_connection((host, int(port)), timeout=5.0)
@@ -154,7 +154,7 @@ class Connection:
         self._sent_at: dict[int, float] = {}
         self._min_reply_bytes = OPERATIONS[operation].min_reply_bytes
         messages = requests(operation)
-        self._messages = (messages[key] for key in keys_from(callers.start, callers_in_all))
+        self._messages = (messages[key] for key in keys_from(callers.start, total_callers))
         self._trailers = Trailers()
         self._next_stream = 1
         self._unread = b""
@@ -189,7 +189,7 @@ class Connection:
         """Read from the socket, and send a new request for every response."""
         received = self.socket.recv(1 << 18)
         if not received:
-            raise Unexpected("the server closed the connection")
+            raise UnexpectedResponse("the server closed the connection")
         responses, control = self._read(self._unread + received)
         self.in_flight -= responses
         self.calls += responses
@@ -217,7 +217,7 @@ class Connection:
             elif kind == RST_STREAM and data[at + 9 : after] == NO_ERROR:
                 pass  # follows the response if etcd was too busy to see that the request had ended
             elif kind in (RST_STREAM, GOAWAY):
-                raise Unexpected(f"frame of type {kind}: {data[at + 9 : after]!r}")
+                raise UnexpectedResponse(f"frame of type {kind}: {data[at + 9 : after]!r}")
             at = after
         self._unread = data[at:]
         return responses, control
@@ -225,17 +225,17 @@ class Connection:
     def _headers(self, block: bytes, flags: int) -> bool:
         headers = self._trailers.read(block)
         if not flags & END_HEADERS:
-            raise Unexpected("CONTINUATION frames are not supported")
+            raise UnexpectedResponse("CONTINUATION frames are not supported")
         if not flags & END_STREAM:
             return False
         if headers.get(b"grpc-status") != b"0":
-            raise Unexpected(f"the call failed: {headers}")
+            raise UnexpectedResponse(f"the call failed: {headers}")
         return True
 
     def check(self) -> None:
-        """Raise Unexpected if the responses were too short."""
+        """Raise UnexpectedResponse if the responses were too short."""
         if self.reply_bytes < self.calls * self._min_reply_bytes:
-            raise Unexpected(f"{self.calls} responses in {self.reply_bytes} bytes")
+            raise UnexpectedResponse(f"{self.calls} responses in {self.reply_bytes} bytes")
 
 
 def take_turn(target: str, operation: str, callers: int, seconds: float, token: str = "") -> Tally:
@@ -257,7 +257,7 @@ def take_turn(target: str, operation: str, callers: int, seconds: float, token: 
             pump(selector, connections, began + seconds)
         for connection in connections:
             connection.check()
-    except (Unexpected, OSError) as error:
+    except (UnexpectedResponse, OSError) as error:
         tally.fail(error)
     finally:
         for connection in connections:
@@ -274,7 +274,7 @@ def pump(selector: selectors.BaseSelector, connections: list[Connection], until:
     while any(connection.in_flight for connection in connections):
         ready = selector.select(timeout=5.0)
         if not ready:
-            raise Unexpected("no response within 5 s")
+            raise UnexpectedResponse("no response within 5 s")
         stopping = time.perf_counter() >= until
         for key, _events in ready:
             key.data.stopping = stopping

@@ -33,7 +33,7 @@ KEYS = tuple(b"benchmark/throughput/%04d" % number for number in range(1000))
 VALUE = b"v" * 64
 DEADLINE_SECONDS = 5.0
 """The timeout of every request, if the client supports deadlines."""
-FAILURES_ALLOWED = 20
+MAX_FAILURES = 20
 """A turn with more failures is stopped, since it measures nothing."""
 
 Operation = Callable[[bytes], Any]
@@ -60,7 +60,7 @@ class Tally:
     def fail(self, error: BaseException | str) -> None:
         self.failed += 1
         self.error = self.error or (error if isinstance(error, str) else repr(error))
-        self.over = self.over or self.failed > FAILURES_ALLOWED
+        self.over = self.over or self.failed > MAX_FAILURES
 
 
 def keys_from(caller: int, callers: int) -> Iterator[bytes]:
@@ -104,8 +104,8 @@ def pinwheel(
 ) -> Iterator[Operations]:
     from etcd_pinwheel import Client
 
-    how: Any = {"balancer": policy, "transport": transport}
-    with Client([target], timeout=DEADLINE_SECONDS, **how) as etcd:
+    settings: Any = {"balancer": policy, "transport": transport}
+    with Client([target], timeout=DEADLINE_SECONDS, **settings) as etcd:
 
         def put(key: bytes) -> bytes:
             etcd.put(key, VALUE)
@@ -173,8 +173,8 @@ async def pinwheel_aio(
 ) -> AsyncIterator[Operations]:
     from etcd_pinwheel import AsyncClient
 
-    how: Any = {"balancer": policy, "transport": transport}
-    async with AsyncClient([target], timeout=DEADLINE_SECONDS, **how) as etcd:
+    settings: Any = {"balancer": policy, "transport": transport}
+    async with AsyncClient([target], timeout=DEADLINE_SECONDS, **settings) as etcd:
 
         async def put(key: bytes) -> bytes:
             await etcd.put(key, VALUE)
@@ -273,7 +273,7 @@ def take_turn(operation: Operation, callers: int, seconds: float) -> Tally:
                 break
             try:
                 if operation(key) != VALUE:
-                    tally.fail(f"{key!r} has another value")
+                    tally.fail(f"{key!r} has an unexpected value")
             except Exception as error:
                 tally.fail(error)
             calls += 1
@@ -302,7 +302,7 @@ async def take_turn_aio(operation: Operation, callers: int, seconds: float) -> T
                 break
             try:
                 if await operation(key) != VALUE:
-                    tally.fail(f"{key!r} has another value")
+                    tally.fail(f"{key!r} has an unexpected value")
             except Exception as error:
                 tally.fail(error)
             calls += 1
@@ -336,7 +336,7 @@ def turns() -> Iterator[dict[str, Any]]:
 
 
 def serve(contender: str, *setup: str) -> None:
-    """Take turns on threads until stdin ends."""
+    """Run measurements on threads until stdin closes."""
     with THREADED[contender](*setup) as operations:
         send(ready=True, releases=releases())
         for turn in turns():
@@ -345,7 +345,7 @@ def serve(contender: str, *setup: str) -> None:
 
 
 async def serve_aio(contender: str, *setup: str) -> None:
-    """Take turns on tasks until stdin ends."""
+    """Run measurements on asyncio tasks until stdin closes."""
     loop = asyncio.get_running_loop()
     async with ASYNCIO[contender](*setup) as operations:
         send(ready=True, releases=releases())
@@ -356,9 +356,9 @@ async def serve_aio(contender: str, *setup: str) -> None:
 
 
 def releases() -> dict[str, str]:
-    """Return the releases of grpcio and protobuf, and whether protobuf is pure Python.
+    """Return the versions of grpcio and protobuf, with protobuf's implementation type.
 
-    A client in Rust has neither.
+    The Rust-based client has neither library.
     """
     try:
         from google.protobuf.internal import api_implementation

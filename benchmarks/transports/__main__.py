@@ -15,8 +15,10 @@ from benchmarks.transports import processes, writes
 
 
 def main() -> None:
-    """Measure, print the tables, write the JSON and, if asked, the page."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    """Measure, print the tables, save the results and optionally update the page."""
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.transports", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--runs", type=int, default=5, help="new processes per client")
     parser.add_argument("--repeats", type=int, default=3, help="runs per fault; 0 skips the faults")
     parser.add_argument(

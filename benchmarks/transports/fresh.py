@@ -1,7 +1,7 @@
 """Measure a client's startup time and memory from inside a new interpreter.
 
-It runs as a script by its path, because another client's environment has neither this repository
-nor our package. Usage: ``fresh.py WHAT TRANSPORT ENDPOINT...``; prints one JSON object.
+It runs as a script, because other clients' environments contain neither this repository nor
+etcd-pinwheel. Usage: ``fresh.py MEASURE TRANSPORT ENDPOINT...``. It prints one JSON object.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 WATCHES = 10_000
-AT_ONCE = 500
+BATCH_SIZE = 500
 """Number of watches opened concurrently."""
 
 
@@ -39,7 +39,7 @@ def connections(transport: Any, endpoints: list[str]) -> dict[str, float]:
         while any(each.state.value != "ready" for each in etcd.endpoints.values()):
             etcd.get("k")
             if time.monotonic() > until:
-                raise SystemExit(f"not connected: {etcd.endpoints}")
+                raise SystemExit(f"not all endpoints connected within 10 s: {etcd.endpoints}")
         return {"mb": resident_mb()}
 
 
@@ -54,9 +54,9 @@ def watches(transport: Any, endpoints: list[str]) -> dict[str, float]:
             await etcd.get("k")
             before, cpu = resident_mb(), time.process_time()
             opened = []
-            for first in range(0, WATCHES, AT_ONCE):
-                some = [etcd.watch(f"k/{number}") for number in range(first, first + AT_ONCE)]
-                opened += await asyncio.gather(*(each.__aenter__() for each in some))
+            for first in range(0, WATCHES, BATCH_SIZE):
+                batch = [etcd.watch(f"k/{number}") for number in range(first, first + BATCH_SIZE)]
+                opened += await asyncio.gather(*(each.__aenter__() for each in batch))
             measured = {"mb": resident_mb() - before, "cpu": time.process_time() - cpu}
             await asyncio.gather(*(each.__aexit__(None, None, None) for each in opened))
             return measured
@@ -74,8 +74,8 @@ def resident_mb() -> float:
 MEASURES = {each.__name__: each for each in (first_get, connections, watches)}
 
 if __name__ == "__main__":
-    what, how, *where = sys.argv[1:]
-    found = MEASURES[what](how, where)
+    name, transport_name, *addresses = sys.argv[1:]
+    found = MEASURES[name](transport_name, addresses)
 
     import json
 

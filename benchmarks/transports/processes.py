@@ -19,7 +19,7 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 HTTP2, GRPCIO = "http2", "grpcio"
 PEER: Final = peers.PYTHON_ETCD3
 SCRIPT: Final = Path(__file__).with_name("fresh.py")
-PATIENCE_SECONDS: Final = 120.0
+TIMEOUT_SECONDS: Final = 120.0
 MEASURES: Final = {
     "first_get": (HTTP2, GRPCIO, PEER.name),
     "connections": (HTTP2, GRPCIO),
@@ -27,7 +27,7 @@ MEASURES: Final = {
 }
 
 Measured = Mapping[str, Mapping[str, Sequence[Mapping[str, float]]]]
-"""By measure and client, one result for each run."""
+"""One result per run, by measurement and client."""
 
 
 def run_fresh(what: str, client: str, endpoints: Sequence[str], compiled: str) -> dict[str, float]:
@@ -39,7 +39,7 @@ def run_fresh(what: str, client: str, endpoints: Sequence[str], compiled: str) -
         stdout=subprocess.PIPE,
         text=True,
         env=report.compiling_to(compiled),
-        timeout=PATIENCE_SECONDS,
+        timeout=TIMEOUT_SECONDS,
     )
     found: dict[str, float] = json.loads(done.stdout)
     return found

@@ -1,6 +1,6 @@
 """Compare etcd and this client with ZooKeeper and kazoo, on one machine.
 
-Takes about five minutes. Requires kazoo and Debian's ``zookeeper`` package.
+Takes about five minutes. Requires kazoo and Debian's zookeeper package.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from benchmarks.zookeeper.systems import System, with_etcd, with_zookeeper
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """How one of the systems is started and used."""
+    """The functions that start one system and connect to it."""
 
     serve: Callable[[int], AbstractContextManager[Servers]]
     connect: Callable[[Sequence[str]], AbstractContextManager[System]]

@@ -29,32 +29,36 @@ def measure(system: System) -> dict[str, float]:
     def write() -> None:
         system.put("value")
 
-    def take() -> None:
+    def lock_and_unlock() -> None:
         with system.lock():
             pass
 
-    together(write, CALLERS, WARM_UP_SECONDS)
+    time_per_call_ms(write, CALLERS, WARM_UP_SECONDS)
     calls: dict[str, Callable[[], object]] = {
         "Write": write,
-        "Linearizable read": system.get_latest,
-        "Serializable read": system.get_local,
+        "Linearizable read": system.get_linearizable,
+        "Serializable read": system.get_serializable,
     }
     found = {}
     for name, call in calls.items():
-        found[name] = together(call, 1)
-        found[f"{name}, {CALLERS} threads"] = together(call, CALLERS)
-    found["Lock and unlock"] = together(take, 1)
-    found[f"Lock and unlock, {CONTENDERS} contending threads"] = together(take, CONTENDERS)
-    found[f"Notify {WATCHERS} watchers"] = _notified(system) * 1000
-    found["Enqueue and process a job, 4 workers"] = _jobs(system) * 1000
+        found[name] = time_per_call_ms(call, 1)
+        found[f"{name}, {CALLERS} threads"] = time_per_call_ms(call, CALLERS)
+    found["Lock and unlock"] = time_per_call_ms(lock_and_unlock, 1)
+    found[f"Lock and unlock, {CONTENDERS} contending threads"] = time_per_call_ms(
+        lock_and_unlock, CONTENDERS
+    )
+    found[f"Notify {WATCHERS} watchers"] = _notify_seconds(system) * 1000
+    found["Enqueue and process a job, 4 workers"] = _job_seconds(system) * 1000
     return found
 
 
-def together(call: Callable[[], object], threads: int, seconds: float = TURN_SECONDS) -> float:
+def time_per_call_ms(
+    call: Callable[[], object], threads: int, seconds: float = TURN_SECONDS
+) -> float:
     """Run ``call`` in several threads; return the elapsed milliseconds per completed call."""
     since = time.perf_counter()
 
-    def call_often() -> int:
+    def repeat() -> int:
         calls = 0
         while time.perf_counter() < since + seconds:
             call()
@@ -62,35 +66,35 @@ def together(call: Callable[[], object], threads: int, seconds: float = TURN_SEC
         return calls
 
     with ThreadPoolExecutor(threads) as pool:
-        each_made = [pool.submit(call_often) for _ in range(threads)]
-        calls = sum(each.result() for each in each_made)
+        futures = [pool.submit(repeat) for _ in range(threads)]
+        calls = sum(each.result() for each in futures)
     return (time.perf_counter() - since) / calls * 1000
 
 
-def _notified(system: System) -> float:
-    told: list[str] = []
-    all_told = threading.Event()
+def _notify_seconds(system: System) -> float:
+    received: list[str] = []
+    all_received = threading.Event()
 
-    def tell(value: str) -> None:
-        told.append(value)
-        if told.count(value) == WATCHERS:
-            all_told.set()
+    def on_change(value: str) -> None:
+        received.append(value)
+        if received.count(value) == WATCHERS:
+            all_received.set()
 
     times = []
     with ExitStack() as stack:
         for _ in range(WATCHERS):
-            stack.enter_context(system.watch(tell))
+            stack.enter_context(system.watch(on_change))
         for number in range(CHANGES):
-            all_told.clear()
+            all_received.clear()
             since = time.perf_counter()
             system.put(f"value {number}")
-            if not all_told.wait(30):
+            if not all_received.wait(30):
                 raise SystemExit("a watcher was not notified within 30 s")
             times.append(time.perf_counter() - since)
     return statistics.median(times)
 
 
-def _jobs(system: System) -> float:
+def _job_seconds(system: System) -> float:
     done: list[None] = []
 
     def work() -> None:

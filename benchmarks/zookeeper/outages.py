@@ -10,14 +10,14 @@ from typing import Final
 
 from benchmarks.report import counted
 from benchmarks.steady import SteadyCalls
-from benchmarks.zookeeper.coordination import CALLERS, WARM_UP_SECONDS, together
+from benchmarks.zookeeper.coordination import CALLERS, WARM_UP_SECONDS, time_per_call_ms
 from benchmarks.zookeeper.servers import Servers
-from benchmarks.zookeeper.systems import PATIENCE_SECONDS, System
+from benchmarks.zookeeper.systems import TIMEOUT_SECONDS, System
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 WRITE_EVERY_SECONDS: Final = 0.02
 SETTLE_SECONDS: Final = 2.0
-"""After an outage, for calls that fail late."""
+"""Time to wait after an outage for calls that fail late."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,15 +29,16 @@ class Outage:
     failed: int
     """Failed writes without retries."""
     failed_repeated: int
+    """Failed writes with retries."""
 
 
 Outages = Mapping[str, Sequence[Outage]]
-"""By fault."""
+"""The outages of each run, by fault."""
 
 
 def measure(servers: Servers, system: System, rounds: int) -> Outages:
     """Inject each leader fault ``rounds`` times while writing every 20 ms."""
-    together(lambda: system.put("value"), CALLERS, WARM_UP_SECONDS)
+    time_per_call_ms(lambda: system.put("value"), CALLERS, WARM_UP_SECONDS)
     faults: dict[str, Callable[[], None]] = {
         "Leader killed": servers.kill_leader,
         "Leader frozen": servers.pause_leader,
@@ -51,11 +52,11 @@ def measure(servers: Servers, system: System, rounds: int) -> Outages:
 def _outage(servers: Servers, system: System, fault: Callable[[], None]) -> Outage:
     with (
         SteadyCalls(lambda: system.put("value"), WRITE_EVERY_SECONDS) as writes,
-        SteadyCalls(lambda: system.put_surely("value"), WRITE_EVERY_SECONDS) as repeated,
+        SteadyCalls(lambda: system.put_with_retries("value"), WRITE_EVERY_SECONDS) as repeated,
     ):
-        writes.outage_seconds(time.monotonic(), PATIENCE_SECONDS)
+        writes.outage_seconds(time.monotonic(), TIMEOUT_SECONDS)
         fault()
-        seconds = writes.outage_seconds(time.monotonic(), PATIENCE_SECONDS)
+        seconds = writes.outage_seconds(time.monotonic(), TIMEOUT_SECONDS)
         time.sleep(SETTLE_SECONDS)
     servers.restore()
     return Outage(seconds, writes.failed, repeated.failed)

@@ -1,4 +1,4 @@
-"""Starts servers of both kinds by hand, on loopback ports and in temporary folders."""
+"""Local etcd and ZooKeeper servers, on loopback ports with temporary data directories."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from etcd_pinwheel.server_stub.local.ports import HOST, ReservedPorts
 
 JAR: Final = Path("/usr/share/java/zookeeper.jar")
-"""Of Debian's package ``zookeeper``; it names all others that it needs."""
+"""The JAR of Debian's ``zookeeper`` package. Its manifest lists all dependencies."""
 MAIN: Final = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 DEFAULTS: Final = {"tickTime": 2000, "initLimit": 10, "syncLimit": 5}
-"""Those of the configuration that comes with ZooKeeper."""
+"""The settings of ZooKeeper's sample configuration."""
 START_SECONDS: Final = 60.0
 
 
@@ -33,7 +33,7 @@ def zookeeper_version() -> str:
 
 
 class Servers(Protocol):
-    """One server, or three with a leader."""
+    """A single server, or a three-server cluster with a leader."""
 
     @property
     def endpoints(self) -> Sequence[str]: ...
@@ -45,40 +45,40 @@ class Servers(Protocol):
 
 
 class EtcdServers:
-    """Members of etcd, or of the bundled server."""
+    """A cluster of etcd or of the bundled server."""
 
     def __init__(self, cluster: LocalCluster) -> None:
         self._cluster = cluster
-        self._former: AnyMember | None = None
+        self._faulted: AnyMember | None = None
 
     @property
     def endpoints(self) -> Sequence[str]:
         return self._cluster.endpoints
 
     def kill_leader(self) -> None:
-        self._former = self._cluster.wait_for_leader()
-        self._former.kill()
+        self._faulted = self._cluster.wait_for_leader()
+        self._faulted.kill()
 
     def pause_leader(self) -> None:
-        self._former = self._cluster.wait_for_leader()
-        self._former.pause()
+        self._faulted = self._cluster.wait_for_leader()
+        self._faulted.pause()
 
     def restore(self) -> None:
-        assert self._former is not None
-        self._former.resume()
+        assert self._faulted is not None
+        self._faulted.resume()
         self._cluster.start()
         self._cluster.wait_for_leader()
 
 
 class ZooKeeperServer:
-    """One ZooKeeper server, as its own main class runs it."""
+    """One ZooKeeper server process."""
 
     def __init__(self, folder: Path, port: int, ensemble: Mapping[int, str], number: int) -> None:
         self.port = port
         settings = {**DEFAULTS, "dataDir": folder, "clientPortAddress": HOST, "clientPort": port}
         settings |= {"admin.enableServer": "false", "4lw.commands.whitelist": "srvr"}
         if len(ensemble) > 1:
-            settings |= {f"server.{each}": place for each, place in ensemble.items()}
+            settings |= {f"server.{each}": address for each, address in ensemble.items()}
         (folder / "myid").write_text(str(number))
         self._configuration = folder / "zoo.cfg"
         self._configuration.write_text("".join(f"{k}={v}\n" for k, v in settings.items()))
@@ -103,19 +103,19 @@ class ZooKeeperServer:
             self._process.send_signal(number)
 
     def mode(self) -> str:
-        """Return ``leader``, ``follower`` or ``standalone``; nothing if it does not serve."""
+        """Return ``leader``, ``follower`` or ``standalone``, or "" if the server is not serving."""
         try:
-            with socket.create_connection((HOST, self.port), 1.0) as asked:
-                asked.sendall(b"srvr")
-                answer = b"".join(iter(lambda: asked.recv(4096), b"")).decode()
+            with socket.create_connection((HOST, self.port), 1.0) as connection:
+                connection.sendall(b"srvr")
+                response = b"".join(iter(lambda: connection.recv(4096), b"")).decode()
         except OSError:
             return ""
-        _, _, mode = answer.partition("Mode: ")
+        _, _, mode = response.partition("Mode: ")
         return mode.partition("\n")[0]
 
 
 class ZooKeeperServers:
-    """A server alone, or an ensemble of three."""
+    """A standalone ZooKeeper server, or an ensemble of three."""
 
     def __init__(self, folder: Path, size: int) -> None:
         self._reserved = ReservedPorts(3 * size)
@@ -126,10 +126,10 @@ class ZooKeeperServers:
         }
         self._members = []
         for number in range(size):
-            own = folder / str(number)
-            own.mkdir()
-            self._members.append(ZooKeeperServer(own, ports[number], ensemble, number))
-        self._former: ZooKeeperServer | None = None
+            data_dir = folder / str(number)
+            data_dir.mkdir()
+            self._members.append(ZooKeeperServer(data_dir, ports[number], ensemble, number))
+        self._faulted: ZooKeeperServer | None = None
 
     def __enter__(self) -> Self:
         try:
@@ -149,16 +149,16 @@ class ZooKeeperServers:
         return [f"{HOST}:{each.port}" for each in self._members]
 
     def kill_leader(self) -> None:
-        self._former = self._leader()
-        self._former.kill()
+        self._faulted = self._leader()
+        self._faulted.kill()
 
     def pause_leader(self) -> None:
-        self._former = self._leader()
-        self._former.send(signal.SIGSTOP)
+        self._faulted = self._leader()
+        self._faulted.send(signal.SIGSTOP)
 
     def restore(self) -> None:
-        assert self._former is not None
-        self._former.send(signal.SIGCONT)
+        assert self._faulted is not None
+        self._faulted.send(signal.SIGCONT)
         self._start()
 
     def _leader(self) -> ZooKeeperServer:
@@ -168,17 +168,17 @@ class ZooKeeperServers:
                 if each.mode() == "leader":
                     return each
             if time.monotonic() > deadline:
-                raise TimeoutError(f"ZooKeeper has no leader after {START_SECONDS} s")
+                raise TimeoutError(f"ZooKeeper has no leader after {START_SECONDS:g} s")
             time.sleep(0.1)
 
     def _start(self) -> None:
-        """Start those that do not run, and wait until all serve."""
+        """Start the stopped servers, and wait until all are serving."""
         for each in self._members:
             each.start()
         deadline = time.monotonic() + START_SECONDS
         while not all(each.mode() for each in self._members):
             if time.monotonic() > deadline:
-                raise TimeoutError(f"ZooKeeper does not serve after {START_SECONDS} s")
+                raise TimeoutError(f"ZooKeeper did not start serving within {START_SECONDS:g} s")
             time.sleep(0.1)
 
 

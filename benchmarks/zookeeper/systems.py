@@ -13,30 +13,30 @@ from kazoo.retry import KazooRetry
 
 from etcd_pinwheel import Client, WaitTimedOut
 
-PATIENCE_SECONDS: Final = 60.0
+TIMEOUT_SECONDS: Final = 60.0
 
 
 class System(Protocol):
-    """What both can do."""
+    """The operations that both systems support."""
 
     def lock(self) -> AbstractContextManager[Any]: ...
     def put(self, value: str) -> None: ...
-    def put_surely(self, value: str) -> None:
-        """Write, and let the client repeat it while the servers fail."""
+    def put_with_retries(self, value: str) -> None:
+        """Write a value, with client retries until the servers recover."""
         ...
 
-    def get_latest(self) -> object:
+    def get_linearizable(self) -> object:
         """Read the latest value of the key."""
         ...
 
-    def get_local(self) -> object:
-        """Read what the asked server has, which may be old."""
+    def get_serializable(self) -> object:
+        """Read the connected server's local state, which may be stale."""
         ...
 
-    def watch(self, told: Callable[[str], None]) -> AbstractContextManager[Any]: ...
+    def watch(self, callback: Callable[[str], None]) -> AbstractContextManager[Any]: ...
     def add_job(self, number: int) -> None: ...
     def do_job(self) -> bool:
-        """Do a job; return False if there is none."""
+        """Process one job, or return False if the queue is empty."""
         ...
 
 
@@ -54,19 +54,19 @@ class Etcd:
     def put(self, value: str) -> None:
         self._client.put("watched", value)
 
-    def put_surely(self, value: str) -> None:
-        self._client.put("watched", value, retry="exactly_once", timeout=PATIENCE_SECONDS)
+    def put_with_retries(self, value: str) -> None:
+        self._client.put("watched", value, retry="exactly_once", timeout=TIMEOUT_SECONDS)
 
-    def get_latest(self) -> object:
+    def get_linearizable(self) -> object:
         return self._client.get("watched")
 
-    def get_local(self) -> object:
+    def get_serializable(self) -> object:
         return self._client.get("watched", serializable=True)
 
     @contextmanager
-    def watch(self, told: Callable[[str], None]) -> Iterator[None]:
+    def watch(self, callback: Callable[[str], None]) -> Iterator[None]:
         with self._client.mirror("watched", str) as mirror:
-            mirror.add_callback(lambda change: told(str(change.value)))
+            mirror.add_callback(lambda change: callback(str(change.value)))
             yield
 
     def add_job(self, number: int) -> None:
@@ -85,14 +85,14 @@ class ZooKeeper:
 
     def __init__(self, client: KazooClient) -> None:
         self._client = client
-        self._own = threading.local()  # a LockingQueue holds one job at a time
+        self._local = threading.local()  # a LockingQueue holds one job at a time
         client.ensure_path("/watched")
 
     @property
     def _queue(self) -> Any:
-        if not hasattr(self._own, "queue"):
-            self._own.queue = self._client.LockingQueue("/jobs")
-        return self._own.queue
+        if not hasattr(self._local, "queue"):
+            self._local.queue = self._client.LockingQueue("/jobs")
+        return self._local.queue
 
     def lock(self) -> AbstractContextManager[Any]:
         lock: AbstractContextManager[Any] = self._client.Lock("/door")
@@ -101,28 +101,28 @@ class ZooKeeper:
     def put(self, value: str) -> None:
         self._client.set("/watched", value.encode())
 
-    def put_surely(self, value: str) -> None:
-        patient = KazooRetry(max_tries=-1, deadline=PATIENCE_SECONDS)
-        patient(self._client.set, "/watched", value.encode())
+    def put_with_retries(self, value: str) -> None:
+        retry = KazooRetry(max_tries=-1, deadline=TIMEOUT_SECONDS)
+        retry(self._client.set, "/watched", value.encode())
 
-    def get_latest(self) -> object:
+    def get_linearizable(self) -> object:
         self._client.sync("/watched")
         return self._client.get("/watched")
 
-    def get_local(self) -> object:
+    def get_serializable(self) -> object:
         return self._client.get("/watched")
 
     @contextmanager
-    def watch(self, told: Callable[[str], None]) -> Iterator[None]:
-        going = [True]
+    def watch(self, callback: Callable[[str], None]) -> Iterator[None]:
+        is_active = [True]
 
         @self._client.DataWatch("/watched")
         def changed(data: bytes, _: object) -> bool:
-            told(data.decode())
-            return going[0]
+            callback(data.decode())
+            return is_active[0]
 
         yield
-        going[0] = False
+        is_active[0] = False
 
     def add_job(self, number: int) -> None:
         self._queue.put(str(number).encode())
@@ -142,7 +142,7 @@ def with_etcd(endpoints: Sequence[str]) -> Iterator[System]:
 
 @contextmanager
 def connected(endpoints: Sequence[str]) -> Iterator[KazooClient]:
-    """Connect to servers of ZooKeeper."""
+    """Connect a kazoo client to ZooKeeper servers until the block ends."""
     client = KazooClient(hosts=",".join(endpoints))
     client.start(timeout=30)
     try:

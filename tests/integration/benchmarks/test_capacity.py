@@ -12,5 +12,5 @@ def test_what_is_missing_is_told_before_anything_is_measured(
 ) -> None:
     monkeypatch.setenv("PATH", "")
     monkeypatch.setattr(capacity, "measure", None)
-    with pytest.raises(SystemExit, match="strace is needed"):
+    with pytest.raises(SystemExit, match="strace is required"):
         capacity.main([])

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
 from pathlib import Path
+from unittest.mock import MagicMock
+
+import pytest
 
 from benchmarks import pages
 from benchmarks.cluster import page
-from benchmarks.cluster.run import GROWTH_WATCHERS, Plan, fanout_row, growth_row
+from benchmarks.cluster.run import GROWTH_WATCHERS, Bench, Plan, fanout_row, growth_row
 from benchmarks.cluster.samples import Sample, Samples
-from benchmarks.cluster.sides import ETCD, OURS
-from benchmarks.cluster.tables import CROWD_PUTS, tables, throughput_ratio
+from benchmarks.cluster.sides import BUNDLED, ETCD, Side
+from benchmarks.cluster.tables import CONCURRENT_PUTS, tables, throughput_ratio
 
 PLAN = Plan(rounds=1, seconds=0.1, fanout_puts=1, sizes=(1_000,))
 
@@ -19,7 +23,9 @@ def sample(side: str, row: str, number: int = 0, **values: float) -> Sample:
 
 
 def test_tables_with_more_keys_show_speed_cost_memory_and_fan_out() -> None:
-    put, watched = (growth_row(1_000, row) for row in (CROWD_PUTS.row, fanout_row(GROWTH_WATCHERS)))
+    put, watched = (
+        growth_row(1_000, row) for row in (CONCURRENT_PUTS.row, fanout_row(GROWTH_WATCHERS))
+    )
     ours = {"rate": 500, "p50_ms": 2, "p99_ms": 9, "leader_us": 50, "follower_us": 20}
     memory = {"leader_mb": 70, "follower_mb": 60}
     made = {
@@ -27,9 +33,9 @@ def test_tables_with_more_keys_show_speed_cost_memory_and_fan_out() -> None:
         for table in tables(
             Samples(
                 [
-                    sample(OURS, put, **ours, **memory),
+                    sample(BUNDLED, put, **ours, **memory),
                     sample(ETCD, put, **{**ours, "rate": 1000}, **memory),
-                    sample(OURS, watched, all_ms=8.0),
+                    sample(BUNDLED, watched, all_ms=8.0),
                 ]
             ),
             PLAN,
@@ -47,23 +53,24 @@ def test_tables_with_more_keys_show_speed_cost_memory_and_fan_out() -> None:
 
 
 def test_a_ratio_is_taken_within_a_round() -> None:
-    rates = [(OURS, 0, 50), (ETCD, 0, 100), (OURS, 1, 900), (ETCD, 2, 1)]
+    rates = [(BUNDLED, 0, 50), (ETCD, 0, 100), (BUNDLED, 1, 900), (ETCD, 2, 1)]
     costs = {"leader_us": 50, "follower_us": 30}
     samples = Samples(
-        sample(side, CROWD_PUTS.row, number, rate=rate, **costs) for side, number, rate in rates
+        sample(side, CONCURRENT_PUTS.row, number, rate=rate, **costs)
+        for side, number, rate in rates
     )
-    assert throughput_ratio(samples, CROWD_PUTS.row) == 0.5
+    assert throughput_ratio(samples, CONCURRENT_PUTS.row) == 0.5
     assert throughput_ratio(samples, "not measured") is None
 
 
 def test_the_summary_covers_every_workload_and_store_size(tmp_path: Path) -> None:
     rates = {load.row: 80 for load in PLAN.loads}
-    rates[growth_row(1_000, CROWD_PUTS.row)] = 55
+    rates[growth_row(1_000, CONCURRENT_PUTS.row)] = 55
     rates["serializable get, 1 caller, a follower"] = 101
     samples = Samples(
-        sample(side, row, rate=rate if side == OURS else 100)
+        sample(side, row, rate=rate if side == BUNDLED else 100)
         for row, rate in rates.items()
-        for side in (ETCD, OURS)
+        for side in (ETCD, BUNDLED)
     )
     facts = {"etcd": "3.7.4"}
     texts = page.blocks(samples, PLAN, facts)
@@ -74,3 +81,15 @@ def test_the_summary_covers_every_workload_and_store_size(tmp_path: Path) -> Non
     for topic, text in texts.items():
         assert text in pages.replace_measured((pages.PAGES / "server.md").read_text(), text, topic)
     assert ">101% of etcd<" in page.draw(tmp_path / "chart.svg", samples, PLAN, facts).read_text()
+
+
+def test_a_sample_without_a_leader_is_discarded(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The mock members never name themselves as the leader, as during an election."""
+    worker = MagicMock()
+    worker.__enter__.return_value.turn.return_value = {"failed": 0}
+    monkeypatch.setattr("benchmarks.cluster.run.working", lambda *_: worker)
+    monkeypatch.setattr("benchmarks.cluster.sides.Client", MagicMock())
+    sides = {name: Side(name, MagicMock(), [MagicMock()]) for name in (ETCD, BUNDLED)}
+    with ExitStack() as stack:
+        first = next(Bench(PLAN, sides, stack).run(lambda: None))
+    assert first.error == "the cluster has no leader"

@@ -55,9 +55,9 @@ def test_the_clock_keeps_order() -> None:
 
 def test_a_member_serves_one_after_the_other() -> None:
     member = Member("m")
-    answers = [member.seconds_to_answer(5.0, 0.01) for _ in range(3)]
+    answers = [member.response_seconds(5.0, 0.01) for _ in range(3)]
     assert answers == pytest.approx([ROUND_TRIP_SECONDS + 0.01 * n for n in (1, 2, 3)])
-    assert member.seconds_to_answer(6.0, 0.01) == pytest.approx(ROUND_TRIP_SECONDS + 0.01)
+    assert member.response_seconds(6.0, 0.01) == pytest.approx(ROUND_TRIP_SECONDS + 0.01)
 
 
 # The runs
@@ -79,7 +79,10 @@ def test_every_call_ends(policy: str) -> None:
     assert found.calls > 0.9 * SMALL.clients * SMALL.calls_per_second * (run.seconds - 12)
     settled = run.clock.now - 5.0
     for client in run.clients:
-        waiting = [*client._waiting, *(c for line in client._lines.values() for c in line.calls)]
+        waiting = [
+            *client._waiting,
+            *(c for line in client._connections.values() for c in line.calls),
+        ]
         assert all(call.started > settled for call in waiting)
 
 
@@ -134,7 +137,7 @@ def test_probes_are_no_load() -> None:
 
 def test_slow_members_stand_for_more_clients() -> None:
     member = Member("m", slowness=10.0)
-    assert member.seconds_to_answer(5.0, 0.01) == pytest.approx(ROUND_TRIP_SECONDS + 0.1)
+    assert member.response_seconds(5.0, 0.01) == pytest.approx(ROUND_TRIP_SECONDS + 0.1)
 
 
 @pytest.mark.parametrize("fault", [RESTART, FROM_PEERS], ids=lambda fault: fault.name)
@@ -143,7 +146,7 @@ def test_a_member_that_is_back_gets_few_probes(fault: Fault) -> None:
     found = Run("health_aware", fault, Fleet(clients=1000, slowness=10.0, seed=7)).simulate()
     assert found.seconds_until_even is not None
     assert found.seconds_until_even <= 15
-    assert found.most_probes_once_back < 0.5 * found.fleet.clients
+    assert found.peak_probes_after_recovery < 0.5 * found.fleet.clients
 
 
 @pytest.mark.parametrize("seed", [7, 8, 9])

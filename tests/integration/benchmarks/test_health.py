@@ -8,7 +8,7 @@ import pytest
 
 from benchmarks.health import __main__ as health
 from benchmarks.health.faults import FAULTS
-from benchmarks.health.metrics import ROWS, draw, increase, slowest
+from benchmarks.health.metrics import ROWS, draw, increase, p99
 from benchmarks.health.replay import input_series, metrics_in, notation
 from benchmarks.health.scrape import Recording, Scrape, parsed, quantile, total
 
@@ -36,7 +36,7 @@ def test_nothing_is_replaced_if_no_fault_can_be_recorded(
 ) -> None:
     monkeypatch.setenv("PATH", "")
     assert health.main([*argv, "--write-docs"]) == 1
-    assert "left out: " in capsys.readouterr().out
+    assert "skipped: " in capsys.readouterr().out
 
 
 def test_an_answer_is_read() -> None:
@@ -75,7 +75,7 @@ def recording() -> Recording:
     scrapes = [Scrape(float(at), each) for at, each in enumerate(answers)]
     silent = [each if each.at < 3 else Scrape(each.at, None) for each in scrapes]
     seen = Recording(1.0, scrapes={"m1": scrapes, "m2": silent, "m3": scrapes})
-    seen.victim, seen.struck, seen.undone = "m2", 3.0, 6.0
+    seen.victim, seen.injected_at, seen.recovered_at = "m2", 3.0, 6.0
     return seen
 
 
@@ -92,4 +92,4 @@ def test_the_picture(tmp_path: Path) -> None:
     drawn = draw(tmp_path / "drawn.svg", "etcd", records, "today").read_text()
     assert all(fault.heading in drawn for fault in FAULTS)
     assert all(f">{row.metric}<" in drawn for row in ROWS)
-    assert slowest(SYNC)(recording().scrapes["m2"])[0] == (4.0, None)
+    assert p99(SYNC)(recording().scrapes["m2"])[0] == (4.0, None)

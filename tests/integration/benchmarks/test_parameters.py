@@ -10,10 +10,10 @@ from typing import Self
 import pytest
 
 from benchmarks.parameters import elections, history, quota, snapshots
-from benchmarks.parameters.servers import ETCD, LABELS, OURS
-from benchmarks.steady import Call, first_good
+from benchmarks.parameters.servers import BUNDLED, ETCD, LABELS
+from benchmarks.steady import Call, first_success
 
-BOTH = (ETCD, OURS)
+BOTH = (ETCD, BUNDLED)
 
 
 def test_an_outage_ends_with_a_call_that_began_in_it_and_worked() -> None:
@@ -23,9 +23,9 @@ def test_an_outage_ends_with_a_call_that_began_in_it_and_worked() -> None:
         Call(1.2, 2.5),
         Call(1.3, 2.4),
     ]
-    assert first_good(calls, since=1.0) == 2.4
-    assert first_good(calls, since=1.25) == 2.4
-    assert first_good(calls, since=2.0) is None
+    assert first_success(calls, since=1.0) == 2.4
+    assert first_success(calls, since=1.25) == 2.4
+    assert first_success(calls, since=2.0) is None
 
 
 class Dying:
@@ -73,11 +73,11 @@ def test_a_write_that_a_dying_leader_took_ends_no_outage(monkeypatch: pytest.Mon
 def test_the_tables_of_the_parameters() -> None:
     killed = elections.table({key: [1.0, 1.2, 3.0] for key in product(BOTH, elections.TIMINGS)})
     assert killed.rows[0] == ("20 ms, 200 ms", "1.2 s", "3.0 s", "1.2 s", "3.0 s")
-    weight = snapshots.Weight(62.2, 0.14)
+    weight = snapshots.Footprint(62.2, 0.14)
     kept = snapshots.table(dict.fromkeys(product(BOTH, snapshots.COUNTS), weight), 15_000)
     assert kept.rows[0] == ("1,000", "62 MB", "0.14 s", "62 MB", "0.14 s")
     steps = [quota.Step("full", 18.1, "no space"), quota.Step("`defrag`", 1.0, "")]
-    assert quota.table({ETCD: steps, OURS: steps}).rows == [
+    assert quota.table({ETCD: steps, BUNDLED: steps}).rows == [
         ("full", "18 MB", "18 MB", "no space"),
         ("`defrag`", "1 MB", "1 MB", "Succeeds"),
     ]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.pauses import ETCD, LABELS, OPERATIONS, OURS, Pause, longest_gap, table
+from benchmarks.pauses import BUNDLED, ETCD, LABELS, OPERATIONS, Pause, longest_gap, table
 
 
 def test_the_longest_gap_is_one_that_overlaps_with_the_operation() -> None:
@@ -18,7 +18,7 @@ def test_an_answer_that_never_came_counts_until_now() -> None:
 
 def test_the_table_shows_the_servers_side_by_side() -> None:
     one, other = Pause("delete", 4.0, 0.01, 3.9, 0.02, 0), Pause("delete", 5.0, 0.02, 0.02, 0.02, 1)
-    found = table({ETCD: [one], OURS: [other]}, 500_000, 1)
+    found = table({ETCD: [one], BUNDLED: [other]}, 500_000, 1)
     assert found.rows == [["DeleteRange", "4.00", "5.00", "3,900", "20", "10", "20"]]
     assert found.header[3:5] == ["etcd read stall (ms)", "Bundled read stall (ms)"]
     assert "Leader elections: 0 (etcd), 1 (bundled)." in found.note

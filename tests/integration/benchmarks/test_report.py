@@ -44,7 +44,7 @@ def test_a_page_keeps_everything_but_the_numbers() -> None:
 
 
 def test_a_page_without_a_place_for_numbers_is_an_error() -> None:
-    with pytest.raises(ValueError, match="no place"):
+    with pytest.raises(ValueError, match="missing the markers"):
         replace_measured(f"# Speed\n{BEGIN}\n", "numbers")
 
 

@@ -9,10 +9,10 @@ import pytest
 
 from benchmarks import pages, report
 from benchmarks.throughput import __main__ as throughput
-from benchmarks.throughput import hand_over, overhead, page, tables, telemetry
+from benchmarks.throughput import overhead, page, tables, telemetry, thread_switch
 from benchmarks.throughput.contenders import DEFAULT_POLICY, GO, TASKS, THREADS, WIRE
 from benchmarks.throughput.run import CLIENTS, SERVERS, Plan
-from benchmarks.throughput.servers import ECHO, ETCD, OURS
+from benchmarks.throughput.servers import BUNDLED, ECHO, ETCD
 from benchmarks.throughput.turn import Cell, Turn, Turns
 from benchmarks.throughput.wire import Trailers, frame
 from benchmarks.throughput.worker import KEYS, VALUE, keys_from
@@ -65,8 +65,8 @@ def test_every_round_has_the_same_turns_and_another_order() -> None:
     first, second = list(PLAN.cells(0)), list(PLAN.cells(1))
     assert len(set(first)) == len(first) == PLAN.turns / PLAN.rounds
     assert set(first) == set(second)
-    assert first[0].contender == THREADS.floor.name
-    assert second[0].contender == THREADS.ours.name
+    assert first[0].contender == THREADS.bare.name
+    assert second[0].contender == THREADS.pinwheel.name
 
 
 def test_the_summary_has_the_full_range_of_the_default_policy(tmp_path: Path) -> None:
@@ -108,12 +108,12 @@ def test_a_partial_run_cannot_write_the_pages(
 
 def test_a_run_without_clients_only_compares_the_servers() -> None:
     plan = throughput.plan_of(throughput.arguments(["--no-clients", "--write-docs"]))
-    assert {cell.server for cell in plan.cells(0)} == {ETCD, OURS, ECHO}
-    assert {cell.contender for cell in plan.cells(0)} == {WIRE.name, TASKS.floor.name}
+    assert {cell.server for cell in plan.cells(0)} == {ETCD, BUNDLED, ECHO}
+    assert {cell.contender for cell in plan.cells(0)} == {WIRE.name, TASKS.bare.name}
 
 
 def test_the_bundled_server_is_compared_with_etcd() -> None:
-    rates = {(ETCD, "put"): 1000, (OURS, "put"): 400, (ECHO, "echo"): 300}
+    rates = {(ETCD, "put"): 1000, (BUNDLED, "put"): 400, (ECHO, "echo"): 300}
     turns = [
         turn(Cell(SERVERS, server, WIRE.name, operation, 128), 0, cpu_us=5, calls=rate)
         for (server, operation), rate in rates.items()
@@ -128,8 +128,8 @@ def test_the_bundled_server_is_compared_with_etcd() -> None:
 
 
 def test_tables_show_a_dash_for_what_was_not_measured() -> None:
-    floor = Cell(CLIENTS, ETCD, TASKS.floor.name, "put", 1)
-    ratios, cpu, rates = tables.client_tables(Turns([turn(floor, 0, cpu_us=54)]), ETCD, PLAN)
+    bare = Cell(CLIENTS, ETCD, TASKS.bare.name, "put", 1)
+    ratios, cpu, rates = tables.client_tables(Turns([turn(bare, 0, cpu_us=54)]), ETCD, PLAN)
     assert ["asyncio: grpc.aio stub", "54", "-", "-", "-"] in cpu.rows
     assert {cell for row in ratios.rows for cell in row[1:]} == {"-"}
     for table in (ratios, cpu, rates, tables.servers_table(Turns([]), PLAN, WIRE)):
@@ -137,7 +137,7 @@ def test_tables_show_a_dash_for_what_was_not_measured() -> None:
 
 
 def test_hand_overs_are_measured_where_there_are_several_threads() -> None:
-    ((name, cost),) = hand_over.table((1, 4), rounds=1).rows
+    ((name, cost),) = thread_switch.table((1, 4), rounds=1).rows
     assert name == "4 threads"
     assert float(cost) > 0
 

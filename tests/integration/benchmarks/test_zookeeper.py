@@ -28,6 +28,6 @@ def test_servers_that_do_not_serve_are_ended(
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setattr(servers, "START_SECONDS", 0.0)
     before = set(psutil.Process().children())  # those of earlier tests may exit meanwhile
-    with pytest.raises(TimeoutError, match="does not serve"), servers.zookeeper(1):
+    with pytest.raises(TimeoutError, match="did not start serving"), servers.zookeeper(1):
         pass
     assert set(psutil.Process().children()) <= before

@@ -14,6 +14,6 @@ def test_an_ensemble_of_zookeeper_loses_its_leader() -> None:
     with servers.zookeeper(3) as started, with_zookeeper(started.endpoints) as system:
         system.put("before")
         started.kill_leader()
-        system.put_surely("after")
-        assert b"after" in system.get_latest()  # type: ignore[operator]
+        system.put_with_retries("after")
+        assert b"after" in system.get_linearizable()  # type: ignore[operator]
         started.restore()

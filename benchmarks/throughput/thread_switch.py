@@ -13,15 +13,15 @@ from statistics import median
 
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
-HAND_OVERS = 6400
+SWITCHES = 6400
 
 
-def hand_over_us(threads: int) -> float:
+def switch_us(threads: int) -> float:
     """Return the CPU time of one thread switch, in microseconds."""
     locks = [threading.Lock() for _ in range(threads)]
-    laps = HAND_OVERS // threads
+    laps = SWITCHES // threads
 
-    def pass_on(own: threading.Lock, following: threading.Lock) -> None:
+    def wake_next(own: threading.Lock, following: threading.Lock) -> None:
         for _ in range(laps):
             own.acquire()
             following.release()
@@ -29,7 +29,7 @@ def hand_over_us(threads: int) -> float:
     ring = []
     for own, following in zip(locks, [*locks[1:], locks[0]], strict=True):
         own.acquire()
-        ring.append(threading.Thread(target=pass_on, args=(own, following)))
+        ring.append(threading.Thread(target=wake_next, args=(own, following)))
         ring[-1].start()
     began = time.process_time()
     locks[0].release()
@@ -41,7 +41,7 @@ def hand_over_us(threads: int) -> float:
 def table(callers: Iterable[int], rounds: int) -> Table:
     """Measure each number of callers and tabulate the medians."""
     rows = [
-        (f"{threads} threads", f"{median(hand_over_us(threads) for _ in range(rounds)):.1f}")
+        (f"{threads} threads", f"{median(switch_us(threads) for _ in range(rounds)):.1f}")
         for threads in callers
         if threads > 1
     ]

@@ -1,6 +1,6 @@
-"""Registers instances and follows them, with python-etcd3 and the loops that this takes.
+"""The worker that registers and watches instances with python-etcd3 and explicit retry loops.
 
-It runs in python-etcd3's own environment. See ours.py for the arguments, the input and the output.
+It runs in python-etcd3's environment. pinwheel_worker.py describes the protocol.
 """
 
 import sys
@@ -13,8 +13,8 @@ PER_CLIENT = 25
 TTL_SECONDS = 10
 
 
-class Program:
-    """An instance that keeps itself registered, or a view that follows a service."""
+class Participant:
+    """An instance that keeps itself registered, or a watcher that follows a service."""
 
     def __init__(self, client, number, services):
         self.client = client
@@ -27,7 +27,7 @@ class Program:
             try:
                 lease = self.client.lease(TTL_SECONDS)
                 self.client.put(self.key, "address", lease)
-                while all(answer.TTL for answer in lease.refresh()):
+                while all(response.TTL for response in lease.refresh()):
                     time.sleep(TTL_SECONDS / 3)
             except Exception:
                 time.sleep(1)
@@ -35,7 +35,7 @@ class Program:
     def follow(self):
         while True:
             try:
-                events, _ = self.client.watch_prefix(self.prefix)  # first, to miss nothing
+                events, _ = self.client.watch_prefix(self.prefix)  # watch first, to miss no event
                 found = self.client.get_prefix(self.prefix)
                 self.instances = {meta.key: value for value, meta in found}
                 for event in events:
@@ -58,14 +58,14 @@ def main(first, count, services, endpoints):
         for each in range(max(count // PER_CLIENT, 1))
     ]
 
-    def program(number):
-        return Program(clients[number % len(clients)], number, services)
+    def participant(number):
+        return Participant(clients[number % len(clients)], number, services)
 
     for number in range(first, first + count):
-        start(program(number).stay_registered)
-    views = [program(number) for number in range(first, first + count)]
-    for view in views:
-        start(view.follow)
+        start(participant(number).stay_registered)
+    watchers = [participant(number) for number in range(first, first + count)]
+    for watcher in watchers:
+        start(watcher.follow)
     expected = {"count": 0}
 
     def listen():
@@ -73,14 +73,14 @@ def main(first, count, services, endpoints):
             numbers = [int(each) for each in line.split()]
             expected["count"] = numbers[0]
             for number in numbers[1:]:
-                start(program(number).stay_registered)
+                start(participant(number).stay_registered)
         expected["count"] = -1
 
     start(listen)
     while expected["count"] >= 0:
-        right = sum(len(each.instances) == expected["count"] for each in views)
-        empty = sum(not each.instances for each in views)
-        print(time.time(), right, empty, flush=True)
+        current = sum(len(each.instances) == expected["count"] for each in watchers)
+        empty = sum(not each.instances for each in watchers)
+        print(time.time(), current, empty, flush=True)
         time.sleep(0.1)
 
 

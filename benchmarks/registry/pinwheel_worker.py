@@ -1,8 +1,9 @@
-"""Registers instances and follows them, with this package.
+"""The worker that registers and watches instances with etcd-pinwheel.
 
-The same protocol as by_hand.py: the arguments are the first instance, how many there are, how many
-services, and etcd's endpoints. A line of input says how many instances each service has by now.
-Every 0.1 s a line of output says how many views are right, and how many are empty.
+The arguments are the number of the first instance, the instance count, the service count and etcd's
+endpoints. Each input line has the expected number of instances per service, followed by the numbers
+of any instances to start. Every 0.1 s, the worker prints the time and its numbers of up-to-date and
+empty watchers.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from contextlib import AsyncExitStack
 from etcd_pinwheel import AsyncClient, AsyncServices
 
 PER_CLIENT = 25
-"""Instances, and watchers, per client."""
+"""The number of instances, and of watchers, that share a client."""
 TTL_SECONDS = 10
 
 
@@ -33,12 +34,12 @@ async def main(first: int, count: int, services: int, endpoints: list[str]) -> N
             registration = etcd.register(service, address, ttl=TTL_SECONDS, drain=0)
             await stack.enter_async_context(registration)
 
-        async def view(number: int) -> AsyncServices:
+        async def watch(number: int) -> AsyncServices:
             etcd, service = clients[number % len(clients)], f"service-{number % services}"
             return await stack.enter_async_context(etcd.services(service))
 
         await asyncio.gather(*map(register, numbers))
-        views = await asyncio.gather(*map(view, numbers))
+        watchers = await asyncio.gather(*map(watch, numbers))
         expected = 0
         lines = asyncio.Queue[str]()
         loop = asyncio.get_running_loop()
@@ -51,12 +52,12 @@ async def main(first: int, count: int, services: int, endpoints: list[str]) -> N
                     return
                 expected, *more = map(int, line.split())
                 joining |= {asyncio.create_task(register(number)) for number in more}
-            right = sum(
+            current = sum(
                 len(each) == expected and not any(one.stale for one in each.values())
-                for each in views
+                for each in watchers
             )
-            empty = sum(not each for each in views)
-            print(time.time(), right, empty, flush=True)
+            empty = sum(not each for each in watchers)
+            print(time.time(), current, empty, flush=True)
             await asyncio.sleep(0.1)
 
 
