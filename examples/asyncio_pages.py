@@ -1,4 +1,4 @@
-"""asyncio: many writes at once, then a large range in pages, all of the same revision."""
+"""asyncio: concurrent writes, then a paginated read of a large range at a single revision."""
 
 import asyncio
 

@@ -1,10 +1,10 @@
-"""Increment a counter safely: compare and swap, repeated when another client was faster."""
+"""Increment a counter with compare-and-swap, retrying when another client writes first."""
 
 from etcd_pinwheel import Client, mod_revision, put
 
 
 def count_up(etcd: Client, key: str) -> int:
-    """Add 1 to the number at a key, also if other clients do so at the same time; return it."""
+    """Atomically add 1 to the number at a key, and return the new value."""
     while True:
         found = etcd.get(key)
         number = int(found.value) + 1 if found else 1

@@ -1,4 +1,4 @@
-"""The three kinds of errors, by what you may assume about the write."""
+"""The three kinds of errors, and what each one implies about the write."""
 
 from etcd_pinwheel import Client, NotSent, OutcomeUnknown, Refused
 
@@ -8,6 +8,6 @@ with Client(["127.0.0.1:1"], timeout=0.5) as nowhere:
     except NotSent as error:
         print("certainly not written:", *error.reasons.values())
     except OutcomeUnknown:
-        print("perhaps written, now or later: read before writing again")
+        print("may have been written, or may be later: read before retrying")
     except Refused as error:
-        print("refused, and certainly not written:", error.text)
+        print("rejected, and certainly not written:", error.text)

@@ -69,7 +69,7 @@ async def compare(endpoints: list[str], victim: AnyMember) -> tuple[dict[str, fl
 
 
 class Load:
-    """Starts a put or a get every 20 ms, without waiting for responses."""
+    """An open-loop load that starts a put or a get every 20 ms."""
 
     def __init__(self, client: AsyncClient) -> None:
         self.failed = 0

@@ -15,21 +15,21 @@ from etcd_pinwheel.client.errors import CallError
 
 PREFIX = "traffic/"
 PAUSE_SECONDS = 0.005
-PATIENCE_SECONDS = 30.0
+TIMEOUT_SECONDS = 30.0
 
 
 class Traffic:
-    """Puts one key after another, and watches them."""
+    """A background writer that puts keys sequentially, and a watch on those keys."""
 
     def __init__(self, endpoints: list[str]) -> None:
-        self.answered: list[tuple[float, str]] = []
-        """When each put succeeded, and its key."""
+        self.acknowledged: list[tuple[float, str]] = []
+        """The time and key of each successful put."""
         self.failed: Counter[str] = Counter()
         self.seen: list[str] = []
         """The keys of the watch's events."""
-        self._is_over = threading.Event()
+        self._stopped = threading.Event()
         self._etcd = Client(endpoints, retry="exactly_once")
-        self._watch = self._etcd.watch(PREFIX, prefix=True, timeout=PATIENCE_SECONDS)
+        self._watch = self._etcd.watch(PREFIX, prefix=True, timeout=TIMEOUT_SECONDS)
         self._threads = [threading.Thread(target=each) for each in (self._write, self._follow)]
 
     def __enter__(self) -> Traffic:
@@ -39,7 +39,7 @@ class Traffic:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._is_over.set()
+        self._stopped.set()
         self._watch.close()
         for thread in self._threads:
             thread.join()
@@ -47,37 +47,39 @@ class Traffic:
 
     def wait_for_more(self) -> None:
         """Return when 50 more puts have succeeded."""
-        wanted = len(self.answered) + 50
-        wait_until(lambda: len(self.answered) >= wanted)
+        wanted = len(self.acknowledged) + 50
+        wait_until(lambda: len(self.acknowledged) >= wanted)
 
     def longest_pause(self, since: float) -> float:
         """Return the longest time between two puts that succeeded, in seconds."""
-        times = [since, *(when for when, _ in self.answered if when > since)]
+        times = [since, *(when for when, _ in self.acknowledged if when > since)]
         return max((b - a for a, b in pairwise(times)), default=0.0)
 
     def audit(self) -> str:
-        """Stop writing, and compare what was answered and seen with what the cluster stores."""
-        self._is_over.set()
+        """Stop writing, and compare acknowledged puts and watch events with the store."""
+        self._stopped.set()
         self._threads[0].join()
         stored = {kv.key.decode(): kv.version for kv in self._etcd.get_prefix(PREFIX).kvs}
         wait_until(lambda: len(self.seen) >= len(stored))
-        lost = sum(key not in stored for _, key in self.answered)
+        lost = sum(key not in stored for _, key in self.acknowledged)
         twice = sum(version > 1 for version in stored.values())
         missed = len(stored.keys() - set(self.seen))
         in_order = self.seen == sorted(set(self.seen))
         order = "in order, no duplicates" if in_order else "NOT in order"
 
         title("Audit: acknowledged writes and watch events versus the store")
-        show(f"{len(self.answered)} puts succeeded", f"{lost} lost, {twice} duplicated")
+        show(f"{len(self.acknowledged)} puts succeeded", f"{lost} lost, {twice} duplicated")
         for error, count in self.failed.items():
             show(f"{count} puts failed", error)
         show(f"{len(self.seen)} events seen", f"{missed} missed, {order}")
         assert (lost, twice, missed, in_order) == (0, 0, 0, True)
-        return f"None of {len(self.answered)} writes was lost, duplicated or missed by the watch."
+        return (
+            f"None of {len(self.acknowledged)} writes was lost, duplicated or missed by the watch."
+        )
 
     def _write(self) -> None:
         number = 0
-        while not self._is_over.wait(PAUSE_SECONDS):
+        while not self._stopped.wait(PAUSE_SECONDS):
             key = f"{PREFIX}{number:06}"
             number += 1
             try:
@@ -85,7 +87,7 @@ class Traffic:
             except CallError as error:
                 self.failed[type(error).__name__] += 1
             else:
-                self.answered.append((time.monotonic(), key))
+                self.acknowledged.append((time.monotonic(), key))
 
     def _follow(self) -> None:
         for event in self._watch:
@@ -93,10 +95,10 @@ class Traffic:
 
 
 def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while not condition():
         if time.monotonic() > deadline:
             raise TimeoutError(
-                f"this machine is too busy: nothing happened in {PATIENCE_SECONDS} s"
+                f"no progress within {TIMEOUT_SECONDS:g} s; the machine may be overloaded"
             )
         time.sleep(0.01)

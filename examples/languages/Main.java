@@ -1,4 +1,5 @@
-// The same steps with nothing but the JDK, over the JSON gateway: java Main.java http://127.0.0.1:2379
+// Put, get, watch and lease over the JSON gateway, using only the JDK:
+// java Main.java http://127.0.0.1:2379
 
 import java.net.URI;
 import java.net.http.HttpClient;

@@ -1,4 +1,4 @@
-// The same steps over gRPC, with classes that protoc makes of etcd's definitions:
+// Put, get, watch and lease over gRPC, with classes that protoc generates from etcd's definitions:
 // java -cp ... OverGrpc http://127.0.0.1:2379
 
 import com.google.protobuf.ByteString;

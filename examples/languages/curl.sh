@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The same steps with curl and the JSON gateway: bash curl.sh http://127.0.0.1:2379
+# Put, get, watch and lease with curl and the JSON gateway: bash curl.sh http://127.0.0.1:2379
 set -euo pipefail
 etcd=$1
 

@@ -1,4 +1,4 @@
-// The same steps with etcd's own client: go run main.go http://127.0.0.1:2379
+// Put, get, watch and lease with etcd's Go client: go run main.go http://127.0.0.1:2379
 package main
 
 import (

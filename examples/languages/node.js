@@ -1,4 +1,4 @@
-// The same steps with npm's etcd3: npm install etcd3; node node.js http://127.0.0.1:2379
+// Put, get, watch and lease with npm's etcd3: npm install etcd3; node node.js http://127.0.0.1:2379
 
 const { Etcd3 } = require("etcd3");
 

@@ -1,10 +1,10 @@
-# Alerts for etcd 3.4 and later, and for etcd-pinwheel's server. Each cluster is a job whose name begins with "etcd".
-# docs/operations/monitoring.md says what to do about each.
+# Alerts for etcd 3.4 and later, and for the bundled server. Each cluster is a job whose name starts with "etcd".
+# docs/operations/monitoring.md lists the action for each alert.
 groups:
   - name: etcd-members
     rules:
       - alert: EtcdQuorumLost
-        # Members that answer and follow a leader are half of all, or fewer
+        # At most half of the members are up and have a leader
         expr: >
           (sum by (job) (etcd_server_has_leader{job=~"etcd.*"}) or sum by (job) (up{job=~"etcd.*"}))
           <= count by (job) (up{job=~"etcd.*"}) / 2
@@ -18,20 +18,20 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.instance }} does not answer"
+          summary: "{{ $labels.job }}: {{ $labels.instance }} is down or unreachable"
 
       - alert: EtcdMemberWithoutLeader
         expr: etcd_server_has_leader{job=~"etcd.*"} == 0
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.instance }} answers, but is cut off from a leader"
+          summary: "{{ $labels.job }}: {{ $labels.instance }} is up but has no leader"
 
       - alert: EtcdLeaderChangesOften
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~"etcd.*"}[15m])) >= 3
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.job }}: {{ $value | printf "%.0f" }} new leaders in 15 minutes'
+          summary: '{{ $labels.job }}: {{ $value | printf "%.0f" }} leader changes in 15 minutes'
 
   - name: etcd-writes
     rules:
@@ -42,7 +42,7 @@ groups:
           summary: '{{ $labels.job }}: {{ $value | printf "%.0f" }} writes failed in 5 minutes'
 
       - alert: EtcdAppliesSlowly
-        # Each took longer than 100 ms
+        # A slow apply takes longer than 100 ms
         expr: increase(etcd_server_slow_apply_total{job=~"etcd.*"}[5m]) > 10
         labels: {severity: warning}
         annotations:
@@ -57,7 +57,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: fsync of the log takes {{ $value | humanizeDuration }} on {{ $labels.instance }} (p99)"
+          summary: "{{ $labels.job }}: WAL fsync takes {{ $value | humanizeDuration }} on {{ $labels.instance }} (p99)"
 
       - alert: EtcdCommitSlow
         expr: >
@@ -66,7 +66,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: commits of the database take {{ $value | humanizeDuration }} on {{ $labels.instance }} (p99)"
+          summary: "{{ $labels.job }}: a backend commit takes {{ $value | humanizeDuration }} on {{ $labels.instance }} (p99)"
 
       - alert: EtcdDatabaseNearQuota
         expr: etcd_mvcc_db_total_size_in_bytes{job=~"etcd.*"} / etcd_server_quota_backend_bytes > 0.8

@@ -1,4 +1,4 @@
-"""Writes many keys, a batch in each transaction: for from_zookeeper.py and from_consul.py."""
+"""Batched writes to etcd, shared by from_zookeeper.py and from_consul.py."""
 
 from argparse import ArgumentParser, Namespace
 from collections import Counter
@@ -7,17 +7,19 @@ from collections.abc import Iterator, Mapping
 from etcd_pinwheel import Client, RequestTooLarge, delete, put
 
 Change = tuple[bytes, bytes | None]
-"""A key, and its new value: none if it is to be deleted."""
+"""A key and its new value, or None to delete the key."""
 
-KEYS = 100  # etcd takes 128 in a transaction by default, and 1.5 MiB
+KEYS = 100  # by default, etcd allows 128 operations and 1.5 MiB per transaction
 BYTES = 1_000_000
 
 
 def options_of(parser: ArgumentParser) -> Namespace:
-    """Read the command line, with the options that both programs have."""
-    parser.add_argument("--prefix", default="", help="what to put before each key")
+    """Parse the command line, including the options that both scripts share."""
+    parser.add_argument("--prefix", default="", help="prefix to add to each key")
     parser.add_argument(
-        "--delete", metavar="BEGINNING", help="also delete keys that begin so, if they are gone"
+        "--delete",
+        metavar="BEGINNING",
+        help="also delete keys with this prefix that the source lacks",
     )
     options = parser.parse_args()
     if options.delete == "" and not options.prefix:
@@ -26,7 +28,7 @@ def options_of(parser: ArgumentParser) -> Namespace:
 
 
 def copy(found: Mapping[str, bytes], left_out: Counter[str], options: Namespace) -> None:
-    """Write what etcd does not have yet, and say how much that was."""
+    """Write the keys that are missing or different in etcd, and print the counts."""
     wanted = {(options.prefix + name).encode(): value for name, value in found.items()}
     with Client() as etcd:
         pages = etcd.pages(options.prefix, prefix=True)
@@ -40,7 +42,8 @@ def copy(found: Mapping[str, bytes], left_out: Counter[str], options: Namespace)
         if options.delete is not None:
             beginning = (options.prefix + options.delete).encode()
             gone = [key for key in present.keys() - wanted.keys() if key.startswith(beginning)]
-            gone = [key for key in gone if not present[key].lease]  # of programs that have moved
+            # migrated applications own these
+            gone = [key for key in gone if not present[key].lease]
             changes += [(key, None) for key in gone]
             print(len(gone), "deleted")
         for batch in batches(changes):
@@ -59,7 +62,7 @@ def write(etcd: Client, batch: list[Change]) -> None:
 
 
 def batches(changes: list[Change]) -> Iterator[list[Change]]:
-    """Divide changes such that etcd takes each part as one transaction."""
+    """Split changes into batches that fit etcd's transaction limits."""
     batch: list[Change] = []
     size = 0
     for key, value in changes:

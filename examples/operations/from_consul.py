@@ -1,10 +1,10 @@
-"""Copy keys of Consul to etcd, from what `consul kv export` or its HTTP API wrote.
+"""Copy keys from Consul to etcd, from the output of `consul kv export` or of the HTTP API.
 
     consul kv export app/ | python from_consul.py -
 
-Run it as often as you like: it writes only what differs. Left out are folders, which etcd does
-not need, and the flags of keys, which it does not have.
-Set ETCD_PINWHEEL_ENDPOINTS if etcd is not on this machine.
+The script writes only the differences, so it is safe to rerun. It skips folder keys, which etcd
+does not need, and key flags, which etcd does not have. Set ETCD_PINWHEEL_ENDPOINTS if etcd is not
+on this machine.
 """
 
 import json
@@ -24,8 +24,8 @@ def keys_of(export: bytes, left_out: Counter[str]) -> dict[str, bytes]:
     if not export.strip():
         raise ValueError("there is nothing in it")
     found: dict[str, bytes] = {}
-    for entry in json.loads(export):  # in UTF-8 or UTF-16, as shells write it
-        fields = {name.lower(): value for name, value in entry.items()}  # the API has capitals
+    for entry in json.loads(export):  # accepts UTF-8 and UTF-16, as shells write them
+        fields = {name.lower(): value for name, value in entry.items()}  # the API capitalizes names
         key, value = fields["key"], b64decode(fields["value"] or "", validate=True)
         if key.endswith("/") and not value:
             left_out["folders"] += 1
@@ -38,7 +38,7 @@ def keys_of(export: bytes, left_out: Counter[str]) -> dict[str, bytes]:
 
 def main() -> None:
     parser = ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("file", help="the export; - is the standard input")
+    parser.add_argument("file", help="the exported JSON file, or - for stdin")
     options = options_of(parser)
     left_out: Counter[str] = Counter()
     try:

@@ -1,10 +1,10 @@
-"""Copy a tree of ZooKeeper to etcd: the node /app/db becomes the key app/db.
+"""Copy a ZooKeeper tree to etcd. The node /app/db becomes the key app/db.
 
     python from_zookeeper.py 127.0.0.1:2181 --root /app
 
-Run it as often as you like: it writes only what differs. Left out are ephemeral nodes, whose
-programs have to register at etcd themselves, and empty nodes that only hold others.
-Set ETCD_PINWHEEL_ENDPOINTS if etcd is not on this machine.
+The script writes only the differences, so it is safe to rerun. It skips empty parent nodes, and
+ephemeral nodes, whose owners must register with etcd themselves. Set ETCD_PINWHEEL_ENDPOINTS if
+etcd is not on this machine.
 """
 
 import sys
@@ -19,12 +19,12 @@ from kazoo.handlers.threading import KazooTimeoutError
 
 from etcd_pinwheel import EtcdError
 
-SYSTEM = "/zookeeper"  # what ZooKeeper keeps for itself
+SYSTEM = "/zookeeper"  # ZooKeeper's internal nodes
 AT_ONCE = 1000
 
 
 def nodes_from(zookeeper: KazooClient, root: str, left_out: Counter[str]) -> dict[str, bytes]:
-    """Return the data of all nodes below a root, itself included, without the first slash."""
+    """Return the data of ``root`` and its descendants, by path without the leading slash."""
     found: dict[str, bytes] = {}
     paths = [root]
     while paths:
@@ -39,7 +39,7 @@ def nodes_from(zookeeper: KazooClient, root: str, left_out: Counter[str]) -> dic
             except NoNodeError:
                 if path == root:
                     sys.exit(f"ZooKeeper has no node {root}")
-                continue  # deleted meanwhile
+                continue  # deleted since its parent was listed
             except NoAuthError:
                 sys.exit(f"not allowed to read {path}")
             below = (f"{path.rstrip('/')}/{name}" for name in children)
@@ -55,8 +55,8 @@ def nodes_from(zookeeper: KazooClient, root: str, left_out: Counter[str]) -> dic
 
 def main() -> None:
     parser = ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("zookeeper", help="its servers: host:port,host:port")
-    parser.add_argument("--root", default="/", help="the node to begin with")
+    parser.add_argument("zookeeper", help="the ZooKeeper servers, as host:port,host:port")
+    parser.add_argument("--root", default="/", help="the root of the tree to copy")
     options = options_of(parser)
     left_out: Counter[str] = Counter()
     zookeeper = KazooClient(hosts=options.zookeeper)

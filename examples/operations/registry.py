@@ -1,4 +1,4 @@
-"""What lies in etcd while an instance registers, leaves, and crashes.
+"""Service discovery: print the changes in etcd as instances register, deregister and crash.
 
 Set ETCD_PINWHEEL_ENDPOINTS if etcd is not on this machine.
 """

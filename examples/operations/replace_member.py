@@ -1,7 +1,7 @@
-"""Replace a member that has died: ``replace_member.py OLD_NAME NEW_NAME NEW_PEER_URL``.
+"""Replace a dead member: ``replace_member.py OLD_NAME NEW_NAME NEW_PEER_URL``.
 
-Removes the old member, adds the new one as a learner, says how to start it, and promotes it once it
-has the data. Set ETCD_PINWHEEL_ENDPOINTS if etcd is not on this machine.
+The script removes the old member, adds the new one as a learner, prints the flags to start it with,
+and promotes it once it has caught up. Set ETCD_PINWHEEL_ENDPOINTS if etcd is not on this machine.
 """
 
 import sys
@@ -15,18 +15,18 @@ T = TypeVar("T")
 
 PATIENCE_SECONDS = 600.0
 LATER = ("unhealthy cluster", "not enough started members", "in sync with leader")
-"""The cluster refuses a change with these words until it is safe."""
+"""Parts of the errors with which the cluster rejects a change that is not safe yet."""
 
 
 def replace(etcd: Client, old_name: str, new_name: str, peer_url: str) -> Member:
-    """Put a new member in the place of a dead one; return it when it votes.
+    """Replace a dead member, and return the new member once it is a voter.
 
-    If it is interrupted, run it again: it goes on where it was.
+    After an interruption, a second run continues where the first one stopped.
     """
     members = etcd.members.list()
     old = next((each for each in members if each.name == old_name), None)
     if old is not None:
-        etcd.members.remove(old)  # first, so that it no longer counts for the quorum
+        etcd.members.remove(old)  # first, so that it no longer counts toward the quorum
         print(f"removed {old_name}: its id and its data are of no use any more", flush=True)
     else:
         print(f"no member is called {old_name}; it may have been removed before", flush=True)
@@ -45,14 +45,14 @@ def replace(etcd: Client, old_name: str, new_name: str, peer_url: str) -> Member
 
 
 def initial_cluster(etcd: Client, new: Member, new_name: str) -> str:
-    """Return the flag that tells a new member who is in the cluster."""
+    """Return the ``--initial-cluster`` flag for the new member."""
     named = [(each.name if each.id != new.id else new_name, each) for each in etcd.members.list()]
     urls = [f"{name}={url}" for name, each in named for url in each.peer_urls]
     return f"--initial-cluster={','.join(urls)}"
 
 
 def once_it_is_safe(change: Callable[[], T]) -> T:
-    """Make a change of the members as soon as the cluster accepts it."""
+    """Retry a membership change until the cluster accepts it."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         try:

@@ -1,8 +1,8 @@
-"""Move the keys with a prefix to another cluster while programs use them, step by step.
+"""Migrate a key prefix to another cluster, step by step, while applications use it.
 
     python switch_cluster.py OLD NEW app/
 
-OLD and NEW are addresses of members, with commas between them.
+OLD and NEW are comma-separated lists of endpoints.
 """
 
 import sys
@@ -14,30 +14,32 @@ from etcd_pinwheel import Client, EtcdError
 
 def main() -> None:
     parser = ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("old")
-    parser.add_argument("new")
-    parser.add_argument("prefix")
-    parser.add_argument("--overwrite", action="store_true", help="whatever the new one has there")
+    parser.add_argument("old", help="comma-separated endpoints of the source cluster")
+    parser.add_argument("new", help="comma-separated endpoints of the destination cluster")
+    parser.add_argument("prefix", help="the prefix of the keys to migrate")
+    parser.add_argument(
+        "--overwrite", action="store_true", help="replace existing keys in the new cluster"
+    )
     options = parser.parse_args()
     prefix = options.prefix
     with Client(options.old.split(",")) as old, Client(options.new.split(",")) as new:
         with old.make_mirror(new, prefix=prefix, overwrite=options.overwrite) as mirror:
             mirror.sync(timeout=3600)
-            ask(f"The new cluster has all keys and follows. Move the readers there: {options.new}")
-            ask("Stop the writers, or take their permission to write away.")
+            ask(f"The new cluster is in sync. Move the readers to it: {options.new}")
+            ask("Stop the writers, or revoke their write permission.")
             mirror.sync(timeout=60)
             progress = new.stop_mirror(prefix)
         if progress is None:
             sys.exit("the mirror was stopped elsewhere")
-        # Their leases were not copied, so nothing would ever delete them
+        # Leases are not copied, so leased keys would never expire in the new cluster.
         for page in old.pages(prefix, prefix=True):
             for kv in page:
                 if kv.lease:
                     new.delete(kv.key)
-        time.sleep(1)  # gives a forgotten writer time to show itself
+        time.sleep(1)  # time for a forgotten writer to write again
         if late := versions(old, prefix, progress.revision) ^ versions(old, prefix):
             key = min(late)[0].decode()
-            advice = "stop that writer, and repeat this with --overwrite"
+            advice = "stop that writer, and rerun with --overwrite"
             sys.exit(f"{key} was written too late: {advice}")
         print("Start the writers with the new cluster. Nothing was lost.")
 

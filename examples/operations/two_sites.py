@@ -1,14 +1,14 @@
-"""Fail over from one site to a copy in another, and go back.
+"""Fail over to a mirror at a standby site, and fail back.
 
-Each site is a member on this machine: pip install '.[server]'.
+Each site is a local member, which requires: pip install '.[server]'
 """
 
 from etcd_pinwheel import Client, MirrorConflict
 from etcd_pinwheel.testing import LocalMember
 
 
-def colour(etcd: Client) -> str:
-    found = etcd.get("app/colour")
+def color(etcd: Client) -> str:
+    found = etcd.get("app/color")
     return found.text if found else "none"
 
 
@@ -18,40 +18,40 @@ with (
     Client(first_site.endpoint) as first,
     Client(second_site.endpoint) as second,
 ):
-    app = Client(first_site.endpoint)  # what the programs use
+    app = Client(first_site.endpoint)  # the application's client
 
-    # Every day: a mirror runs at the second site.
+    # Normal operation: a mirror runs at the second site.
     with first.make_mirror(second, prefix="app/") as mirror:
-        app.put("app/colour", "blue")
+        app.put("app/color", "blue")
         mirror.sync(timeout=30)
-        print("the copy has", colour(second))
+        print("the second site has", color(second))
 
-        # The first site fails. Stop its mirror for good, so that it cannot write here any more.
+        # The first site fails. Stop its mirror permanently, so that it can no longer write here.
         if stopped := second.stop_mirror("app/"):
             print("complete as of", stopped.synced_at, "with", stopped.keys, "key")
-        app.put("app/colour", "red")  # too late: it is not copied any more
+        app.put("app/color", "red")  # too late to be replicated
         try:
             mirror.wait(30)
         except MirrorConflict as ended:
             print("the mirror:", ended)
 
-    # Move the programs. What was written at the first site after `synced_at` may be missing.
+    # Move the application. Writes to the first site after `synced_at` may be missing.
     app.set_endpoints(second_site.endpoint)
-    app.put("app/colour", "green")
+    app.put("app/color", "green")
 
-    # The first site is back: make it a copy of the second. This discards what only it has.
+    # The first site recovers. Mirror the second site to it, which discards its unreplicated writes.
     with second.make_mirror(first, prefix="app/", overwrite=True) as back:
         back.sync(timeout=30)
-        print("the first site has", colour(first))
+        print("the first site has", color(first))
 
-        # Go back at a quiet moment: no writes from here on until the programs have moved.
+        # Fail back. Allow no writes from here until the application has moved.
         back.sync(timeout=30)
         first.stop_mirror("app/")
     app.set_endpoints(first_site.endpoint)
-    print("the programs read", colour(app))
+    print("the application reads", color(app))
     app.close()
 
-    # And mirror to the second site again.
+    # Resume mirroring to the second site.
     with first.make_mirror(second, prefix="app/", overwrite=True) as mirror:
         mirror.sync(timeout=30)
         print("behind by", mirror.lag.revisions, "revisions")

@@ -203,6 +203,25 @@ def test_a_former_example_runs_when_its_code_changes(
     assert bool(releases_with_changed_examples(["recipes/leader.py"])) is runs
 
 
+@pytest.mark.parametrize(
+    ("name", "old", "new", "runs"),
+    [
+        ("operations/bulk.py", 'help="', 'help="Reworded. ', False),
+        ("monitoring/alerts.yml", 'summary: "', 'summary: "Reworded. ', False),
+        ("monitoring/alerts.yml", "for: 30s", "for: 40s", True),
+    ],
+    ids=["help", "label", "rule"],
+)
+def test_rewording_help_or_labels_does_not_rerun_an_example(
+    name: str, old: str, new: str, runs: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    text = (ROOT / "examples" / name).read_text("utf-8")
+    assert old in text
+    archive = {f"examples/{name}": text.replace(old, new, 1)}
+    monkeypatch.setattr(programs, "archived", lambda _: archive)
+    assert bool(releases_with_changed_examples([name])) is runs
+
+
 def test_identical_code_runs_once() -> None:
     versions = {"still current": "A", "changed": "B", "duplicate": "b", "also changed": "C"}
     assert untested(versions, ["a"], str.lower) == {"changed": "B", "also changed": "C"}

@@ -14,11 +14,11 @@ pytestmark = pytest.mark.process
 def test_the_programs_move_to_the_copy_and_back(run_example: Callable[..., str]) -> None:
     said = run_example(Path("two_sites.py"))
     first, complete, *others = said.splitlines()
-    assert first == "the copy has blue"
+    assert first == "the second site has blue"
     assert complete.endswith("with 1 key")
     assert others == [
         "the mirror: replication was stopped: the progress key was deleted",
         "the first site has green",
-        "the programs read green",
+        "the application reads green",
         "behind by 0 revisions",
     ]

@@ -150,12 +150,14 @@ def _current_examples() -> set[str]:
 
 @cache
 def _without_prose(path: str, example: str) -> str:
-    """Remove comments and docstrings, since they do not affect how an example uses the package."""
+    """Remove comments, docstrings, help and labels, which do not affect how an example works."""
     if not path.endswith(".py"):
-        return re.sub(r"^ *# .*\n", "", example, flags=re.MULTILINE)
+        return re.sub(r'(?m)^ *(#|//|summary:|"title":|"description":) .*\n', "", example)
     tree = ast.parse(example)
     for node in ast.walk(tree):
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+        if (isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)) or (
+            isinstance(node, ast.keyword) and node.arg == "help"
+        ):
             node.value = ast.Constant("")
     return ast.unparse(tree)
 

@@ -20,18 +20,18 @@ pytestmark = pytest.mark.process
 PAGE = ROOT / "docs" / "operations" / "comparison.md"
 
 SAID = """\
-starts with 10
-follows to 500
-differs in pool_size 10 500
-goes back to 10
+initial pool size: 10
+updated to 500
+diff: pool_size: 10 -> 500
+rolled back to 10
 3 too many connections
 2 more load
-1 the first
+1 initial
 """
 
 
-def test_the_example_publishes_and_goes_back(run_example: Callable[..., str]) -> None:
-    assert run_example("configuration_centre.py") == SAID
+def test_the_example_publishes_and_rolls_back(run_example: Callable[..., str]) -> None:
+    assert run_example("dynamic_configuration.py") == SAID
 
 
 def test_the_commands_of_the_page_work(server: LocalMember, direct: Client, tmp_path: Path) -> None:
