@@ -13,11 +13,16 @@
 environment of the releases. ``settings.reload()`` reads them again.
 
 Releases override files, and environment variables override releases.
+
+Published values are literal. With ``"interpret_releases": True``, dynaconf evaluates their tokens,
+such as ``@format``, and applies their merge markers and dynaconf options. Anyone who can publish
+can then read the application's files and environment variables. Secrets are always literal.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from dynaconf.base import UPPER_DEFAULT_SETTINGS
@@ -25,10 +30,23 @@ from dynaconf.loaders import env_loader
 
 from ..error_handler.retry_modes import is_temporary
 from ..errors import EtcdError, InvalidArgument
-from .reading import read_values
+from ..recipes.configuration.values import all_values, below
+from ..runtime import events
+from .dynaconf_literals import IDENTIFIER as IDENTIFIER
+from .dynaconf_literals import MERGE_MARKERS, is_token, literal, note_published, source_metadata
+from .dynaconf_literals import OPTIONS as OPTIONS
+from .reading import read_stored, with_secrets
 
-IDENTIFIER: Final = "etcd_pinwheel"
-OPTIONS: Final = "ETCD_FOR_DYNACONF"
+_INTERPRET: Final = "interpret_releases"
+_RESERVED: Final = re.compile(
+    r".*_for_dynaconf|dynaconf_(include|namespace|settings.*|skip_.*)|_registered_hooks"
+    r"|default_settings_paths|dynaboxify|load_dotenv|settings_module|yaml"
+)
+"""The top-level names that configure dynaconf or make it load files."""
+_MAX_NAMES_IN_WARNING: Final = 10
+
+_warned: Final[set[tuple[str, str]]] = set()
+"""The application and path of each setting that a warning has covered."""
 
 if OPTIONS not in UPPER_DEFAULT_SETTINGS:  # from_env() copies only the settings in this list.
     UPPER_DEFAULT_SETTINGS.append(OPTIONS)
@@ -55,7 +73,7 @@ def load(
         validate: Whether to run dynaconf's validators on the loaded values.
 
     Raises:
-        InvalidArgument: ``ETCD_FOR_DYNACONF`` has no ``app``, or a name is invalid.
+        InvalidArgument: ``ETCD_FOR_DYNACONF`` has no ``app``, or a name or option is invalid.
         ConfigError: The client configuration is invalid.
         SettingsError: A release is malformed, or refers to a secret and ``resolve`` is not set.
         EtcdError: The read failed. Temporary errors are raised only if ``silent`` is false.
@@ -72,18 +90,77 @@ def _load_releases(
     app, inherits, resolve = (client.pop(name, None) for name in ("app", "inherits", "resolve"))
     if app is None:
         raise InvalidArgument(f"{OPTIONS} must include 'app', the name of the application")
+    interpret = client.pop(_INTERPRET, None)
+    if not isinstance(interpret, bool | None):
+        raise InvalidArgument(f"{_INTERPRET} in {OPTIONS} must be True or False; got {interpret!r}")
     try:
-        values = read_values(app, env, inherits or (), client, resolve)
+        values = read_stored(app, env, inherits or (), client)
+        if not interpret:
+            values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
+        values = with_secrets(values, resolve and (lambda name: literal(resolve(name))))
     except EtcdError as error:
         if silent and is_temporary(error):
             return
         raise
     if key is not None:
-        values = {name: value for name, value in values.items() if name.lower() == key.lower()}
-    origin = _source(env)
+        wanted = _top_level_name(obj, key)
+        values = {name: values[name] for name in values if _top_level_name(obj, name) == wanted}
+    origin = source_metadata(env)
     # dynaconf's merge concatenates lists, so first clear the lists that releases override.
     obj.update(_without_lists(values), loader_identifier=origin, merge=True, validate=False)
     obj.update(values, loader_identifier=origin, merge=True, validate=validate)
+
+
+def _as_data(obj: Any, app: str, values: dict[str, Any], *, warn_of_syntax: bool) -> Any:
+    """Return the values as literals, without the names that would configure dynaconf."""
+    reserved = [
+        name
+        for name in values
+        if _RESERVED.fullmatch(_top_level_name(obj, name)) or name.strip().startswith("__")
+    ]
+    data = {name: value for name, value in values.items() if name not in reserved}
+    _warn_once(
+        app,
+        (below("", name) for name in reserved),
+        "skipped names that configure dynaconf: {names}. To apply them, set {option}",
+    )
+    if warn_of_syntax:
+        _warn_once(
+            app,
+            _paths_with_syntax(data),
+            "dynaconf syntax is read literally in {names}. To evaluate it, set {option}. "
+            "To silence this warning, set it to False",
+        )
+    note_published(_top_level_name(obj, name) for name in data)
+    return literal(data)
+
+
+def _top_level_name(obj: Any, name: str) -> str:
+    """Return the first part of a name such as ``DB__SIZE``, normalized as in dynaconf's lookups."""
+    for option in ("NESTED_SEPARATOR_FOR_DYNACONF", "INDEX_SEPARATOR_FOR_DYNACONF"):
+        if separator := obj.get(option):
+            name = name.replace(separator, ".")
+    return re.split(r"[.\[]", name)[0].strip().upper().lower().replace(" ", "_")
+
+
+def _paths_with_syntax(values: Mapping[str, Any]) -> Iterable[str]:
+    """Yield the path of each token and merge marker."""
+    for path, value in all_values(values):
+        if isinstance(value, Mapping):
+            yield from (below(path, name) for name in MERGE_MARKERS if name in value)
+        elif is_token(value) or (value in MERGE_MARKERS and path.endswith("]")):
+            yield path
+
+
+def _warn_once(app: str, paths: Iterable[str], template: str) -> None:
+    """Warn about the settings that no earlier warning in this process has covered."""
+    if new := [path for path in dict.fromkeys(paths) if (app, path) not in _warned]:
+        _warned.update((app, path) for path in new)
+        names = ", ".join(new[:_MAX_NAMES_IN_WARNING])
+        if len(new) > _MAX_NAMES_IN_WARNING:
+            names += f" and {len(new) - _MAX_NAMES_IN_WARNING} more"
+        reason = template.format(names=names, option=f"{_INTERPRET!r} to True in {OPTIONS}")
+        events.settings_doubtful(f"settings of {app}", reason)
 
 
 def _without_lists(value: Any) -> Any:
@@ -91,12 +168,3 @@ def _without_lists(value: Any) -> Any:
     if isinstance(value, Mapping):
         return {name: _without_lists(inner) for name, inner in value.items()}
     return None if isinstance(value, list) else value
-
-
-def _source(env: str) -> Any:
-    """Return the source metadata that dynaconf reports for the loaded values."""
-    try:
-        from dynaconf.loaders.base import SourceMetadata
-    except ImportError:  # before dynaconf 3.2
-        return IDENTIFIER
-    return SourceMetadata(IDENTIFIER, "unique", env)

@@ -22,7 +22,7 @@ from pydantic_settings import BaseSettings, PydanticBaseSettingsSource
 
 from ..config import Config
 from ..recipes.configuration.values import DEFAULT_ENV
-from .reading import read_values
+from .reading import read_stored, with_secrets
 
 
 class EtcdSettingsSource(PydanticBaseSettingsSource):
@@ -57,7 +57,7 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         resolve: Callable[[str], object] | None = None,
     ) -> None:
         super().__init__(settings_cls)
-        self._values = read_values(app, env, inherits, client, resolve)
+        self._values = with_secrets(read_stored(app, env, inherits, client), resolve)
 
     def get_field_value(self, field: FieldInfo, field_name: str) -> tuple[Any, str, bool]:
         """Look up the value of one field.

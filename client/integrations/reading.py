@@ -15,14 +15,10 @@ from ..sync.kv import KV
 from ..sync.recipes.settings import ReleaseReader
 
 
-def read_values(
-    app: str,
-    env: str,
-    inherits: str | Iterable[str],
-    client: Mapping[str, Any] | Config,
-    resolve: Callable[[str], object] | None,
+def read_stored(
+    app: str, env: str, inherits: str | Iterable[str], client: Mapping[str, Any] | Config
 ) -> dict[str, Any]:
-    """Return the merged values of the active releases, with secrets resolved.
+    """Return the merged values of the active releases, with their secret references.
 
     ``client`` is the configuration of the temporary client that reads them.
     """
@@ -31,7 +27,13 @@ def read_values(
         releases = ReleaseReader(KV(etcd._core), parts).read_active()
     if warning := unpublished(parts, releases):
         events.settings_doubtful(f"settings of {parts[-1]}", warning)
-    values = merged(releases[each][1] for each in parts if each in releases)
+    return merged(releases[each][1] for each in parts if each in releases)
+
+
+def with_secrets(
+    values: Mapping[str, Any], resolve: Callable[[str], object] | None
+) -> dict[str, Any]:
+    """Return the values with their secret references resolved. Raises SettingsError."""
     names = list(references(values))
     if names and resolve is None:
         raise SettingsError(f"resolve is required: the settings refer to the secret {names[0]!r}")
