@@ -21,6 +21,7 @@ from pydantic.fields import FieldInfo
 from pydantic_settings import BaseSettings, PydanticBaseSettingsSource
 
 from ..config import Config
+from ..recipes.configuration.base_settings import model_input
 from ..recipes.configuration.values import DEFAULT_ENV
 from .reading import read_stored, with_secrets
 
@@ -29,6 +30,9 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
     """A settings source with the values of the active releases.
 
     The constructor opens a temporary client and reads the releases. It ignores canaries.
+
+    Settings that were published from a ``.env`` file are read as pydantic-settings reads that file,
+    with the options in ``model_config``, such as ``env_prefix`` and ``env_nested_delimiter``.
 
     Args:
         settings_cls: The settings class to populate.
@@ -42,7 +46,8 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
     Raises:
         InvalidArgument: An application or environment name is invalid.
         ConfigError: The client configuration is invalid.
-        SettingsError: A release is malformed, or refers to a secret and ``resolve`` is None.
+        SettingsError: A release is malformed, or refers to a secret and ``resolve`` is None, or
+            the value for an ``AliasPath`` is not JSON.
         EtcdError: The releases could not be read from etcd.
     """
 
@@ -57,7 +62,8 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         resolve: Callable[[str], object] | None = None,
     ) -> None:
         super().__init__(settings_cls)
-        self._values = with_secrets(read_stored(app, env, inherits, client), resolve)
+        values = with_secrets(read_stored(app, env, inherits, client), resolve)
+        self._values = model_input(settings_cls, values)
 
     def get_field_value(self, field: FieldInfo, field_name: str) -> tuple[Any, str, bool]:
         """Look up the value of one field.

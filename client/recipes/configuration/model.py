@@ -6,6 +6,7 @@ Error messages never include values, because they may be secrets.
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Callable, Iterable, Mapping
 from functools import reduce
 from typing import Any, Final, TypeAlias, TypeVar, cast, get_origin
@@ -24,6 +25,16 @@ _UNKNOWN: Final = ("extra_forbidden", "unexpected_keyword_argument")
 _DECIMAL_COMMA: Final = re.compile(r"\s*[-+]?\d+,\d+\s*")
 
 
+def model_adapter(model: type[Any]) -> Any:
+    """Return a pydantic TypeAdapter that validates stored settings. Raises InvalidArgument."""
+    library = sys.modules.get("pydantic_settings")  # Only its models need it to be installed.
+    if library is not None and library.BaseSettings in getattr(model, "__mro__", ()):
+        from .base_settings import SettingsAdapter
+
+        return SettingsAdapter(model)
+    return adapter(model)
+
+
 def checker(model: type[M]) -> Callable[[Mapping[str, Any]], M]:
     """Return a function that builds a model instance from values, or raises SettingsError.
 
@@ -31,7 +42,7 @@ def checker(model: type[M]) -> Callable[[Mapping[str, Any]], M]:
     """
     if model is Section:
         return cast("Callable[[Mapping[str, Any]], M]", Section)
-    validate = adapter(model).validate_python
+    validate = model_adapter(model).validate_python
 
     def check(values: Mapping[str, Any]) -> M:
         try:
@@ -51,7 +62,7 @@ class StoredModel:
     """
 
     def __init__(self, model: type[Any]) -> None:
-        self._adapter = None if model in (Section, dict) else adapter(model)
+        self._adapter = None if model in (Section, dict) else model_adapter(model)
         self._may_have_dots = model is not Section
         self._class = get_origin(model) or model
 
@@ -129,6 +140,8 @@ def _has(values: Any, path: Iterable[str | int]) -> bool:
 
 def _problems(error: Exception, *, with_references: bool = True) -> list[str]:
     """Return one message per invalid setting."""
+    if isinstance(error, SettingsError):
+        return [str(error)]
     errors = getattr(error, "errors", None)
     if errors is None:  # The model's own code raised the error.
         return [f"the settings do not fit the model: {type(error).__name__}"]

@@ -7,9 +7,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from ....client.errors import SettingsError
-from ....client.recipes.configuration.model import StoredModel
+from ....client.recipes.configuration.model import StoredModel, model_adapter
 from ....client.recipes.configuration.values import below, is_reference
-from ....client.recipes.mirroring.decoding import adapter
 from ...sentences import Sentence, say
 from .typed import ABSENT, kind_of, leaves, names_in
 
@@ -70,7 +69,7 @@ def refusals(
 def _errors(model: type[Any], values: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
     """Yield pydantic's errors, without those about references to secrets."""
     try:
-        adapter(model).validate_python(values)
+        model_adapter(model).validate_python(values)
     except Exception as error:  # a model's own code may raise anything
         for each in getattr(error, "errors", list)():
             if not is_reference(each["input"]):
