@@ -72,7 +72,7 @@ class Output:
         return sys.stdout.isatty()
 
     @cached_property
-    def has_colours(self) -> bool:
+    def has_color(self) -> bool:
         """Whether to use colors: only on a terminal, and not with https://no-color.org."""
         return self._decorate and self._is_terminal and not os.environ.get("NO_COLOR")
 
@@ -97,7 +97,7 @@ class Output:
             shown = escape_line(text_of(key)).encode()
         else:
             shown = self._encode(key)
-        self._write(b"\x1b[36m" + shown + b"\x1b[0m\n" if self.has_colours else shown + b"\n")
+        self._write(b"\x1b[36m" + shown + b"\x1b[0m\n" if self.has_color else shown + b"\n")
 
     def data(self, data: bytes, end: bytes = b"\n") -> None:
         """Write a key or a value. A terminal keeps its newlines and tabs."""

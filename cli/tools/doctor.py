@@ -72,7 +72,7 @@ def doctor(session: Session, hashes: bool | None) -> int:
         session.out.json({"findings": [asdict(each) for each in findings], "seen": _to_json(seen)})
     else:
         for finding in findings:
-            session.out.styled(format_finding(finding, colored=session.out.has_colours))
+            session.out.styled(format_finding(finding, colored=session.out.has_color))
         session.out.text(summary(findings, seen))
     return int(needs_action(findings))
 
