@@ -53,7 +53,7 @@ def _print_crash(
 def _run() -> int:
     try:
         from .program import name_of, run
-        from .signals import noticed
+        from .signals import signal_wakeups
     except ModuleNotFoundError as missing:
         if missing.name != "click":
             raise
@@ -61,7 +61,7 @@ def _run() -> int:
         extra = sys.argv[1] if sys.argv[1:2] in (["bench"], ["console"]) else "cli"
         print(f"pinwheel requires click: {install(extra)}", file=sys.stderr)
         return 1
-    with noticed():
+    with signal_wakeups():
         return run(sys.argv[1:], name_of(sys.argv[0]))
 
 

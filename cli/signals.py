@@ -11,7 +11,7 @@ from typing import Final, NoReturn, TypeAlias
 
 _WAKEUP_INTERVAL_SECONDS: Final = 0.5
 
-ENDING: Final = tuple(
+SHUTDOWN_SIGNALS: Final = tuple(
     getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)
 )
 """The signals that request a graceful shutdown. Windows has no SIGHUP."""
@@ -24,7 +24,7 @@ class Terminated(KeyboardInterrupt):
 
 
 @contextmanager
-def noticed() -> Iterator[None]:
+def signal_wakeups() -> Iterator[None]:
     """Ensure that signal handlers run within 0.5 s, even during a blocking call.
 
     If a signal arrives just before a blocking call, Python does not run its handler until the call
@@ -46,15 +46,15 @@ def terminable() -> AbstractContextManager[None]:
     return handling({signal.SIGTERM: _terminate})
 
 
-def ended_by_signals() -> AbstractContextManager[None]:
+def interrupt_on_shutdown() -> AbstractContextManager[None]:
     """Interrupt the block on the first SIGINT, SIGTERM or SIGHUP, and ignore later ones."""
 
     def interrupt(number: int, frame: FrameType | None) -> NoReturn:
-        for each in ENDING:  # a second signal must not interrupt the cleanup
+        for each in SHUTDOWN_SIGNALS:  # a second signal must not interrupt the cleanup
             signal.signal(each, signal.SIG_IGN)
         raise KeyboardInterrupt if number == signal.SIGINT else Terminated
 
-    return handling(dict.fromkeys(ENDING, interrupt))
+    return handling(dict.fromkeys(SHUTDOWN_SIGNALS, interrupt))
 
 
 @contextmanager

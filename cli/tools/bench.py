@@ -13,7 +13,7 @@ from ...extras import install
 from ..exits import BadArguments, Failure
 from ..flags import FILE, Verbs, typed_connection_flags
 from ..local_policy import allow_local_import
-from ..signals import ended_by_signals
+from ..signals import interrupt_on_shutdown
 
 FAULTS: Final = (
     "hang, partition, kill-leader, kill-follower, black-hole, restart, learner, rolling-restart, "
@@ -105,5 +105,5 @@ def failover(
     plan = make_plan(
         faults=faults, balancers=balancers, config=config, etcd=etcd, repeats=repeats, claims=claims
     )
-    with ended_by_signals():
+    with interrupt_on_shutdown():
         return Benchmark(plan, output).run()

@@ -15,13 +15,13 @@ from .each_member import Members
 
 
 @click.command("move-leader", cls=Verb)
-@click.argument("words", nargs=-1, metavar="MEMBER_ID")
+@click.argument("words", nargs=-1, metavar="ID")
 @with_session
 def move_leader(session: Session, words: tuple[str, ...]) -> None:
     """Transfer leadership to another member.
 
-    Use this before stopping the leader, to avoid waiting for an election. MEMBER_ID is the new
-    leader's hexadecimal ID, as shown by 'member list'. --endpoints must include the current leader.
+    Use this before stopping the leader, to avoid waiting for an election. ID is the new leader's
+    hexadecimal member ID, as shown by 'member list'. --endpoints must include the current leader.
     """
     check_count(words, 1, 1, "move-leader command needs 1 argument")
     session.out.refuse_missing(pb.MoveLeaderResponse)

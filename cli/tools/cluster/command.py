@@ -23,7 +23,7 @@ from ...output.output import Output
 from ...program import COMMANDS, run
 from ...server_code import server_code
 from ...session import Session, with_session
-from ...signals import ENDING, ended_by_signals
+from ...signals import SHUTDOWN_SIGNALS, interrupt_on_shutdown
 from ...standard_input import input_lines
 from ..screen import wants_json
 from .parsing import ALIASES, VERBS, Command, CommandError, completions, parse
@@ -75,7 +75,11 @@ def cluster(
         LocalCluster, processes=True, partitions=True, own_groups=True, client_ports=client_ports
     )
     try:
-        with server_code(), ended_by_signals(), local(*flags, size=size, binary=etcd) as members:
+        with (
+            server_code(),
+            interrupt_on_shutdown(),
+            local(*flags, size=size, binary=etcd) as members,
+        ):
             return Shell(Playground(members), session.out).run()
     except LocalMemberError as error:
         raise Failure(str(error)) from None
@@ -102,7 +106,7 @@ def is_regular_command(line: str) -> bool:
 @contextmanager
 def _interruptible() -> Iterator[None]:
     """Make Ctrl-C interrupt only the block, and leave the cluster running."""
-    before = {each: signal.getsignal(each) for each in ENDING}
+    before = {each: signal.getsignal(each) for each in SHUTDOWN_SIGNALS}
     signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         yield

@@ -21,7 +21,7 @@ from ...output.logs import EscapingFormatter
 from ...output.output import Output
 from ...server_code import server_code
 from ...session import Session, with_session
-from ...signals import ended_by_signals
+from ...signals import interrupt_on_shutdown
 from ..screen import wants_json
 from . import browser
 
@@ -114,7 +114,7 @@ def console(session: Session, /, **flags: Any) -> None:
     wants_json(session.out)  # reject an unsupported format before starting anything
     _check_installed("pydantic", "starlette", "uvicorn")
     session.log()
-    with ended_by_signals():
+    with interrupt_on_shutdown():
         if options.demo:
             _serve_demo(session.out, options)
         else:

@@ -1,4 +1,4 @@
-"""Commands that last, as processes: what ends them, and what they leave behind."""
+"""Long-running commands as subprocesses: signals, closed pipes and cleanup."""
 
 import os
 import signal
@@ -49,7 +49,7 @@ def test_a_lock_is_released(start, etcd, number):
                 assert [next(queue).is_create, next(queue).is_create] == [True, True]
             waiting.send_signal(number)
             codes = {signal.SIGINT: -signal.SIGINT, signal.SIGTERM: 128 + signal.SIGTERM}
-            assert waiting.wait(30) == codes[number]  # it has not had the lock
+            assert waiting.wait(30) == codes[number]  # it never held the lock
         holder.send_signal(number)
         assert holder.wait(30) == 0
         assert not holder.stderr.read().strip()
@@ -58,7 +58,7 @@ def test_a_lock_is_released(start, etcd, number):
 
 
 def test_ctrl_c_ends_the_loop_of_a_script(etcd, etcd_member):
-    """bash goes on with the next round if a program does not die of the signal."""
+    """bash continues a loop after Ctrl-C unless the child dies of the signal."""
     script = "while :; do pinwheel watch --rev=1 round; echo again; done"
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     variables = {**os.environ, "PATH": path, "ETCDCTL_ENDPOINTS": etcd_member.endpoint}
@@ -90,7 +90,7 @@ def test_ctrl_c_does_not_wait_for_a_member_that_hangs(start, words):
                 assert asking.wait(20) == -signal.SIGINT
 
 
-def test_sigterm_is_passed_on_to_the_command_of_a_lock(start, etcd):
+def test_lock_forwards_sigterm_to_its_command(start, etcd):
     script = "trap 'exit 3' TERM; echo $ETCD_LOCK_KEY; while :; do sleep 0.05; done"
     with start("lock", "door", "--", "sh", "-c", script) as holder:
         assert holder.stdout.readline().strip() == etcd.get_prefix("door/")[0].key.decode()
@@ -126,7 +126,7 @@ def test_an_election(start):
             assert each.wait(30) == 0
 
 
-def test_watches_given_line_by_line(start, etcd):
+def test_interactive_watch(start, etcd):
     etcd.put("a", "1")
     with start("watch", "--interactive", stdin=subprocess.PIPE) as watches:
         watches.stdin.write("open a\nwatch a --nonsense\nwatch 'a' --rev=1\n")
@@ -141,7 +141,7 @@ def test_watches_given_line_by_line(start, etcd):
         assert len(invalid) == 2
 
 
-def test_a_reader_that_has_seen_enough(start, etcd):
+def test_a_closed_pipe_is_not_an_error(start, etcd):
     for number in range(3):
         etcd.put(f"k{number}", "x" * 100_000)
     with start("get", "--prefix", "k") as reading:
@@ -158,15 +158,15 @@ def test_debug_shows_what_the_client_does(start, etcd):
     assert "hpack" not in logged
 
 
-def test_a_signal_just_before_a_wait_is_noticed():
-    """As if it had come then, it marks a handler as due, but does not interrupt the main thread."""
+def test_a_signal_just_before_a_blocking_call_is_handled():
+    """A signal sent to another thread simulates the race: it does not interrupt the main thread."""
     program = """
 import os, signal, threading
-from etcd_pinwheel.cli.signals import noticed, terminable
+from etcd_pinwheel.cli.signals import signal_wakeups, terminable
 
 reader, _ = os.pipe()
 late = lambda: signal.pthread_kill(threading.get_ident(), signal.SIGTERM)
-with noticed(), terminable():
+with signal_wakeups(), terminable():
     threading.Timer(0.1, late).start()
     os.read(reader, 1)
 """

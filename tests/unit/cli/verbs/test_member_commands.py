@@ -1,4 +1,4 @@
-"""Commands for several members."""
+"""The member, endpoint, alarm and move-leader commands."""
 
 import pytest
 
@@ -15,8 +15,8 @@ def cluster(monkeypatch):
         yield started
 
 
-def test_the_leadership_moves(pinwheel, cluster):
-    """All members are asked, though one endpoint is given; then one of them is down."""
+def test_move_leader_and_endpoint_status(pinwheel, cluster):
+    """``--cluster`` finds all members from one endpoint, and a dead member is reported."""
     before = pinwheel("endpoint", "status", "--cluster", "-w", "json").json
     assert len(before) == 3
     ids = {each["Status"]["header"]["member_id"] for each in before}
@@ -34,23 +34,23 @@ def test_the_leadership_moves(pinwheel, cluster):
     assert f"Failed to get the status of endpoint {cluster[2].endpoint}" in status.err
 
 
-def test_ids_in_json_are_those_that_commands_take(pinwheel):
+def test_hex_ids_in_json_are_valid_arguments(pinwheel):
     (member,) = pinwheel("member", "list", "-w", "json", "--hex").json["members"]
     (url,) = member["peerURLs"]
     updated = pinwheel("member", "update", member["ID"], f"--peer-urls={url}", "-w", "json")
     assert [f"{each['ID']:x}" for each in updated.json["members"]] == [member["ID"]]
 
 
-def test_the_leader_is_not_among_the_endpoints(pinwheel, cluster):
+def test_move_leader_requires_the_leaders_endpoint(pinwheel, cluster):
     leader = cluster.wait_for_leader()
     (other, *_) = (each.endpoint for each in cluster if each is not leader)
-    refused = pinwheel(f"--endpoints={other}", "move-leader", "123")
-    assert (refused.code, "no leader endpoint given" in refused.err) == (128, True)
+    rejected = pinwheel(f"--endpoints={other}", "move-leader", "123")
+    assert (rejected.code, "no leader endpoint given" in rejected.err) == (128, True)
 
 
 def test_the_url_of_a_new_member_needs_its_flag(pinwheel):
-    ended = pinwheel("member", "add", "b", "http://b:2380")
-    assert (ended.code, "did you mean --peer-urls=http://b:2380?" in ended.err) == (128, True)
+    result = pinwheel("member", "add", "b", "http://b:2380")
+    assert (result.code, "did you mean --peer-urls=http://b:2380?" in result.err) == (128, True)
 
 
 def test_alarms(pinwheel, etcd_member):
@@ -74,7 +74,7 @@ def test_alarms(pinwheel, etcd_member):
         "member add x --learner --peer-urls=http://127.0.0.1:1 -w fields",
     ],
 )
-def test_a_missing_format_is_refused_first(pinwheel, words):
+def test_an_unsupported_format_is_rejected_before_the_write(pinwheel, words):
     assert pinwheel(*words.split()).code == 4
     group = words.split()[0]
     assert "x" not in pinwheel(group, "list", "-w", "json").json
@@ -82,7 +82,7 @@ def test_a_missing_format_is_refused_first(pinwheel, words):
 
 
 def test_all_members_over_tls(pinwheel, tmp_path):
-    """They are reached with the certificates given for one of them."""
+    """``--cluster`` uses the certificate flags for the advertised URLs too."""
     authority = sign(tmp_path, "authority")
     server, client = (sign(tmp_path, name, by=authority) for name in ("server", "client"))
     flags = (
@@ -95,5 +95,5 @@ def test_all_members_over_tls(pinwheel, tmp_path):
     with LocalMember(*flags, client_scheme="https") as member:
         address = f"--endpoints=https://{member.endpoint.removeprefix('https://')}"
         for trust in (f"--cacert={authority.certificate_file}", "--insecure-skip-tls-verify"):
-            ended = pinwheel(address, *own, trust, "endpoint", "health", "--cluster")
-            assert (ended.code, "is healthy" in ended.out) == (0, True), ended.err
+            result = pinwheel(address, *own, trust, "endpoint", "health", "--cluster")
+            assert (result.code, "is healthy" in result.out) == (0, True), result.err
