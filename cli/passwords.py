@@ -93,7 +93,7 @@ def read(*, login_follows: bool = False) -> str:
     """
     line = _next_line()
     if line is None:
-        raise BadArguments("no password: standard input is empty")
+        raise BadArguments("no password: standard input is empty; pass the password on one line")
     password = line.strip()
     if not password:
         raise _blank_line()
