@@ -17,15 +17,12 @@ MAX_DEPTH: Final = 100
 MAX_TOML_KEY_DOTS: Final = 100_000
 """The maximum number of dots in all keys of a TOML document. Each costs tomllib about 1 KB."""
 
-_TOML_PART: Final = (
-    r"(?:[\w-]+"
-    r'|"[^"\\\n]*(?:\\.[^"\\\n]*)*(?:"|\\?(?![^\n]))'
-    r"|'[^'\n]*(?:'|(?![^\n])))"
-)
+_UNESCAPED: Final = r"(?<!\\)(?:\\\\)*"
+_TOML_PART: Final = rf"""(?>[\w-]+|".*?(?:{_UNESCAPED}"|(?!.))|'.*?(?:'|(?!.)))"""
 _TOML_TOKEN: Final = (
-    r"#[^\n]*"
-    r'|"""(?:[^"\\]+|\\[\s\S]|"(?!""))*"{0,5}'
-    r"|'''(?:[^']+|'(?!''))*'{0,5}"
+    r"#.*"
+    rf'|"""[\s\S]*?(?:{_UNESCAPED}"{{3,5}}|\Z)'
+    r"|'''[\s\S]*?(?:'{3,5}|\Z)"
     rf"|(?P<dotted>{_TOML_PART}(?:[ \t]*\.[ \t]*{_TOML_PART}){{1,{MAX_DEPTH}}})"
     r"(?P<is_key>[ \t]*[=\].])?"
     rf"|{_TOML_PART}"
@@ -46,18 +43,16 @@ class TooDeep(ValueError):
 def check_depth(value: object, limit: int = MAX_DEPTH) -> None:
     """Raise TooDeep if mappings and lists nest more than ``limit`` levels, or form a cycle."""
     level: list[Any] = [value]
-    for _ in range(limit + 1):
-        containers = {
-            id(each): each
-            for each in level
-            if type(each) not in (str, int) and isinstance(each, list | tuple | dict | Mapping)
-        }
-        if not containers:
+    for depth in range(1, limit + 2):
+        kinds = {kind for kind in set(map(type, level)) if issubclass(kind, list | tuple | Mapping)}
+        if not kinds:
             return
+        if depth > limit:
+            raise TooDeep(limit)
+        containers = {id(each): each for each in level if type(each) in kinds and each}
         level = []
         for each in containers.values():
             level.extend(each if isinstance(each, list | tuple) else each.values())
-    raise TooDeep(limit)
 
 
 def parse_json(text: str | bytes, **options: Any) -> Any:

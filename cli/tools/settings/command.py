@@ -12,9 +12,11 @@ import click
 
 from ....client.errors import InvalidArgument
 from ....client.keys import prefix_end, text_of
+from ....client.recipes.configuration.dotted_names import name_with_dots
+from ....client.recipes.configuration.file_options import FileOptions
 from ....client.recipes.configuration.files import read_settings, save_settings
 from ....client.recipes.configuration.release import ROOT, Canary, Layer, Release, to_json
-from ....client.recipes.configuration.values import DEFAULT_ENV, differences, name_with_dots
+from ....client.recipes.configuration.values import DEFAULT_ENV, differences
 from ....client.sync.client import Client
 from ....client.sync.recipes.releases import Releases
 from ...exits import BadArguments, Failure
@@ -346,7 +348,7 @@ def _current(releases: Releases, app: str, env: str) -> Release:
 
 def _read(file: str) -> dict[str, Any]:
     """Read a file as a release would have it, with dates as text."""
-    read, remarks = read_settings(file)
+    read, remarks = read_settings(file, FileOptions())
     for remark in remarks:
         stderr.warning(one_line(f"{file}: {remark}"))
     try:

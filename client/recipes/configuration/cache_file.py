@@ -6,9 +6,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from ....nesting import check_depth
 from ...endpoints import PathLike
 from ...errors import SettingsError
 from ..cache_file import read_cache_file, write_cache_file
+from .limits import MAX_STORED_DEPTH
 from .release import Layer, to_json
 
 Releases = Mapping[Layer, tuple[int, Mapping[str, Any]]]
@@ -32,7 +34,7 @@ class ReleaseCacheFile:
     def write(self, layers: Sequence[Layer], releases: Releases) -> str:
         """Replace the file. Return its previous owner if that differs, or else an empty string.
 
-        Raises OSError.
+        Raises OSError, or InvalidArgument for values that JSON cannot represent.
         """
         before, names = self._owner(), self._names(layers)
         named = {str(layer): {"release": n, "values": v} for layer, (n, v) in releases.items()}
@@ -45,7 +47,7 @@ class ReleaseCacheFile:
     def _owner(self) -> str:
         try:
             return str(read_cache_file(self.path)[_LAYERS][-1])
-        except (OSError, ValueError, TypeError, LookupError):
+        except (OSError, ValueError, TypeError, LookupError, RecursionError):
             return ""
 
     def read(self, layers: Sequence[Layer]) -> tuple[Releases, str] | None:
@@ -59,9 +61,11 @@ class ReleaseCacheFile:
             copied = [str(each) for each in named.pop(_LAYERS, ())]
             found = {layer: named[str(layer)] for layer in layers if str(layer) in named}
             releases = {layer: (int(f["release"]), dict(f["values"])) for layer, f in found.items()}
+            for _, values in releases.values():
+                check_depth(values, MAX_STORED_DEPTH)
         except FileNotFoundError:
             return None
-        except (OSError, ValueError, TypeError, KeyError) as error:
+        except (OSError, ValueError, TypeError, KeyError, OverflowError, RecursionError) as error:
             raise SettingsError(repr(error)) from None
         if not copied:  # Older versions did not list the layers.
             if named and list(named)[-1] not in map(str, layers):  # The owner's release comes last.

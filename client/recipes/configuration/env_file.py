@@ -1,4 +1,7 @@
-"""Reading and writing of settings as ``.env`` files, compatible with python-dotenv."""
+"""Reading and writing of settings as ``.env`` files.
+
+Reading follows python-dotenv. Written files have the same meaning there and in a POSIX shell.
+"""
 
 from __future__ import annotations
 
@@ -8,42 +11,84 @@ import os
 import re
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
+from functools import reduce
 from typing import Any, Final
 
 from dotenv.parser import parse_stream
 from dotenv.variables import Variable, parse_variables
 
+from ....nesting import MAX_DEPTH, TooDeep
+from .limits import Expansion
+from .values import below
+
 NESTED: Final = "__"
 """The separator for nested names: ``DB__POOL_SIZE`` is ``db.pool_size``."""
-_NAME: Final = re.compile(r"[^\s=#'\"]+")
+_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_SHELL_VARIABLE: Final = re.compile(
+    r"_|BASH(_\w+|OPTS|PID)|DIRSTACK|EPOCH(REALTIME|SECONDS)|E?UID|FUNCNAME|GROUPS|HISTCMD|IFS"
+    r"|LINENO|MAIL(CHECK|PATH)|OPTIND|PIPESTATUS|PPID|PROMPT_COMMAND|PS[0-4]|S?RANDOM|SECONDS"
+    r"|SHELLOPTS"
+)
+"""Variables that dash or bash keeps read-only, overwrites, or evaluates as code."""
+_EXPANDS_IN_DOUBLE_QUOTES: Final = re.compile(r"`|\$[^ ]")
+"""A shell needs a backslash before these, and python-dotenv would keep that backslash."""
 
 
 def read_env(text: str) -> dict[str, Any]:
     """Parse a ``.env`` file. All values are strings. Raises ValueError."""
     found: dict[str, str] = {}
     known = ChainMap(found, os.environ)
+    expansion = Expansion("variables")
     for name, value in _lines(text):
-        found[name] = _expand_variables(name, value, known)
+        found[name] = "".join(_expand_variables(name, value, known, expansion))
     return _nested(found.items())
 
 
 def write_env(values: Mapping[str, Any]) -> str:
     """Serialize settings as a ``.env`` file. Raises ValueError if the format cannot hold them."""
-    named = dict[str, str]()
+    quoted = dict[str, str]()
     for path, value in _leaves(values):
-        name = NESTED.join(path).upper()
-        if not _NAME.fullmatch(name):
-            raise ValueError(f"{name!r} is not a valid name in a .env file; save as .yaml instead")
-        if name in named:
-            raise ValueError(f"two settings would be named {name}; save as .yaml instead")
-        shown = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
-        if any(isinstance(part, Variable) for part in parse_variables(shown)):
-            raise ValueError(
-                f"{name} contains ${{...}}, which .env readers expand; save as .yaml instead"
-            )
-        named[name] = shown.replace("\\", "\\\\").replace("'", "\\'")
-    _nested(named.items())
-    return "".join(f"{name}='{value}'\n" for name, value in named.items())
+        try:
+            name, text = _variable_name(path), _quote(value)
+        except ValueError as error:
+            raise ValueError(f"{reduce(below, path, '') or repr('')} {error}") from None
+        if name in quoted:
+            raise ValueError(f"two settings would be named {name}")
+        quoted[name] = text
+    _nested(quoted.items())
+    return "".join(f"{name}={text}\n" for name, text in quoted.items())
+
+
+def _variable_name(path: tuple[str, ...]) -> str:
+    name = NESTED.join(path)
+    if not _NAME.fullmatch(name):
+        raise ValueError("is not a valid name in a shell, which allows letters, digits and '_'")
+    if tuple(name.split(NESTED)) != path:
+        raise ValueError(f"would be read back under another name, because {NESTED} nests names")
+    if _SHELL_VARIABLE.fullmatch(name.upper()):
+        raise ValueError(f"would set {name.upper()}, which has a special meaning in shells")
+    return name.upper()
+
+
+def _quote(value: Any) -> str:
+    """Quote a value so that sh and python-dotenv both read it unchanged. Raises ValueError."""
+    if value in (None, {}):
+        raise ValueError(f"is {json.dumps(value)}, which a .env file cannot hold")
+    text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    if "\r" in text or "\0" in text:
+        raise ValueError("contains a carriage return or NUL, which a .env file cannot hold")
+    if any(isinstance(part, Variable) for part in parse_variables(text)):
+        raise ValueError("contains ${...}, which python-dotenv expands even in single quotes")
+    if text.endswith("\\"):
+        raise ValueError("ends in a backslash, which some versions of python-dotenv misread")
+    if "'" not in text and "\\\\" not in text:  # python-dotenv unescapes these in single quotes.
+        return f"'{text}'"
+    if _EXPANDS_IN_DOUBLE_QUOTES.search(text):
+        raise ValueError(
+            "contains $ or ` together with ' or \\\\, which no quoting protects in both sh and "
+            "python-dotenv"
+        )
+    return '"{}"'.format(text.replace("\\", "\\\\").replace('"', '\\"'))
 
 
 def _lines(text: str) -> Iterator[tuple[str, str]]:
@@ -57,30 +102,37 @@ def _lines(text: str) -> Iterator[tuple[str, str]]:
             yield each.key, each.value
 
 
-def _expand_variables(name: str, value: str, known: Mapping[str, str]) -> str:
-    """Expand ``${VARIABLE}``. Unlike python-dotenv, reject undefined variables."""
-    parts = list(parse_variables(value))
-    for part in parts:
+def _expand_variables(
+    name: str, value: str, known: Mapping[str, str], expansion: Expansion
+) -> Iterator[str]:
+    """Yield the pieces of a value. Unlike python-dotenv, reject undefined variables."""
+    for part in parse_variables(value):
         if isinstance(part, Variable) and part.default is None and part.name not in known:
             raise ValueError(
                 f"{name} refers to ${{{part.name}}}, which is not set earlier in the file or in "
                 "the environment; use a .yaml file for literal values"
             )
-    return "".join(part.resolve(known) for part in parts)
+        piece = part.resolve(known)
+        expansion.add(len(piece))
+        yield piece
 
 
 def _nested(found: Iterable[tuple[str, str]]) -> dict[str, Any]:
     """Nest settings by their lowercased names. Raises ValueError if two names conflict."""
     result: dict[str, Any] = {}
     by_path: dict[tuple[str, ...], str] = {}
+    expansion = Expansion("nested names")
     for name, value in found:
-        path = tuple(name.lower().split(NESTED))
-        for end in range(1, len(path)):
-            if above := by_path.get(path[:end]):
-                raise ValueError(f"{name!r} is nested under {above!r}, which already has a value")
+        path = tuple(name.lower().split(NESTED, MAX_DEPTH))
+        if len(path) > MAX_DEPTH:
+            raise TooDeep
         section = result
-        for group in path[:-1]:
+        for end, group in enumerate(path[:-1], 1):
+            expansion.add(0 if group in section else len(group) + 8)
             section = section.setdefault(group, {})
+            if isinstance(section, str):
+                above = by_path[path[:end]]
+                raise ValueError(f"{name!r} is nested under {above!r}, which already has a value")
         if path in by_path:
             raise ValueError(f"{name!r} and {by_path[path]!r} are the same setting")
         if path[-1] in section:
@@ -94,7 +146,7 @@ def _leaves(
     values: Mapping[str, Any], groups: tuple[str, ...] = ()
 ) -> Iterator[tuple[tuple[str, ...], Any]]:
     for name, value in values.items():
-        if isinstance(value, Mapping):
+        if isinstance(value, Mapping) and value:
             yield from _leaves(value, (*groups, name))
         else:
             yield (*groups, name), value

@@ -13,7 +13,8 @@ from typing import Any, Final, TypeAlias, TypeVar, cast, get_origin
 
 from ...errors import InvalidArgument, SettingsError
 from ..mirroring.decoding import adapter, is_typed_dict
-from .values import Section, below, is_reference, name_with_dots
+from .dotted_names import name_with_dots
+from .values import Section, below, is_reference
 
 M = TypeVar("M")
 
@@ -22,6 +23,10 @@ Values: TypeAlias = Mapping[str, Any] | object
 
 _UNKNOWN: Final = ("extra_forbidden", "unexpected_keyword_argument")
 """pydantic's error types for fields that a model or dataclass does not declare."""
+_DOTTED_NAME_ADVICE: Final = (
+    "nest it, as load_settings(path, dotted_names='nest') does, "
+    "or pass the model dict to releases() to keep the dots"
+)
 _DECIMAL_COMMA: Final = re.compile(r"\s*[-+]?\d+,\d+\s*")
 
 
@@ -111,7 +116,7 @@ class StoredModel:
         if self._adapter is None:
             problem = "" if self._may_have_dots else name_with_dots(own)
             if problem:
-                raise SettingsError(f"{problem}. To allow dots, pass the model dict to releases()")
+                raise SettingsError(f"{problem}; {_DOTTED_NAME_ADVICE}")
             return
         used: Any = {}
         try:

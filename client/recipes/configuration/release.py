@@ -15,18 +15,20 @@ import math
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
-from dataclasses import fields as dataclass_fields
 from datetime import UTC, datetime
 from hashlib import sha256
 from typing import Any, Final, TypeAlias
 
+from ....nesting import TooDeep, check_depth
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
+from .limits import MAX_RELEASE_BYTES, MAX_STORED_DEPTH, check_limits
+from .timestamps import as_text
 from .values import DEFAULT_ENV, all_values, below, same_names
 
 ROOT: Final = "settings"
-MAX_RELEASE_BYTES: Final = 1_000_000
-"""Small enough that a release and the pointer fit into etcd's default 1.5 MiB request limit."""
+_MALFORMED: Final = (ValueError, TypeError, KeyError, OverflowError, RecursionError)
+"""The errors that parsing a stored value can raise."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,8 +124,10 @@ class Release:
         return text
 
     @classmethod
-    def from_json(cls, number: int, data: bytes) -> Release:
+    def from_json(cls, number: int, data: bytes, *, any_depth: bool = False) -> Release:
         """Parse a stored release. Raises SettingsError.
+
+        ``any_depth`` accepts values that are nested too deeply for an application to load.
 
         :meta private:
         """
@@ -132,12 +136,17 @@ class Release:
             values = fields["values"]
             if not isinstance(values, dict):
                 raise TypeError("values must be a JSON object")
+            if not any_depth:
+                check_depth(values, MAX_STORED_DEPTH)
             author, time, comment = (
                 str(fields.get(name, "")) for name in ("author", "time", "comment")
             )
             ended = tuple(Canary.from_fields(each) for each in fields.get("ended_trials", ()))
             return cls(number, values, author, time, comment, ended)
-        except (ValueError, TypeError, KeyError) as error:
+        except (TooDeep, RecursionError):
+            problem = TooDeep(MAX_STORED_DEPTH)
+            raise SettingsError(f"release {number} cannot be read: {problem}") from None
+        except _MALFORMED as error:
             raise SettingsError(f"release {number} cannot be read: {error!r}") from None
 
 
@@ -191,7 +200,7 @@ class Pointer:
             fields = dict(json.loads(data))
             trials = tuple(Canary.from_fields(each) for each in fields.get("trials", ()))
             return cls(int(fields["release"]), int(fields["latest"]), trials)
-        except (ValueError, TypeError, KeyError) as error:
+        except _MALFORMED as error:
             text = f"the release pointer cannot be read: {error!r}"
             raise SettingsError(text) from None
 
@@ -231,8 +240,9 @@ class SettingsUser:
         """
         try:
             fields = json.loads(data)
-            return cls(**{each.name: fields[each.name] for each in dataclass_fields(cls)})
-        except (ValueError, TypeError, KeyError) as error:
+            releases = {name: int(number) for name, number in dict(fields["releases"]).items()}
+            return cls(str(fields["instance"]), releases, fields["source"], str(fields["trouble"]))
+        except _MALFORMED as error:
             raise SettingsError(f"a report cannot be read: {error!r}: {data!r:.100}") from None
 
 
@@ -298,36 +308,55 @@ def unpublished(wanted: Sequence[Layer], found: Container[Layer]) -> str:
     return f"nothing is published for {names}: check the names with `pinwheel settings list`"
 
 
-def to_json(value: Any) -> str:
-    """Serialize a value as JSON, with dates and times as strings. Raises InvalidArgument."""
+def check_size(values: object, max_bytes: int = MAX_RELEASE_BYTES) -> None:
+    """Raise InvalidArgument if values are too deep or too large. Call it before traversing them."""
     try:
-        text = json.dumps(value, default=_as_json, ensure_ascii=False, allow_nan=False)
-    except (TypeError, ValueError) as error:
-        problem = _not_in_json(value) or error
-        raise InvalidArgument(f"values must be JSON-serializable: {problem}") from None
+        check_limits(values, max_bytes)
+    except ValueError as error:
+        raise InvalidArgument(f"values: {error}") from None
+
+
+def stored_form(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return values as the readers of a release get them. Raises InvalidArgument."""
+    stored: dict[str, Any] = json.loads(to_json(values))
+    return stored
+
+
+def to_json(value: Mapping[str, Any]) -> str:
+    """Serialize a value as JSON, with dates and times as strings. Raises InvalidArgument."""
     if problem := same_names(value):
         raise InvalidArgument(f"values: {problem}")
+    try:
+        text = json.dumps(_plain(value), ensure_ascii=False, allow_nan=False)
+        text.encode()
+    except (TypeError, ValueError, RecursionError) as error:
+        problem = _not_in_json(value) or str(error)
+        raise InvalidArgument(f"values must be JSON-serializable: {problem}") from None
     return text
 
 
+def _plain(value: Any) -> Any:
+    if isinstance(value, str | int | float | None):
+        return value
+    if isinstance(value, Mapping):  # For example, a Section.
+        return {as_text(name): _plain(each) for name, each in value.items()}
+    return [_plain(each) for each in value] if isinstance(value, list | tuple) else as_text(value)
+
+
 def _not_in_json(value: Any) -> str:
-    """Describe the first number or key that JSON cannot represent, if any."""
+    """Describe the first value or key that JSON cannot represent, if any."""
     with suppress(RecursionError):
         for path, each in all_values(value):
             if isinstance(each, float) and not math.isfinite(each):
                 return f"{path} is {each}"
+            if any(isinstance(text, str) and not is_text(text) for text in (path, each)):
+                return f"{path!a} contains an unpaired surrogate, which is not valid Unicode"
+            if not isinstance(as_text(each), str | int | float | list | tuple | Mapping | None):
+                return f"{path} is a {type(each).__name__}"
             for name in each if isinstance(each, Mapping) else ():
-                if not isinstance(name, str | int | float | None):
+                if not isinstance(as_text(name), str | int | float | None):
                     return f"the key {below(path, name)} is a {type(name).__name__}, not a string"
     return ""
-
-
-def _as_json(value: Any) -> Any:
-    if isinstance(value, Mapping):  # For example, a Section.
-        return dict(value)
-    if hasattr(value, "isoformat"):  # TOML and YAML have dates and times.
-        return str(value.isoformat())
-    raise TypeError(f"{type(value).__name__} {value!r}")
 
 
 # Former names, which applications and pickles still use

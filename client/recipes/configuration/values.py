@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
 from ...errors import InvalidArgument
+from .timestamps import as_text
 
 DEFAULT_ENV: Final = "default"
 """The environment whose settings all others inherit."""
@@ -59,9 +60,14 @@ class Section(Mapping[str, Any]):
 
 def frozen(value: Any) -> Any:
     """Recursively convert mappings to sections and lists to tuples."""
-    if isinstance(value, Mapping):
-        return value if isinstance(value, Section) else Section(value)
-    return tuple(map(frozen, value)) if isinstance(value, list | tuple) else value
+    if isinstance(value, list | tuple):
+        return tuple(map(frozen, value))
+    if isinstance(value, Section) or not isinstance(value, Mapping):
+        return value
+    section = Section({})  # Section(value) would use four stack frames for each level.
+    for key, each in value.items():
+        section._values[key] = frozen(each)
+    return section
 
 
 def merged(layers: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
@@ -144,27 +150,22 @@ def same_names(values: Mapping[str, Any]) -> str:
     """Describe the first two keys that collide in JSON, such as 8080 and "8080", if any."""
     import json
 
-    for path, section in all_values(values):
+    seen: set[int] = set()  # YAML aliases may repeat a section many times.
+    pending: list[tuple[str, Any]] = [("", values)]
+    for path, container in pending:
+        is_section = isinstance(container, Mapping)
         names: dict[str, Any] = {}
-        for name in section if isinstance(section, Mapping) else ():
-            stored = name if isinstance(name, str) else json.dumps(name, default=str)
-            if stored in names:
-                both = f"as {names[stored]!r} and as {name!r}"
-                return f"{below(path, stored)} appears twice, {both}"
-            names[stored] = name
-    return ""
-
-
-def name_with_dots(values: Mapping[str, Any], path: str = "") -> str:
-    """Describe the first name that contains dots, if any, and suggest its nested form."""
-    for name, value in values.items():
-        if "." in str(name):
-            nested = "..."
-            for part in reversed(str(name).split(".")):
-                nested = f"{{{part}: {nested}}}"
-            return f"{below(path, name)} is one name with dots; for nested settings, write {nested}"
-        if isinstance(value, Mapping) and (found := name_with_dots(value, below(path, name))):
-            return found
+        for name, inner in container.items() if is_section else enumerate(container):
+            if is_section:
+                stored = as_text(name)
+                stored = stored if isinstance(stored, str) else json.dumps(name, default=str)
+                if stored in names:
+                    both = f"as {names[stored]!r} and as {name!r}"
+                    return f"{below(path, stored)} appears twice, {both}"
+                names[stored] = name
+            if isinstance(inner, list | tuple | dict | Mapping) and id(inner) not in seen:
+                seen.add(id(inner))
+                pending.append((below(path, name) if is_section else f"{path}[{name}]", inner))
     return ""
 
 

@@ -18,7 +18,8 @@ from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.nodes import Node, ScalarNode
 from ruamel.yaml.representer import RoundTripRepresenter
 
-from ....yaml_tabs import TabScanner
+from .timestamps import with_text
+from .yaml_limits import BoundedComposer, BoundedScanner
 from .yaml_problems import explain_error
 
 _BOOLEANS_1_1: Final = {
@@ -44,13 +45,14 @@ _NO_DIGITS: Final = re.compile(r"[-+]?(?:0[box])?[._]+(?:[eE][-+][0-9]+)?")
 _TAG: Final = re.compile(r"(?:&\S+\s+)?!")
 
 
-def read_yaml(text: str) -> tuple[Any, tuple[str, ...]]:
-    """Parse YAML, and return the data and any ambiguity warnings. Raises ValueError."""
+def read_yaml(text: str) -> tuple[list[Any], tuple[str, ...]]:
+    """Parse YAML, and return its documents and any ambiguity warnings. Raises ValueError."""
     yaml = YAML(typ="safe", pure=True)
-    yaml.Scanner = TabScanner
+    yaml.Scanner = BoundedScanner
+    yaml.Composer = BoundedComposer
     yaml.Constructor = _Constructor
     try:
-        return yaml.load(text), tuple(yaml.constructor.warnings)
+        return list(yaml.load_all(text)), tuple(yaml.constructor.warnings)
     except MarkedYAMLError as error:
         raise ValueError(explain_error(error, text)) from None
 
@@ -107,9 +109,19 @@ class _Constructor(SafeConstructor):
         text = self.construct_scalar(node)
         return text if _NO_DIGITS.fullmatch(text) else super().construct_yaml_float(node)
 
+    def construct_yaml_timestamp(self, node: Any, values: Any = None) -> Any:
+        try:
+            return with_text(super().construct_yaml_timestamp(node), node.value)
+        except (ValueError, OverflowError):  # It only looks like a date, as 0000-00-00 does.
+            return node.value
+
 
 _Constructor.add_constructor("tag:yaml.org,2002:int", _Constructor.construct_yaml_int)
 _Constructor.add_constructor("tag:yaml.org,2002:float", _Constructor.construct_yaml_float)
+_Constructor.add_constructor("tag:yaml.org,2002:timestamp", _Constructor.construct_yaml_timestamp)
+# The values = and << are strings in YAML 1.2, but ruamel.yaml gives them their YAML 1.1 tags.
+_Constructor.add_constructor("tag:yaml.org,2002:value", _Constructor.construct_yaml_str)
+_Constructor.add_constructor("tag:yaml.org,2002:merge", _Constructor.construct_yaml_str)
 
 
 def _describe_ambiguity(written: str, value: Any, value_1_1: Any) -> tuple[str, str]:

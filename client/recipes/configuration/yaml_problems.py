@@ -11,7 +11,6 @@ from typing import Final
 from ruamel.yaml.error import MarkedYAMLError
 
 _CAUSES: Final = {
-    "but found another document": "another document begins here: use one file per document",
     "cannot start any token": "{}: a string that starts with this character must be quoted",
     "undefined alias": "{}: a string that starts with '*' must be quoted",
 }

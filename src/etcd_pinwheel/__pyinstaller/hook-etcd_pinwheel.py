@@ -6,7 +6,7 @@ from PyInstaller.utils.hooks import collect_data_files, collect_entry_point
 
 from etcd_pinwheel.client.balancing import ENTRY_POINT_GROUP
 
-OPTIONAL = ("ruamel.yaml", "dotenv.parser", "tomli_w")
+OPTIONAL = ("ruamel.yaml", "dotenv.parser", "tomli_w", "javaproperties")
 """Libraries that read and write files of settings."""
 
 policies, modules = collect_entry_point(ENTRY_POINT_GROUP)

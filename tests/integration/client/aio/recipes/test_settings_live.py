@@ -302,7 +302,7 @@ def test_names_with_dots(etcd: Any, direct: Client, logged: Any) -> None:
     direct.releases("billing").publish({"db": {"pool": 5}})
     releases = etcd.releases("billing", env="prod")
     for publish in (releases.publish, releases.start_trial):
-        with pytest.raises(SettingsError, match=r'"db\.pool" is one name with dots'):
+        with pytest.raises(SettingsError, match=r'"db\.pool" could be one name with dots'):
             publish({"db.pool": 20})
     assert releases.history() == ()
     etcd.releases("billing", dict, env="prod").publish({"db.pool": 20})

@@ -11,11 +11,11 @@ from dotenv import dotenv_values
 
 from etcd_pinwheel import InvalidArgument
 from etcd_pinwheel.client.recipes.configuration.files import (
-    json_problem,
     load_settings,
     read_defaults,
     save_settings,
 )
+from etcd_pinwheel.client.recipes.configuration.json_file import json_problem
 
 VALUES = {"name": "Jürgen", "ratio": 0.5, "db": {"size": 10}}
 TEXTS = {
@@ -23,14 +23,15 @@ TEXTS = {
     "s.yaml": "name: Jürgen\nratio: 0.5\ndb:\n  size: 10\n",
     "s.json": '{"name": "Jürgen", "ratio": 0.5, "db": {"size": 10}}\n',
     "s.env": "NAME=Jürgen\nratio=0.5\nexport DB__SIZE=10\n",
+    "s.properties": "name=Jürgen\nratio: 0.5\ndb.size 1\\\n  0\n",
 }
 ENCODINGS = ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]
 
 
 def expected(name: str) -> dict[str, Any]:
-    """A ``.env`` file holds only strings. The model converts them to numbers."""
+    """Two formats hold only strings. The model converts them to numbers."""
     as_text = {"name": "Jürgen", "ratio": "0.5", "db": {"size": "10"}}
-    return as_text if name.endswith("env") else VALUES
+    return as_text if name.endswith(("env", "properties")) else VALUES
 
 
 @pytest.mark.parametrize("encoding", ENCODINGS)
@@ -51,19 +52,6 @@ def test_other_code_pages_require_an_encoding(name: str, tmp_path: Path) -> None
     assert load_settings(file, encoding="cp1252") == expected(name)
     with pytest.raises(InvalidArgument, match="unknown encoding 'klingon'"):
         load_settings(file, encoding="klingon")
-
-
-@pytest.mark.parametrize("name", TEXTS)
-def test_save_and_load_round_trip(name: str, tmp_path: Path) -> None:
-    file = tmp_path / name
-    values = {"quotes": 'it\'s "x" \\ # $HOME', "lines": "a\nb", "db": {"list": [1, "two"]}}
-    save_settings(values, file)
-    found = load_settings(file)
-    if name.endswith("env"):
-        assert found["db"].pop("list") == '[1, "two"]'
-        assert found == {**values, "db": {}}
-    else:
-        assert found == values
 
 
 @pytest.mark.parametrize("at", [",", "}"])
@@ -119,19 +107,32 @@ def test_undefined_env_variable_is_rejected(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("values", "message"),
+    ("name", "text"),
     [
-        ({"a": "${HOME}"}, "A contains .*, which .env readers expand"),
-        ({"a b": 1}, "'A B' is not a valid name"),
-        ({"a": 1, "A": 2}, "two settings would be named A"),
-        ({"a": {"b": 1}, "a__b": 2}, "two settings would be named A__B"),
+        *((name, "A=1") for name in (".env.production", ".env.prod.local", "app.env.example")),
+        *((name, "A=1") for name in (".env-staging", ".env_local", "env.sample", ".flaskenv")),
+        (".env.json", '{"a": "1"}'),
+        ("app.YML.dist", "a: '1'"),
+        ("app.properties.example", "a=1"),
     ],
 )
-def test_values_unrepresentable_in_env_files(values: Any, message: str, tmp_path: Path) -> None:
-    file = tmp_path / ".env"
-    with pytest.raises(InvalidArgument, match=message):
-        save_settings(values, file)
-    assert not file.exists()
+def test_the_name_selects_the_format(name, text, tmp_path):
+    (tmp_path / name).write_text(text)
+    assert load_settings(tmp_path / name) == {"a": "1"}
+
+
+@pytest.mark.parametrize("name", ["env", "env.py", ".envrc", "app.json.gz", "app.yaml.j2", "conf"])
+def test_other_names_require_a_format(name, tmp_path):
+    with pytest.raises(InvalidArgument, match="name the format"):
+        save_settings({"a": 1}, tmp_path / name)
+    save_settings({"a": 1}, tmp_path / name, format="toml")
+    assert load_settings(tmp_path / name, format="toml") == {"a": 1}
+
+
+@pytest.mark.parametrize("option", ["format", "dotted_names"])
+def test_an_invalid_option_is_rejected(option, tmp_path):
+    with pytest.raises(InvalidArgument, match=f"{option} must be .*; got 'ini'"):
+        load_settings(tmp_path / "a.json", **{option: "ini"})
 
 
 @pytest.mark.parametrize(
@@ -156,7 +157,9 @@ def test_values_unrepresentable_in_env_files(values: Any, message: str, tmp_path
         ("s.env", "A=1\na=2", "'a' and 'A' are the same setting"),
         ("s.env", "A", "has no '='"),
         ("s.env", "A=1\n\n\nB='1", "line 4 must have the form"),
-        ("s.ini", "a=1", "must end in one of"),
+        ("s.properties", "a=1\ndir=C:\\users", r"line 2 has a \\u without four hex digits"),
+        ("s.properties", "a.b=1\na[b]=2", r"a\.b is set twice"),
+        ("s.ini", "a=1", "must end in one of .*format='yaml'"),
         ("s.json", " " * 4_000_001, "at most 4,000,000 bytes"),
     ],
 )

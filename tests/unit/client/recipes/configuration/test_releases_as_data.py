@@ -17,6 +17,7 @@ from typing_extensions import TypedDict
 
 from etcd_pinwheel import InvalidArgument, SettingsError
 from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile
+from etcd_pinwheel.client.recipes.configuration.dotted_names import name_with_dots
 from etcd_pinwheel.client.recipes.configuration.model import StoredModel, checker
 from etcd_pinwheel.client.recipes.configuration.release import (
     Canary,
@@ -33,7 +34,6 @@ from etcd_pinwheel.client.recipes.configuration.values import (
     differences,
     find,
     merged,
-    name_with_dots,
     path_with_two_values,
     references,
     resolved,
@@ -159,11 +159,8 @@ def test_dotted_name_differs_from_nested_settings() -> None:
         Difference("db.pool", None, 20),
     )
     assert name_with_dots(nested) == ""
-    assert name_with_dots(as_one).startswith('"db.pool" is one name with dots')
-    assert name_with_dots({"spring": {"data.source.url": "x"}}) == (
-        'spring."data.source.url" is one name with dots; '
-        "for nested settings, write {data: {source: {url: ...}}}"
-    )
+    assert name_with_dots(as_one) == '"db.pool" could be one name with dots, or nested settings'
+    assert name_with_dots({"spring": {"data.url": "x"}}).startswith('spring."data.url" could be')
     assert path_with_two_values(as_one) == path_with_two_values(nested) == ""
     assert '"db.pool" and db.pool are two' in path_with_two_values(as_one | nested)
 

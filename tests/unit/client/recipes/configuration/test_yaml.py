@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import copy
+import json
 import logging
+import pickle
+from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +16,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, load_settings, save_settings
-from etcd_pinwheel.client.recipes.configuration.files import MAX_WARNINGS, read_settings
+from etcd_pinwheel.client.recipes.configuration.files import MAX_WARNINGS
+from etcd_pinwheel.client.recipes.configuration.release import Release, stored_form
 from etcd_pinwheel.client.recipes.configuration.yaml_file import in_yaml_1_1, read_yaml, write_yaml
 
 OCTAL = (
@@ -57,7 +62,7 @@ def test_ambiguous_keys_should_be_quoted(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["0x_", "0b_", "0o_", "-_", "._", "+._e+1"])
 def test_numbers_have_digits(text: str) -> None:
-    assert read_yaml(f"a: {text}\n")[0] == {"a": text}
+    assert read_yaml(f"a: {text}\n")[0] == [{"a": text}]
     assert pyyaml.safe_load(write_yaml({"a": text})) == {"a": text}
 
 
@@ -95,7 +100,7 @@ LEAVES |= st.floats(allow_nan=False, allow_infinity=False)
 def test_saved_file_reads_the_same_in_pyyaml(value: Any) -> None:
     written = write_yaml({"a": value})
     assert repr(pyyaml.safe_load(written)) == repr({"a": value})
-    assert read_yaml(written) == ({"a": value}, ())
+    assert read_yaml(written) == ([{"a": value}], ())
 
 
 def test_warning_reaches_stderr_without_logging_setup(
@@ -115,7 +120,7 @@ def test_many_warnings_are_truncated(tmp_path: Path, logged: Any) -> None:
     file = tmp_path / "a.yaml"
     file.write_text("- NO\n" * 12)
     with pytest.raises(InvalidArgument, match="must be a mapping"):
-        read_settings(file)
+        load_settings(file)
     file.write_text("a:\n" + "- NO\n" * 12)
     load_settings(file)
     (event,) = logged
@@ -134,18 +139,18 @@ def test_many_warnings_are_truncated(tmp_path: Path, logged: Any) -> None:
     ],
 )
 def test_tabs_between_words(text: str) -> None:
-    assert read_yaml(text) == ({"pool": 3, "name": "a\tb"}, ())
+    assert read_yaml(text) == ([{"pool": 3, "name": "a\tb"}], ())
 
 
 def test_tabs_after_a_dash() -> None:
-    assert read_yaml("a:\n-\tb\n- \tc:\td\n") == ({"a": ["b", {"c": "d"}]}, ())
+    assert read_yaml("a:\n-\tb\n- \tc:\td\n") == ([{"a": ["b", {"c": "d"}]}], ())
 
 
 @pytest.mark.parametrize(
     ("text", "message"),
     [
         ("a:\n\tb: 2\n", "a tab indents this line, and YAML takes only spaces.*line 2"),
-        ("a: 1\n---\na: 2\n", "another document begins here.*line 2"),
+        ("a: 1\n---\na: 2\n", "a has different values in two documents"),
         ("a: 1\nhost: {{ db_host }}\n", "line 2 has {{ db_host }}: fill in the template"),
         ("a: 1\nhost: {{ db_host }}.example\n", "line 2 has {{ db_host }}: fill in the template"),
         ("{% if x %}\na: 1\n", "line 1 has {% if x %}: fill in the template"),
@@ -201,3 +206,57 @@ def test_ambiguous_strings_are_saved_in_quotes(tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     save_settings({"country": "NO", "opens": "12:30", "name": "Ann"}, file)
     assert file.read_text() == "country: 'NO'\nopens: '12:30'\nname: Ann\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "loaded"),
+    [
+        ("2026-01-31", date(2026, 1, 31)),
+        ("2026-01-31 09:00:00", datetime(2026, 1, 31, 9)),
+        ("2026-1-5 9:00:00.50", datetime(2026, 1, 5, 9, 0, 0, 500_000)),
+        ("2026-01-31T09:00:00", datetime(2026, 1, 31, 9)),
+        ("2026-01-31T09:00:00.000000001", datetime(2026, 1, 31, 9)),
+        *((text, text) for text in ("0000-00-00", "2026-02-30", "2026-01-31 24:00:00", "=", "<<")),
+        *((text, text) for text in ("2026-12-31 23:59:60", "9999-12-31 23:59:59.9999999")),
+    ],
+)
+def test_values_are_published_as_typed(text, loaded, tmp_path):
+    (tmp_path / "a.yaml").write_text(f"a: {text}\n")
+    values = load_settings(tmp_path / "a.yaml")
+    assert isinstance(values["a"], type(loaded))
+    for each in (values, copy.deepcopy(values), pickle.loads(pickle.dumps(values))):
+        assert each == {"a": loaded}
+        assert json.loads(Release.new(1, each, "", "").to_json())["values"] == {"a": text}
+
+
+def test_time_zones_and_keys_are_published_as_typed():
+    (values,), _ = read_yaml("2026-12-24: [2026-01-31T09:00:00Z, 2026-01-31 11:00:00 +2]")
+    moments = values[date(2026, 12, 24)]
+    assert {each.replace(tzinfo=each.tzinfo or UTC) for each in moments} == {
+        datetime(2026, 1, 31, 9, tzinfo=UTC)
+    }
+    assert stored_form(values) == {"2026-12-24": ["2026-01-31T09:00:00Z", "2026-01-31 11:00:00 +2"]}
+
+
+def test_a_changed_timestamp_does_not_keep_its_text():
+    (values,), _ = read_yaml("a: 2026-01-31 09:00:00")
+    changed = {"b": values["a"] + timedelta(hours=1), "c": values["a"].replace(hour=11)}
+    assert stored_form(changed) == {"b": "2026-01-31T10:00:00", "c": "2026-01-31T11:00:00"}
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "---\na: 1\n---\n",
+        "---\n# license\n---\na: 1\n",
+        "a: 1\n...\n---\n...\n",
+        "a: &x 1\n--- &x\n",
+    ],
+)
+def test_empty_documents_are_ignored(text, tmp_path):
+    (tmp_path / "a.yaml").write_text(text)
+    assert load_settings(tmp_path / "a.yaml") == {"a": 1}
+
+
+def test_an_anchor_can_be_redefined():
+    assert read_yaml("[&x 1, *x, &x 2, *x]") == ([[1, 1, 2, 2]], ())

@@ -1,0 +1,180 @@
+"""Spring-style names such as ``db.hosts[0].port``, and their conversion to nested settings."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, Final
+
+from ....nesting import MAX_DEPTH, TooDeep
+from .limits import Expansion
+from .values import below, merged
+
+WORD: Final = re.compile(r"[^\s.\[\]/*:@]+")
+"""A part of a name that needs no brackets. URLs, paths and patterns are not paths of settings."""
+
+_PART: Final = re.compile(rf"(?:\A(?!\d)|(?!\A)\.)({WORD.pattern})|(?:(?!\A)\.)?\[([^\[\]]+)\]")
+_NO_VALUE: Final = object()
+
+
+class Index(str):
+    """A number in brackets. It is a list index if its siblings count up from zero."""
+
+    __slots__ = ()
+
+
+class ValueAndSection(ValueError):
+    """A name that has both a value and names nested under it."""
+
+
+def split_name(name: Any) -> tuple[Any, ...]:
+    """Return the path that a name stands for. Raises TooDeep.
+
+    Brackets hold a list index or a name with dots, as in ``hosts[example.com].ports[0]``. Other
+    names, such as ``10.0.0.1``, ``*.txt`` and ``app.kubernetes.io/name``, are a path of one part.
+    """
+    if not isinstance(name, str):
+        return (name,)
+    parts: list[str] = []
+    position = 0
+    while part := _PART.match(name, position):
+        word, bracketed = part.groups()
+        parts.append(word or (Index(bracketed) if bracketed.isdecimal() else bracketed))
+        position = part.end()
+        if len(parts) > MAX_DEPTH:
+            raise TooDeep
+    return tuple(parts) if parts and position == len(name) else (name,)
+
+
+def name_with_dots(values: Mapping[Any, Any], path: str = "") -> str:
+    """Describe the first name whose dots may stand for nesting, if any."""
+    for name, value in values.items():
+        with suppress(TooDeep):
+            if "." in str(name) and len(split_name(name)) > 1:
+                return f"{below(path, name)} could be one name with dots, or nested settings"
+        if isinstance(value, Mapping) and (found := name_with_dots(value, below(path, name))):
+            return found
+    return ""
+
+
+def nest(documents: Iterable[Mapping[Any, Any]], *, strict: bool = False) -> dict[Any, Any]:
+    """Nest the dotted names in each document, and merge the documents. Raises ValueError.
+
+    Later documents override earlier ones, and replace lists whole.
+
+    If a name has both a value and names under it, as with ``a=1`` and ``a.b=2``, the longer name
+    keeps its dot. With ``strict``, that raises ValueAndSection instead.
+    """
+    builder, root = _Builder(strict), _Node()
+    for document in documents:
+        layer = _Node()
+        builder.insert(layer, document, ())
+        root.override(layer)
+    return builder.section(root, ())
+
+
+def merge_unnested(documents: Sequence[Mapping[Any, Any]]) -> dict[Any, Any]:
+    """Merge documents with their names as written. ``a[0]`` replaces all earlier items of ``a``."""
+    layers, replaced = [], set[str]()
+    for document in reversed(documents):
+        names = [name for name in document if str(name).partition("[")[0] not in replaced]
+        layers.append({name: document[name] for name in names})
+        replaced |= {str(name).partition("[0]")[0] for name in names if "[0]" in str(name)}
+    return merged(reversed(layers))
+
+
+class _Node:
+    """A name in the tree of settings, which may have both a value and children."""
+
+    __slots__ = ("children", "value")
+
+    def __init__(self) -> None:
+        self.value: Any = _NO_VALUE
+        self.children: dict[Any, _Node] = {}
+
+    @property
+    def has_items(self) -> bool:
+        """Whether the children are the items of a list."""
+        count = len(self.children)
+        are_indexes = count > 0 and all(isinstance(name, Index) for name in self.children)
+        return are_indexes and all(str(position) in self.children for position in range(count))
+
+    def override(self, later: _Node) -> None:
+        if later.has_items or isinstance(later.value, list):
+            self.value, self.children = later.value, later.children
+            return
+        if later.value is not _NO_VALUE:
+            self.value = later.value
+            self.children = {} if self.has_items else self.children
+        for name, child in later.children.items():
+            self.children.setdefault(name, _Node()).override(child)
+
+
+class _Builder:
+    """The conversion of documents to a tree, and of the tree to nested settings."""
+
+    def __init__(self, strict: bool) -> None:
+        self._strict = strict
+        self._expansion = Expansion("dotted names")
+
+    def insert(self, node: _Node, value: Any, path: tuple[Any, ...]) -> None:
+        if len(path) > MAX_DEPTH:
+            raise TooDeep
+        if not isinstance(value, Mapping) or not value:
+            if node.value is not _NO_VALUE:
+                raise _set_twice(path)
+            node.value = self._leaf(value, path)
+            return
+        for name, inner in value.items():
+            child, parts = node, split_name(name)
+            for part in parts:
+                if part not in child.children:
+                    self._expansion.add(len(str(part)) + 8)
+                    child.children[part] = _Node()
+                child = child.children[part]
+            self.insert(child, inner, (*path, *parts))
+
+    def _leaf(self, value: Any, path: tuple[Any, ...]) -> Any:
+        if not isinstance(value, list):
+            return value
+        items = []
+        for position, item in enumerate(value):
+            node, item_path = _Node(), (*path, Index(position))
+            self.insert(node, item, item_path)
+            items.append(self._contents(node, item_path))
+        return items
+
+    def _contents(self, node: _Node, path: tuple[Any, ...]) -> Any:
+        if not node.children:
+            return node.value
+        section = self.section(node, path)
+        if node.has_items and len(section) == len(node.children):
+            return [section[str(position)] for position in range(len(section))]
+        return section
+
+    def section(self, node: _Node, path: tuple[Any, ...]) -> dict[Any, Any]:
+        section: dict[Any, Any] = {}
+        for part, child in node.children.items():
+            name, here = str(part) if isinstance(part, Index) else part, (*path, part)
+            if not child.children or child.value in (_NO_VALUE, None, {}):
+                entries = {name: self._contents(child, here)}
+            elif self._strict:
+                longer = _joined((*here, next(iter(child.children))))
+                raise ValueAndSection(f"{_joined(here)} has a value, and {longer} is under it")
+            else:
+                inner = self.section(child, here).items()
+                entries = {name: child.value} | {f"{name}.{key}": value for key, value in inner}
+            if twice := entries.keys() & section.keys():
+                raise _set_twice((*path, twice.pop()))
+            section |= entries
+        return section
+
+
+def _set_twice(path: Sequence[Any]) -> ValueError:
+    return ValueError(f"{_joined(path)} is set twice, with its name written in two ways")
+
+
+def _joined(path: Sequence[Any]) -> str:
+    text = "".join(f"[{part}]" if isinstance(part, Index) else f".{part}" for part in path)
+    return text.removeprefix(".")

@@ -1,0 +1,32 @@
+"""The options that decide how an ambiguous settings file is read."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Literal, TypeAlias
+
+Format: TypeAlias = Literal["toml", "yaml", "json", "env", "properties"]
+DottedNames: TypeAlias = Literal["nest", "keep"]
+
+
+def _as_argument(option: str, value: str) -> str:
+    return f"{option}={value!r}"
+
+
+@dataclass(frozen=True, slots=True)
+class FileOptions:
+    """The keyword arguments of ``load_settings``."""
+
+    encoding: str | None = None
+    format: Format | None = None
+    profile: str | Sequence[str] | None = None
+    dotted_names: DottedNames | None = None
+    spell: Callable[[str, str], str] = _as_argument
+    """Formats an option and its value for error messages, for example as a command-line flag."""
+
+    @property
+    def dotted_name_choices(self) -> str:
+        """The advice for a name with dots that could be read in two ways."""
+        nest, keep = (self.spell("dotted_names", each) for each in ("nest", "keep"))
+        return f"pass {nest} to nest the names where possible, or {keep} to keep them as written"

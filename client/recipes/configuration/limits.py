@@ -1,0 +1,58 @@
+"""Limits on the size of settings. ``nesting.MAX_DEPTH`` limits their depth."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from ....nesting import MAX_DEPTH, TooDeep
+
+MAX_RELEASE_BYTES: Final = 1_000_000
+"""Small enough that a release and the pointer fit into etcd's default 1.5 MiB request limit."""
+
+MAX_FILE_BYTES: Final = 4_000_000
+"""Larger than any release, even in UTF-16. It also limits a file's size after expansion."""
+
+MAX_STORED_DEPTH: Final = 250
+"""The depth of the deepest readable release. Earlier versions published beyond ``MAX_DEPTH``."""
+
+
+class Expansion:
+    """The running size of a file's settings, as aliases, variables or dotted names are expanded."""
+
+    def __init__(self, cause: str) -> None:
+        self._cause = cause
+        self.size = 0
+        """The approximate length of the settings as JSON."""
+
+    def add(self, size: int) -> None:
+        """Count more characters. Raises ValueError beyond the limit."""
+        self.size += size
+        if self.size > MAX_FILE_BYTES:
+            limit = f"the limit of {MAX_FILE_BYTES:,} bytes"
+            raise ValueError(f"the file exceeds {limit} when its {self._cause} are expanded")
+
+
+def check_limits(values: object, max_bytes: int) -> None:
+    """Raise ValueError if values are too deep, or certain to exceed ``max_bytes`` as JSON.
+
+    The check stops at the limit, so it is fast even if the values share or contain themselves.
+    """
+    size = -2  # The top level has no separator.
+    pending: list[tuple[Any, int]] = [((values,), 0)]
+    while pending:
+        container, depth = pending.pop()
+        if depth > MAX_DEPTH:
+            raise TooDeep
+        if not isinstance(container, list | tuple):
+            size += sum(len(name) + 4 for name in container if isinstance(name, str))
+            container = container.values()
+        size += 3 * len(container)  # the shortest value, and a separator or the brackets
+        for each in container if size - len(container) <= max_bytes else ():
+            if isinstance(each, str):
+                size += len(each)
+            elif isinstance(each, list | tuple | dict | Mapping):
+                size -= 1  # Its own items pay for it.
+                pending.append((each, depth + 1))
+        if size > max_bytes:
+            raise ValueError(f"the size exceeds the limit of {max_bytes:,} bytes")

@@ -1,0 +1,181 @@
+"""The selection of documents from a file that has Spring profiles.
+
+The rules are those of https://docs.spring.io/spring-boot/reference/features/profiles.html.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Container, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from .dotted_names import Index, nest, split_name
+from .file_options import FileOptions
+from .values import below
+
+DEFAULT_PROFILE: Final = "default"
+MAX_EXPRESSION_TOKENS: Final = 200
+
+_ON_PROFILE: Final = ("spring", "config", "activate", "on-profile")
+_ON_PLATFORM: Final = ("spring", "config", "activate", "on-cloud-platform")
+_PROFILES: Final = ("spring", "profiles")
+"""The selector before Spring Boot 2.4, and the section that has ``include`` and ``group``."""
+_NAME: Final = r"[^\s()!&|]+"
+
+
+@dataclass(frozen=True, slots=True)
+class _Document:
+    """A document's settings, and the conditions under which they apply."""
+
+    values: Mapping[Any, Any]
+    conditions: Sequence[Sequence[str]]
+    """Lists of profile expressions. One expression in each list must match."""
+
+    @classmethod
+    def of(cls, values: Mapping[Any, Any]) -> _Document:
+        profiles, values = _take(values, _ON_PROFILE)
+        platforms, values = _take(values, _ON_PLATFORM)
+        legacy, values = _take(values, _PROFILES)
+        excluded = [[each] for each in legacy if each.startswith("!")]  # These must all hold.
+        included = [each for each in legacy if not each.startswith("!")]
+        return cls(values, [each for each in (profiles, platforms, included, *excluded) if each])
+
+    @property
+    def profiles(self) -> list[str]:
+        """The profiles that the conditions mention."""
+        return re.findall(_NAME, " ".join(" ".join(each) for each in self.conditions))
+
+    def applies(self, active: Container[str]) -> bool:
+        return all(any(matches(each, active) for each in one_of) for one_of in self.conditions)
+
+
+def select_documents(
+    documents: Sequence[Mapping[Any, Any]], options: FileOptions
+) -> Sequence[Mapping[Any, Any]]:
+    """Return the documents that apply, without their selectors. Raises ValueError."""
+    if options.profile is None and len(documents) < 2:
+        return documents
+    parsed = [_Document.of(each) for each in documents]
+    known = list(dict.fromkeys(name for each in parsed for name in each.profiles))
+    default = options.spell("profile", DEFAULT_PROFILE)
+    if options.profile is None:
+        if known:
+            raise ValueError(
+                f"the file has the profiles {', '.join(known)}; select one with "
+                f"{options.spell('profile', known[0])}, or pass {default} for the shared settings"
+            )
+        if path := _first_override(documents):
+            raise ValueError(
+                f"{path} has different values in two documents, and neither has a profile; "
+                f"pass {default} to let later documents override earlier ones"
+            )
+        return documents
+    wanted = _names(options.profile)
+    for name in wanted if known else ():
+        if name not in (*known, DEFAULT_PROFILE) and not _group(parsed, name):
+            raise ValueError(
+                f"the file has no profile {name!r}, only {', '.join(known)}; "
+                f"pass {default} for the shared settings"
+            )
+    active = _with_included(parsed, set(wanted))
+    return [each.values for each in parsed if each.applies(active)]
+
+
+def matches(expression: str, active: Container[str]) -> bool:
+    """Evaluate a profile expression such as ``prod & (eu | !us)``. Raises ValueError."""
+    tokens = re.findall(rf"{_NAME}|\S", expression)[::-1]
+    if len(tokens) > MAX_EXPRESSION_TOKENS:
+        raise ValueError(
+            f"a profile expression exceeds {MAX_EXPRESSION_TOKENS} names and operators"
+        )
+    malformed = ValueError(
+        f"the profile expression {expression!r} is malformed; "
+        "combine names with !, & and |, and use parentheses to mix & and |"
+    )
+
+    def operand() -> bool:
+        token = tokens.pop() if tokens else ")"
+        if token == "!":
+            return not operand()
+        if token == "(":
+            return operation(until=")")
+        if token in ("&", "|", ")"):
+            raise malformed
+        return token in active
+
+    def operation(until: str) -> bool:
+        results, operators = [operand()], set[str]()
+        while (token := tokens.pop() if tokens else "") != until:
+            operators.add(token)
+            if operators not in ({"&"}, {"|"}):
+                raise malformed
+            results.append(operand())
+        return all(results) if "&" in operators else any(results)
+
+    return operation(until="")
+
+
+def _with_included(documents: Sequence[_Document], wanted: set[str]) -> set[str]:
+    """Add the profiles that ``spring.profiles.include`` and ``spring.profiles.group`` activate."""
+    active: set[str] = set()
+    while added := wanted - active:
+        active |= added
+        applying = [each for each in documents if each.applies(active)]
+        for document in applying:
+            wanted.update(_take(document.values, (*_PROFILES, "include"))[0])
+        for name in added:
+            wanted.update(_group(applying, name))
+    return active
+
+
+def _group(documents: Sequence[_Document], name: str) -> list[str]:
+    path = (*_PROFILES, "group", name)
+    return [member for each in documents for member in _take(each.values, path)[0]]
+
+
+def _take(values: Mapping[Any, Any], path: Sequence[str]) -> tuple[list[str], dict[Any, Any]]:
+    """Return the list of names at a path, whether nested or dotted, and the other settings."""
+    found: list[str] = []
+    rest = dict(values)
+    wanted = [_relaxed(part) for part in path]
+    for name, value in values.items():
+        if not _relaxed(name).startswith(wanted[0]):
+            continue
+        parts = [_relaxed(part) for part in split_name(name) if not isinstance(part, Index)]
+        if parts == wanted and not isinstance(value, Mapping):
+            found += _names(rest.pop(name))
+        elif isinstance(value, Mapping) and parts == wanted[:-1][: len(parts)]:
+            inner, rest[name] = _take(value, path[len(parts) :])
+            found += inner
+            if value and not rest[name]:
+                del rest[name]
+    return found, rest
+
+
+def _relaxed(name: Any) -> str:
+    """Normalize a name as Spring does, so that ``onProfile`` equals ``on-profile``."""
+    return str(name).lower().replace("-", "").replace("_", "")
+
+
+def _names(value: Any) -> list[str]:
+    """Return the items of a list or of a comma-separated string."""
+    items = value if isinstance(value, list | tuple) else [value]
+    names = (name for each in items if each is not None for name in str(each).split(","))
+    return [name.strip() for name in names if name.strip()]
+
+
+def _first_override(documents: Sequence[Mapping[Any, Any]]) -> str:
+    """Return the first setting to which two documents give different values, if any."""
+    seen: dict[Any, Any] = {}
+    return next(filter(None, (_add_new(seen, nest([each]), "") for each in documents)), "")
+
+
+def _add_new(seen: dict[Any, Any], values: Mapping[Any, Any], path: str) -> str:
+    for name, value in values.items():
+        if isinstance(value, Mapping) and isinstance(seen.setdefault(name, {}), dict):
+            if found := _add_new(seen[name], value, below(path, name)):
+                return found
+        elif seen.setdefault(name, value) != value:
+            return below(path, name)
+    return ""

@@ -1,0 +1,51 @@
+"""A YAML scanner and composer that stop at the limits, before any alias is expanded."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ruamel.yaml.composer import Composer
+from ruamel.yaml.events import AliasEvent, ScalarEvent
+
+from ....nesting import MAX_DEPTH, TooDeep
+from ....yaml_tabs import TabScanner
+from .limits import Expansion
+
+
+class BoundedScanner(TabScanner):
+    """A scanner that limits open brackets, because its lookahead is quadratic in their number."""
+
+    def fetch_flow_collection_start(self, *arguments: Any, **options: Any) -> None:
+        if self.flow_level >= MAX_DEPTH:
+            raise TooDeep
+        super().fetch_flow_collection_start(*arguments, **options)
+
+
+class BoundedComposer(Composer):
+    """A composer that limits nesting, and counts each alias at the size of its anchor."""
+
+    def __init__(self, loader: Any = None) -> None:
+        super().__init__(loader)
+        self.warn_double_anchors = False  # YAML allows redefining an anchor.
+        self._expansion = Expansion("aliases")
+        self._open_nodes = 0
+        self._sizes: dict[Any, int] = {}
+        """The expanded size of each complete node that has an anchor."""
+
+    def compose_node(self, parent: Any, index: Any) -> Any:
+        if self._open_nodes > MAX_DEPTH:
+            raise TooDeep
+        event, size_before = self.parser.peek_event(), self._expansion.size
+        self._open_nodes += 1
+        node = super().compose_node(parent, index)
+        self._open_nodes -= 1
+        if not isinstance(event, AliasEvent):
+            self._expansion.add(2 + (len(event.value) if isinstance(event, ScalarEvent) else 0))
+            if event.anchor is not None:
+                self._sizes[node] = self._expansion.size - size_before
+        elif node in self._sizes:
+            self._expansion.add(self._sizes[node])
+        else:
+            line = event.start_mark.line + 1
+            raise ValueError(f"line {line} has the alias *{event.anchor} inside its own anchor")
+        return node

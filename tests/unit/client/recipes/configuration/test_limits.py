@@ -1,0 +1,60 @@
+"""The limits on the depth and expanded size of settings."""
+
+import json
+
+import pytest
+
+from etcd_pinwheel import InvalidArgument, SettingsError, load_settings, save_settings
+from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile
+from etcd_pinwheel.client.recipes.configuration.limits import check_limits
+from etcd_pinwheel.client.recipes.configuration.release import Layer, check_size
+from etcd_pinwheel.nesting import MAX_DEPTH
+from tests.support.client.settings_files import OVERSIZED
+
+
+def nested(depth):
+    return json.loads('{"a":' * depth + '"x"' + "}" * depth)
+
+
+@pytest.mark.parametrize("name", OVERSIZED)
+def test_a_file_beyond_the_limits_is_rejected(name, tmp_path):
+    text, message = OVERSIZED[name]
+    (tmp_path / name).write_text(text)
+    with pytest.raises(InvalidArgument, match=f"{name}: .*{message}"):
+        load_settings(tmp_path / name)
+
+
+@pytest.mark.parametrize("suffix", ["toml", "yaml", "json", "env", "properties"])
+def test_every_format_has_the_same_depth_limit(suffix, tmp_path):
+    file = tmp_path / f"a.{suffix}"
+    save_settings(nested(MAX_DEPTH), file)
+    assert load_settings(file) == nested(MAX_DEPTH)
+    with pytest.raises(InvalidArgument, match="limit of 100 levels"):
+        save_settings(nested(MAX_DEPTH + 1), file)
+
+
+def test_shared_and_cyclic_values_are_rejected_without_expanding_them():
+    shared, cyclic = ["x"], {}
+    cyclic["a"] = cyclic
+    for _ in range(60):
+        shared = [shared, shared]
+    with pytest.raises(InvalidArgument, match="limit of 1,000,000 bytes"):
+        check_size({"a": shared})
+    with pytest.raises(InvalidArgument, match="limit of 100 levels"):
+        check_size(cyclic)
+
+
+@pytest.mark.parametrize("values", [{"a": [0] * 50}, {"a": {"b": "xyz", "": [[], {}]}}])
+def test_the_size_check_never_rejects_values_that_fit(values):
+    size = len(json.dumps(values))
+    check_limits(values, size)
+    with pytest.raises(ValueError, match="exceeds the limit"):
+        check_limits(values, size // 2)
+
+
+@pytest.mark.parametrize("depth", [400, 100_000])
+def test_a_cache_file_that_is_too_deep_is_not_used(depth, tmp_path):
+    values = '{"a":' * depth + "1" + "}" * depth
+    (tmp_path / "cache").write_text(f'{{"app/prod": {{"release": 1, "values": {values}}}}}')
+    with pytest.raises(SettingsError):
+        ReleaseCacheFile(tmp_path / "cache").read([Layer("app", "prod")])
