@@ -1,6 +1,8 @@
 """Dynamic configuration: live settings, releases and canaries."""
 
+import json
 from dataclasses import dataclass
+from datetime import date
 
 import pytest
 
@@ -37,6 +39,63 @@ def test_rollback(etcd):
     release = releases.rollback(first.number, author="bob", comment="undo")
     assert (release.values, release.author, release.comment) == ({"size": 1}, "bob", "undo")
     assert releases.current() == release
+
+
+def test_copy_and_diff_across_environments(etcd):
+    staging, prod = (etcd.releases("app", env=env) for env in ("staging", "prod"))
+    with pytest.raises(SettingsError, match="app/staging has no active release"):
+        prod.copy_from("staging")
+    first = prod.publish({"size": 50})
+    staging.publish({"size": 1})
+    staging.publish({"size": 2})
+    staging.start_trial({"size": 3})
+    assert prod.diff(after_env="staging") == (Difference("size", 50, 2),)
+    assert prod.diff(1, 1, before_env="staging") == (Difference("size", 1, 50),)
+    copied = prod.copy_from("staging", based_on=first.number)
+    assert (copied.values, copied.comment) == ({"size": 2}, "copied from staging release 2")
+    assert prod.history() == (copied, first)
+    assert prod.copy_from("staging", 1, author="ann", comment="why").values == {"size": 1}
+    with pytest.raises(SettingsError, match="validation failed for environment 'prod'"):
+        etcd.releases("app", Pool, env="prod").copy_from("staging")
+    with pytest.raises(InvalidArgument, match="must differ"):
+        prod.copy_from("prod")
+
+
+def test_a_release_is_never_overwritten(etcd):
+    prod = etcd.releases("app", env="prod")
+    earlier = [prod.publish({"size": size}) for size in (1, 2)]
+    etcd.releases("app", env="staging").publish({"size": 3})
+    etcd.put("settings/app/prod/current", '{"release": 1, "latest": 1}')
+    assert prod.copy_from("staging").number == 3
+    etcd.delete("settings/app/prod/current")
+    assert prod.publish({"size": 4}).number == 4
+    assert [prod.get(1), prod.get(2)] == earlier
+
+
+def test_values_are_validated_as_readers_get_them(etcd):
+    etcd.releases("app", Pool).publish({"size": 1, "name": date(2026, 1, 31)})
+    with etcd.settings("app", Pool) as settings:
+        assert settings.current.name == "2026-01-31"
+
+
+def test_a_reader_keeps_its_settings_if_a_release_is_too_deep(etcd):
+    def store(number, depth):
+        values = '{"a":' * depth + "1" + "}" * depth
+        etcd.put(f"settings/app/default/releases/{number:010}", f'{{"values": {values}}}')
+        etcd.put("settings/app/default/current", f'{{"release": {number}, "latest": {number}}}')
+        return values
+
+    readable = json.loads(store(1, 250))  # Earlier versions published this.
+    with pytest.raises(InvalidArgument, match="limit of 100 levels"):
+        etcd.releases("app").publish(readable)
+    with etcd.settings("app") as settings:
+        for number, depth in ((2, 400), (3, 100_000)):
+            store(number, depth)
+            problem = f"release {number} cannot be read: nesting exceeds the limit of 250 levels"
+            eventually(lambda problem=problem: settings.last_error == problem)
+            assert (list(settings.current), settings.releases) == (["a"], {"app/default": 1})
+        etcd.releases("app").publish({"size": 4})
+        settings.wait_for(lambda current: "size" in current, timeout=DEADLINE)
 
 
 def test_outdated_based_on_is_rejected(etcd):

@@ -376,7 +376,7 @@ class AsyncLiveSettings(Generic[M]):
                     self._warn(
                         f"cache file {cache_file.path} belonged to {other}; use separate files"
                     )
-            except OSError as error:
+            except (OSError, InvalidArgument) as error:
                 self._report_problem(f"the cache file cannot be written: {error}")
 
     def _choose(self, layer: Layer, pointer: bytes | None) -> int:

@@ -7,7 +7,7 @@ import getpass
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from ...errors import SettingsError
+from ...errors import InvalidArgument, SettingsError
 from ...keys import prefix_end, text_of
 from ...operations.compare import mod_revision
 from ...operations.txn import Txn, put
@@ -18,8 +18,10 @@ from ...recipes.configuration.release import (
     Pointer,
     Release,
     SettingsUser,
+    check_size,
     check_trial,
     layers,
+    stored_form,
 )
 from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
@@ -83,10 +85,7 @@ class Releases:
         Raises:
             SettingsError: The release does not exist or cannot be parsed.
         """
-        found = self._kv.get(self._layer.release(number))
-        if found is None:
-            raise SettingsError(f"{self._layer} has no release {number}")
-        return Release.from_json(number, found.value)
+        return self._read(self._layer, number)
 
     def history(self, *, limit: int = 20) -> tuple[Release, ...]:
         """List the most recent releases, including those that were never active.
@@ -100,22 +99,37 @@ class Releases:
         found = self._kv.range(
             self._layer.releases, prefix=True, limit=limit, sort_by="key", order="descend"
         )
-        return tuple(Release.from_json(_number(kv), kv.value) for kv in found)
+        return tuple(Release.from_json(_number(kv), kv.value, any_depth=True) for kv in found)
 
-    def diff(self, before: int, after: int) -> tuple[Difference, ...]:
-        """Compare two releases.
+    def diff(
+        self,
+        before: int | None = None,
+        after: int | None = None,
+        *,
+        before_env: str | None = None,
+        after_env: str | None = None,
+    ) -> tuple[Difference, ...]:
+        """Compare two releases, in this environment or across environments.
+
+        Inherited settings are not compared. ``diff(after_env="staging")`` shows what
+        ``copy_from("staging")`` would change.
 
         Args:
-            before: The number of the release to compare from.
-            after: The number of the release to compare to.
+            before: The number of the release to compare from. None is the active release.
+            after: The number of the release to compare to. None is the active release.
+            before_env: The environment of ``before``. None is this environment.
+            after_env: The environment of ``after``. None is this environment.
 
         Returns:
             The settings that differ.
 
         Raises:
             SettingsError: One of the releases does not exist.
+            InvalidArgument: An environment name is invalid.
         """
-        return differences((self.get(before)).values, (self.get(after)).values)
+        old = self._read(self._in_env(before_env), before)
+        new = self._read(self._in_env(after_env), after)
+        return differences(old.values, new.values)
 
     def users(self) -> tuple[SettingsUser, ...]:
         """List the running instances that use these settings.
@@ -161,8 +175,9 @@ class Releases:
 
         Raises:
             SettingsError: The values fail validation, or ``based_on`` is not the active release.
-            InvalidArgument: ``values`` cannot be stored as JSON, is too large, holds a secret that
-                ``resolve=`` returned, or is an instance that holds a secret in plaintext.
+            InvalidArgument: ``values`` cannot be stored as JSON, exceeds 1,000,000 bytes or 100
+                levels, holds a secret that ``resolve=`` returned, or is an instance that holds a
+                secret in plaintext.
         """
         return self._add(values, author, comment, based_on, Pointer.publish)
 
@@ -276,10 +291,63 @@ class Releases:
         why = f"back to release {number}" if comment is None else comment
         return self._add(earlier.values, author, why, based_on, Pointer.publish, is_new=False)
 
+    def copy_from(
+        self,
+        env: str,
+        number: int | None = None,
+        *,
+        author: str | None = None,
+        comment: str | None = None,
+        based_on: int | None = None,
+    ) -> Release:
+        """Publish the values of another environment's release as a new release in this one.
+
+        The copy replaces all of this environment's own settings and ends its canaries, like
+        :meth:`publish`. Earlier releases stay in the history. Secret references are copied as they
+        are.
+
+        Args:
+            env: The environment to copy from.
+            number: The number of the release to copy. None copies the active release.
+            author: The author to record. None uses this process's user name.
+            comment: A description of the change. None records the source environment and release.
+            based_on: The number of the release that must be active in this environment. None skips
+                the check.
+
+        Returns:
+            The new release.
+
+        Raises:
+            SettingsError: The release does not exist, its values fail validation in this
+                environment, or ``based_on`` is not the active release.
+            InvalidArgument: ``env`` is invalid or is this environment.
+        """
+        source = self._in_env(env)
+        if source == self._layer:
+            raise InvalidArgument(f"the source and target environments must differ; got {env!r}")
+        copied = self._read(source, number)
+        why = f"copied from {env} release {copied.number}" if comment is None else comment
+        return self._add(copied.values, author, why, based_on, Pointer.publish, is_new=False)
+
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self._layer}>"
 
     # Internals
+
+    def _in_env(self, env: str | None) -> Layer:
+        return self._layer if env is None else layers(self._layer.app, env, ())[-1]
+
+    def _read(self, layer: Layer, number: int | None) -> Release:
+        """Read a release, or the active one if ``number`` is None. Raises SettingsError."""
+        if number is None:
+            pointer = self._kv.get(layer.pointer)
+            number = Pointer.from_json(pointer.value if pointer else None).release
+            if not number:
+                raise SettingsError(f"{layer} has no active release")
+        found = self._kv.get(layer.release(number))
+        if found is None:
+            raise SettingsError(f"{layer} has no release {number}")
+        return Release.from_json(number, found.value)
 
     def _pointer(self) -> tuple[Pointer, int]:
         """Read the pointer and its mod_revision, which is 0 if nothing has been published."""
@@ -302,21 +370,36 @@ class Releases:
         ``is_new=False`` allows unknown names, because the model may have changed since the values
         were first published.
         """
+        check_size(given)
         RESOLVED.check_absent(given)
         values = self._model.stored_values(given)
         if self._model.is_instance(given):
+            check_size(values)
             self._check_references_kept(values)
-        self._check_values(values, is_new=is_new)
+        self._check_values(stored_form(values), is_new=is_new)
+        last_stored = 0
         while True:
             pointer, revision = self._pointer()
             self._check_base(pointer, based_on)
-            number = pointer.latest + 1
+            number = max(pointer.latest, last_stored) + 1
             moved = move(pointer, number)
             ended = pointer.trials_until(moved)
             release = Release.new(number, values, _name(author), comment, ended)
-            stored = put(self._layer.release(number), release.to_json())
-            if self._commit(revision, moved, stored):
+            key = self._layer.release(number)
+            txn = Txn().when(mod_revision(key) == 0).then(put(key, release.to_json()))
+            if self._commit(revision, moved, txn):
                 return release
+            last_stored = self._last_stored(number)
+
+    def _last_stored(self, first: int) -> int:
+        """Return the highest stored release number from ``first`` on, or 0.
+
+        It exceeds the pointer's ``latest`` if the pointer was deleted or overwritten by hand.
+        """
+        start, end = self._layer.release(first), prefix_end(self._layer.releases)
+        found = self._kv.range(start, end, keys_only=True)
+        names = (text_of(kv.key).removeprefix(self._layer.releases) for kv in found)
+        return max((int(name) for name in names if name.isdecimal()), default=0)
 
     def _check_base(self, pointer: Pointer, based_on: int | None) -> None:
         """Raise SettingsError if ``based_on`` is no longer the active release."""
@@ -327,13 +410,13 @@ class Releases:
     def _move(self, change: Callable[[Pointer], Pointer]) -> None:
         while True:
             pointer, revision = self._pointer()
-            if self._commit(revision, change(pointer)):
+            if self._commit(revision, change(pointer), Txn()):
                 return
 
-    def _commit(self, revision: int, pointer: Pointer, *more: Any) -> bool:
-        """Write the pointer unless it has changed since ``revision``. Return whether it was."""
-        unchanged = Txn().when(mod_revision(self._layer.pointer) == revision)
-        txn = unchanged.then(put(self._layer.pointer, pointer.to_json()), *more)
+    def _commit(self, revision: int, pointer: Pointer, txn: Txn) -> bool:
+        """Commit ``txn`` and the pointer, unless that changed after ``revision``."""
+        txn = txn.when(mod_revision(self._layer.pointer) == revision)
+        txn = txn.then(put(self._layer.pointer, pointer.to_json()))
         return (self._kv.commit(txn, retry="exactly_once")).succeeded
 
     def _check_values(self, values: Mapping[str, Any], *, is_new: bool) -> None:
