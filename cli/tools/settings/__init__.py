@@ -1,1 +1,1 @@
-"""``settings``: publishes settings of applications, and shows their releases."""
+"""``pinwheel settings``: dynamic configuration from the command line."""

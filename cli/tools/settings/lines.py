@@ -1,7 +1,6 @@
-"""Settings as lines of text. No I/O.
+"""Formatting of settings as lines of text.
 
-Values are shown as JSON: a text stays in quotes, so that "1.10" is no number, and a reference to a
-secret stays a reference.
+Values are shown as JSON, so that the string "1.10" is distinct from a number.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ from typing import Any, Final
 from ....client.recipes.configuration.values import differences
 
 _ABSENT: Final = object()
-"""Stands for a setting that is not there, because None is null."""
+"""A missing setting, as opposed to one that is null."""
 
 
 def value_lines(values: Mapping[str, Any]) -> Iterator[str]:

@@ -10,7 +10,7 @@ FIRST = 'version = "1.10"\n[db]\npool_size = 10\npassword = "secret://vault/db"\
 
 
 def test_text_stays_text():
-    """A text that looks like a number is no number, and a secret stays a reference."""
+    """A string that looks like a number keeps its quotes, and a secret stays a reference."""
     values = {"version": "1.10", "db": {"size": 1.1, "password": "secret://vault/db"}, "none": {}}
     assert list(value_lines(values)) == [
         'db.password = "secret://vault/db"',
@@ -35,7 +35,7 @@ def test_releases(pinwheel, tmp_path):
     file.write_text(FIRST)
     assert "'billing'" in pinwheel("settings", "show", "billing").err
     assert pinwheel("settings", "publish", "billing", file, "-m", "first").out.startswith(
-        "Release 1 is in force."
+        "Release 1 is active."
     )
     other.write_text('version: "1.10"\ndb: {pool_size: 20, password: secret://vault/db}\n')
     changed = pinwheel("settings", "diff", "billing", "current", other).out
@@ -73,12 +73,12 @@ def test_trials(pinwheel, tmp_path):
     file.write_text("DB__POOL_SIZE=7\n")
     trial = ("settings", "trial", "billing", file, "--percent", 10)
     told = pinwheel(*trial, "--label", "zone=a").out
-    assert told == "Release 1 is on trial for 10% of the instances with zone=a.\n"
-    assert "name=value is needed" in pinwheel(*trial, "--label", "zone").err
-    assert "| trial zone=a 10% |" in pinwheel("settings", "history", "billing").out
+    assert told == "Release 1 is a canary on 10% of the instances with zone=a.\n"
+    assert "must have the form NAME=VALUE; got 'zone'" in pinwheel(*trial, "--label", "zone").err
+    assert "| canary zone=a 10% |" in pinwheel("settings", "history", "billing").out
     widened = pinwheel("settings", "widen", "billing", 1).out
-    assert widened == "Release 1 is on trial for all instances.\n"
-    assert "| trial 100% |" in pinwheel("settings", "history", "billing").out
+    assert widened == "Release 1 is a canary on all instances.\n"
+    assert "| canary 100% |" in pinwheel("settings", "history", "billing").out
     assert pinwheel("settings", "promote", "billing", 1).code == 0
     assert pinwheel("settings", "show", "billing").out == 'db.pool_size = "7"\n'
 
@@ -87,12 +87,12 @@ def test_dates_are_compared_as_they_are_stored(pinwheel, tmp_path):
     file = tmp_path / "billing.toml"
     file.write_text("since = 2026-01-02\n")
     published = pinwheel("settings", "publish", "billing", file).out
-    assert published == 'Release 1 is in force.\n+ since = "2026-01-02"\n'
-    assert pinwheel("settings", "diff", "billing", "current", file).out == "Nothing differs.\n"
+    assert published == 'Release 1 is active.\n+ since = "2026-01-02"\n'
+    assert pinwheel("settings", "diff", "billing", "current", file).out == "No differences.\n"
 
 
-@pytest.mark.parametrize("content", ["", "# all lines are gone\n"])
-def test_an_empty_file_takes_no_settings_away(pinwheel, tmp_path, content):
+@pytest.mark.parametrize("content", ["", "# all lines are gone\n", "# resources: {}\n---\n"])
+def test_an_empty_file_is_not_published(pinwheel, tmp_path, content):
     file = tmp_path / "billing.yaml"
     file.write_text(content)
     for verb in ("publish", "trial"):
@@ -102,7 +102,7 @@ def test_an_empty_file_takes_no_settings_away(pinwheel, tmp_path, content):
     assert pinwheel("settings", "list", "-w", "json").json == []
 
 
-def test_a_format_that_there_is_not_publishes_nothing(pinwheel, tmp_path):
+def test_an_unsupported_output_format_publishes_nothing(pinwheel, tmp_path):
     file = tmp_path / "billing.json"
     file.write_text("{}")
     assert pinwheel("settings", "publish", "billing", file, "-w", "fields").code == 4
@@ -114,7 +114,7 @@ def test_settings_are_saved(pinwheel, tmp_path):
     file.write_text('{"a": 1}')
     pinwheel("settings", "publish", "billing", file)
     told = pinwheel("settings", "show", "billing", "--save", saved).out
-    assert told == f"Release 1 is saved in {saved}.\n"
+    assert told == f"Saved release 1 to {saved}.\n"
     assert json.loads(saved.read_text()) == {"a": 1}
 
 
@@ -132,18 +132,18 @@ def test_a_missing_argument(pinwheel):
     assert (ended.code, ended.err) == (128, "Error: Missing argument 'FILE'.\n")
 
 
-def test_what_is_not_there(pinwheel):
+def test_an_unknown_application(pinwheel):
     unknown = pinwheel("settings", "history", "nobody")
-    assert unknown.out == "No settings were published for 'nobody' in 'default'.\n"
+    assert unknown.out == "'nobody' has no releases in 'default'.\n"
     assert pinwheel("settings", "history", "nobody", "-w", "json").json == []
-    assert pinwheel("settings", "users", "nobody").out.startswith("No instance reads")
+    assert pinwheel("settings", "users", "nobody").out.startswith("'nobody' has no running")
 
 
-def test_a_doubtful_file_is_published_with_a_warning(pinwheel, tmp_path):
+def test_an_ambiguous_file_is_published_with_a_warning(pinwheel, tmp_path):
     file = tmp_path / "billing.yaml"
     file.write_text("signup: off\n")
     ended = pinwheel("settings", "publish", "billing", file)
-    assert ended.out == 'Release 1 is in force.\n+ signup = "off"\n'
+    assert ended.out == 'Release 1 is active.\n+ signup = "off"\n'
     assert ended.err.startswith(f"Warning: {file}: line 1 has off, which is a string")
 
 
@@ -151,10 +151,11 @@ def test_a_doubtful_file_is_published_with_a_warning(pinwheel, tmp_path):
     ("content", "problem"),
     [
         ("a: 1\nb: {limits: [1, .inf]}\n", "b.limits[1] is inf"),
-        ("closed: {2026-12-24: true}\n", "the key closed.2026-12-24 is a date, not a string"),
+        ("key: !!binary aGk=\n", "key is a bytes"),
+        ('a: "\\ud800"\n', "'a' contains an unpaired surrogate, which is not valid Unicode"),
     ],
 )
-def test_what_json_does_not_have_is_named(pinwheel, tmp_path, content, problem):
+def test_a_value_that_json_lacks_is_named(pinwheel, tmp_path, content, problem):
     file = tmp_path / "billing.yaml"
     file.write_text(content)
     ended = pinwheel("settings", "publish", "billing", file)
@@ -166,9 +167,11 @@ def test_names_with_dots(pinwheel, tmp_path):
     file = tmp_path / "billing.yaml"
     file.write_text("db.pool: 20\n")
     for verb in ("publish", "trial"):
-        refused = pinwheel("settings", verb, "billing", file)
-        assert refused.code == 1
-        assert f'in {file}, "db.pool" is one name with dots' in refused.err
+        rejected = pinwheel("settings", verb, "billing", file)
+        assert rejected.code == 1
+        assert f'in {file}, "db.pool" could be one name with dots' in rejected.err
+        assert "pass --nest-dotted-names to nest the names" in rejected.err
+        assert "or --dotted-names to keep them" in rejected.err
         assert pinwheel("settings", verb, "billing", file, "--dotted-names").code == 0
     assert pinwheel("settings", "show", "billing").out == '"db.pool" = 20\n'
     file.write_text("db: {pool: 20}\n")
@@ -176,18 +179,83 @@ def test_names_with_dots(pinwheel, tmp_path):
     assert changed.endswith('- "db.pool" = 20\n+ db.pool = 20\n')
 
 
-def test_a_hotfix_says_which_trial_it_ends(pinwheel, tmp_path):
+def test_a_hotfix_reports_the_canaries_that_it_ends(pinwheel, tmp_path):
     file = tmp_path / "billing.json"
     file.write_text('{"a": 1}')
     pinwheel("settings", "publish", "billing", file)
     pinwheel("settings", "trial", "billing", file, "--label", "host=web-1")
     published = pinwheel("settings", "publish", "billing", file, "-m", "hotfix").out
-    over = "The trial of release 2 for the instances with host=web-1 is over.\n"
-    assert published == f"Release 3 is in force.\n{over}Nothing differs.\n"
-    assert "| trial, ended by 3 |" in pinwheel("settings", "history", "billing").out
+    over = "Ended the canary of release 2 on the instances with host=web-1.\n"
+    assert published == f"Release 3 is active.\n{over}No differences.\n"
+    assert "| canary, ended by 3 |" in pinwheel("settings", "history", "billing").out
+    as_json = pinwheel("settings", "history", "billing", "-w", "json").json
+    assert [each["state"] for each in as_json] == ["in force", "trial, ended by 3", ""]
     pinwheel("settings", "trial", "billing", file)
     pinwheel("settings", "trial", "billing", file)
     promoted = pinwheel("settings", "promote", "billing", 5).out
-    assert promoted == (
-        "Release 5 is in force.\nThe trial of release 4 for all instances is over.\n"
+    assert promoted == ("Release 5 is active.\nEnded the canary of release 4 on all instances.\n")
+
+
+def test_copy_and_diff_across_environments(pinwheel, etcd_client):
+    etcd_client.releases("billing", env="prod").publish({"pool": 50, "old": True})
+    for pool in (1, 2):
+        etcd_client.releases("billing", env="staging").publish({"pool": pool})
+    changes = "- old = true\n~ pool: 50 -> 2\n"
+    for sides in (
+        ["prod", "staging"],
+        ["prod:1", "staging:current"],
+        [1, "staging:2", "--env=prod"],
+    ):
+        assert pinwheel("settings", "diff", "billing", *sides).out == changes
+    copy = ("settings", "copy", "billing", "--from", "staging", "--to", "prod")
+    assert pinwheel(*copy).out == f"Release 2 is active.\n{changes}"
+    assert "is 2, not 1" in pinwheel(*copy, "--based-on", 1).err
+    copied = pinwheel(*copy, "--release", 1, "--author", "ann", "-w", "json").json
+    assert (copied["number"], copied["values"], copied["author"]) == (3, {"pool": 1}, "ann")
+    misspelled = pinwheel("settings", "diff", "billing", "prod", "stage")
+    assert misspelled.code == 1
+    assert "'billing' has no active release in 'stage'" in misspelled.err
+    assert pinwheel("settings", "copy", "billing", "--from", "staging").code == 128
+
+
+@pytest.mark.parametrize(
+    ("name", "data", "flags", "shown"),
+    [
+        ("app.conf", b"a: 1", "--format yaml", "a = 1"),
+        ("a.properties", b"a.b=\xe9", "--encoding cp1252", 'a.b = "é"'),
+        ("a.yml", b"a: 1\n---\nspring.profiles: prod\na: 2", "--profile prod", "a = 2"),
+        ("a.yml", b"a: 1\n---\na: 2", "--profile default", "a = 2"),
+        ("a.yml", b"a.b: 1", "--nest-dotted-names", "a.b = 1"),
+        ("a.properties", b"a=1\na.b=2", "--dotted-names", '"a.b" = "2"\na = "1"'),
+    ],
+)
+def test_an_ambiguous_file_names_the_flag(pinwheel, tmp_path, name, data, flags, shown):
+    file = tmp_path / name
+    file.write_bytes(data)
+    rejected = pinwheel("settings", "publish", "billing", file)
+    assert rejected.code == 1
+    assert flags in rejected.err
+    assert pinwheel("settings", "publish", "billing", file, *flags.split()).code == 0
+    assert pinwheel("settings", "show", "billing").out == f"{shown}\n"
+    same = pinwheel("settings", "diff", "billing", "current", file, *flags.split())
+    assert same.out == "No differences.\n"
+
+
+def test_saving_warns_about_values_that_become_strings(pinwheel, etcd_client, tmp_path):
+    etcd_client.releases("billing").publish({"port": 80})
+    ended = pinwheel("settings", "show", "billing", "--save", tmp_path / "out", "--format", "env")
+    assert ended.err.endswith("out: these settings will be read back as strings: port\n")
+    assert (tmp_path / "out").read_text() == "PORT='80'\n"
+
+
+def test_a_release_that_is_too_deep_can_be_rolled_back(pinwheel, etcd_client):
+    for size in (1, 2):
+        etcd_client.releases("billing").publish({"size": size})
+    deep = '{"values":' * 400 + "1" + "}" * 400
+    etcd_client.put("settings/billing/default/releases/0000000002", deep)
+    shown = pinwheel("settings", "show", "billing")
+    assert shown.err == "Error: release 2 cannot be read: nesting exceeds the limit of 250 levels\n"
+    assert "| active |" in pinwheel("settings", "history", "billing").out
+    assert (
+        pinwheel("settings", "rollback", "billing", 1).out == "Release 3 is active.\n+ size = 1\n"
     )

@@ -1,0 +1,40 @@
+"""The arguments and lookups that the ``settings`` commands share."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import click
+
+from ....client.recipes.configuration.release import Release
+from ....client.recipes.configuration.values import DEFAULT_ENV
+from ....client.sync.recipes.releases import Releases
+from ...exits import Failure
+from ...session import Session
+from ..screen import wants_json
+
+app_argument: Final = click.argument("app")
+number_argument: Final = click.argument("number", type=int)
+env_option: Final = click.option(
+    "--env",
+    metavar="ENV",
+    default=DEFAULT_ENV,
+    show_default=True,
+    help="The environment. All others inherit from 'default'.",
+)
+comment_option: Final = click.option("-m", "--comment", help="Describe the change in the history.")
+author_option: Final = click.option("--author", help="The author to record.  [default: your login]")
+
+
+def releases_of(session: Session, app: str, env: str) -> Releases:
+    """Return an application's releases, after rejecting an unsupported output format."""
+    wants_json(session.out)
+    return session.etcd.releases(app, dict, env=env)
+
+
+def find_release(session: Session, app: str, env: str, number: int | None) -> Release:
+    """Return a release, or the active one if ``number`` is None."""
+    releases = releases_of(session, app, env)
+    if found := releases.current() if number is None else releases.get(number):
+        return found
+    raise Failure(f"{app!r} has no active release in {env!r}; see 'pinwheel settings list'")

@@ -1,0 +1,114 @@
+"""Reading and saving of settings files, and the flags that control it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import wraps
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from ....client.errors import InvalidArgument
+from ....client.recipes.configuration.dotted_names import name_with_dots
+from ....client.recipes.configuration.file_formats import FORMATS, format_of
+from ....client.recipes.configuration.file_options import DottedNames, FileOptions, Format
+from ....client.recipes.configuration.files import read_settings, write_settings
+from ....client.recipes.configuration.release import check_size, stored_form
+from ....escaping import escape_line, shell_word
+from ...exits import BadArguments, Failure
+from ...output import stderr
+
+format_option: Final = click.option(
+    "--format",
+    "file_format",
+    type=click.Choice(FORMATS),
+    metavar="FORMAT",
+    help=f"The file format: {', '.join(FORMATS)}.  [default: from the file name]",
+)
+_READING_OPTIONS: Final = (
+    format_option,
+    click.option(
+        "--encoding", metavar="NAME", help="The encoding, such as gbk or cp1252.  [default: UTF-8]"
+    ),
+    click.option(
+        "--profile",
+        "profiles",
+        metavar="NAME",
+        multiple=True,
+        help="Select a Spring profile, or 'default' for only the shared settings. Repeatable.",
+    ),
+    click.option(
+        "--nest-dotted-names", is_flag=True, help="Read db.pool_size as pool_size inside db."
+    ),
+    click.option("--dotted-names", is_flag=True, help="Keep names with dots as they are written."),
+)
+
+
+def with_file_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the flags for reading a file, and pass them to the command as ``options``."""
+
+    @wraps(command)
+    def run(
+        *,
+        file_format: Format | None,
+        encoding: str | None,
+        profiles: Sequence[str],
+        nest_dotted_names: bool,
+        dotted_names: bool,
+        **others: Any,
+    ) -> None:
+        if nest_dotted_names and dotted_names:
+            raise BadArguments("--nest-dotted-names and --dotted-names cannot be combined")
+        dots: DottedNames | None = "nest" if nest_dotted_names else "keep" if dotted_names else None
+        options = FileOptions(encoding, file_format, profiles or None, dots, _as_flag)
+        command(options=options, **others)
+
+    for option in reversed(_READING_OPTIONS):
+        option(run)
+    return run
+
+
+def read_file(file: str, options: FileOptions) -> dict[str, Any]:
+    """Return a file's settings as a release would store them, and print any warnings."""
+    values, warnings = read_settings(file, options)
+    _warn(file, warnings)
+    try:
+        check_size(values)
+        return stored_form(values)
+    except InvalidArgument as error:
+        raise Failure(f"{file}: {error}") from None
+
+
+def read_for_publishing(file: str, options: FileOptions) -> dict[str, Any]:
+    """Like ``read_file``, but reject a file that is probably not what the user meant to publish."""
+    values = read_file(file, options)
+    if not values and (options.profile or not _has_empty_mapping(Path(file))):
+        hint = "to remove all settings, publish a .json file that contains {}"
+        raise Failure(f"nothing was published: {file} has no settings; {hint}")
+    is_properties = (options.format or format_of(Path(file).name)) == "properties"
+    if not (options.dotted_names or is_properties) and (problem := name_with_dots(values)):
+        hint = options.dotted_name_choices
+        raise Failure(f"nothing was published: in {file}, {problem}; {hint}")
+    return values
+
+
+def save_file(values: Mapping[str, Any], file: str, file_format: Format | None) -> None:
+    """Save settings, and print any warnings."""
+    _warn(file, write_settings(values, file, FileOptions(format=file_format, spell=_as_flag)))
+
+
+def _has_empty_mapping(file: Path) -> bool:
+    return file.is_file() and b"{}" in re.sub(rb"#.*", b"", file.read_bytes())
+
+
+def _as_flag(option: str, value: str) -> str:
+    if option == "dotted_names":
+        return "--nest-dotted-names" if value == "nest" else "--dotted-names"
+    return f"--{option} {shell_word(value)}"
+
+
+def _warn(file: str, warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        stderr.warning(escape_line(f"{file}: {warning}"))

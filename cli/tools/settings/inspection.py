@@ -1,0 +1,202 @@
+"""The ``settings`` commands that only read from etcd."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from ....client.keys import prefix_end, text_of
+from ....client.recipes.configuration.file_formats import format_of
+from ....client.recipes.configuration.file_options import FileOptions, Format
+from ....client.recipes.configuration.release import ROOT, Canary, Layer, Pointer, Release
+from ....client.sync.client import Client
+from ...exits import BadArguments
+from ...flags import Verb
+from ...output.quoting import one_line
+from ...session import Session, with_session
+from ..screen import table, wants_json
+from .common import app_argument, env_option, find_release, releases_of
+from .files import format_option, read_file, save_file, with_file_options
+from .lines import value_lines
+from .reports import ACTIVE_STATE, report_differences
+
+CURRENT: Final = "current"
+
+
+@click.command("list", cls=Verb, short_help="List the applications and their environments.")
+@with_session
+def list_(session: Session) -> None:
+    """List the applications that have settings, and their environments."""
+    found = list(_layers(session.etcd))
+    if wants_json(session.out):
+        session.out.json([{"app": app, "env": env} for app, env in found])
+    else:
+        empty = "No settings have been published."
+        table(session.out, ("application", "environment"), found, empty=empty)
+
+
+def _layers(etcd: Client) -> Iterator[tuple[str, str]]:
+    """Yield each application and environment, with one read however many releases it has.
+
+    A prefix without a pointer is skipped. It holds reports from instances with a misspelled name.
+    """
+    start = f"{ROOT}/".encode()
+    position, end = start, prefix_end(start)
+    while found := etcd.range(position, end, limit=1, keys_only=True).kvs:
+        app, _, rest = found[0].key.removeprefix(start).partition(b"/")
+        env = rest.partition(b"/")[0]
+        layer = Layer(text_of(app), text_of(env))
+        if text_of(found[0].key) == layer.pointer:
+            yield layer.app, layer.env
+        position = prefix_end(b"%s%s/%s/" % (start, app, env))
+
+
+@click.command(cls=Verb, short_help="Print a release, or save it to a file.")
+@app_argument
+@env_option
+@click.option(
+    "--release",
+    "number",
+    type=int,
+    metavar="NUMBER",
+    help="The release to show.  [default: the active one]",
+)
+@click.option("--save", metavar="FILE", help="Write the settings to a file.")
+@format_option
+@with_session
+def show(
+    session: Session,
+    app: str,
+    env: str,
+    number: int | None,
+    save: str | None,
+    file_format: Format | None,
+) -> None:
+    """Print the settings of APP, without those that it inherits."""
+    if file_format is not None and save is None:
+        raise BadArguments("--format requires --save")
+    release = find_release(session, app, env, number)
+    if save is not None:
+        save_file(release.values, save, file_format)
+        if not wants_json(session.out):
+            session.out.text(f"Saved release {release.number} to {save}.")
+    elif wants_json(session.out):
+        session.out.json(asdict(release))
+    else:
+        for line in value_lines(release.values):
+            session.out.line(one_line(line))
+
+
+@click.command(cls=Verb, short_help="List the releases, newest first.")
+@app_argument
+@env_option
+@click.option("--limit", default=20, show_default=True, help="The maximum number of releases.")
+@with_session
+def history(session: Session, app: str, env: str, limit: int) -> None:
+    """List the releases of APP, including canaries, newest first."""
+    releases = releases_of(session, app, env)
+    found = releases.history(limit=limit)
+    is_json = wants_json(session.out)
+    states = _canary_states(found, releases.trials(), "trial" if is_json else "canary")
+    pointer = session.etcd.get(Layer(app, env).pointer)  # current() fails on an unreadable release
+    active = Pointer.from_json(pointer.value if pointer else None).release
+    states[active] = ACTIVE_STATE if is_json else "active"
+    if is_json:
+        session.out.json([{**asdict(each), "state": states.get(each.number, "")} for each in found])
+        return
+    rows = [
+        (
+            each.number,
+            states.get(each.number, ""),
+            each.time[:16].replace("T", " "),
+            each.author,
+            each.comment,
+        )
+        for each in found
+    ]
+    header = ("release", "state", "time (UTC)", "author", "comment")
+    table(session.out, header, rows, empty=f"{app!r} has no releases in {env!r}.")
+
+
+def _canary_states(
+    releases: Iterable[Release], running: Iterable[Canary], noun: str
+) -> dict[int, str]:
+    """Describe each running or ended canary, by its release number."""
+    states = {
+        canary.release: f"{noun}, ended by {release.number}"
+        for release in releases
+        for canary in release.ended_trials
+    }
+    for canary in running:
+        labels = (f"{name}={value}" for name, value in canary.labels.items())
+        states[canary.release] = " ".join([noun, *labels, f"{canary.percent:g}%"])
+    return states
+
+
+@click.command(cls=Verb, short_help="Compare releases, environments or files.")
+@app_argument
+@click.argument("before")
+@click.argument("after")
+@env_option
+@with_file_options
+@with_session
+def diff(
+    session: Session, app: str, before: str, after: str, env: str, options: FileOptions
+) -> None:
+    """Print the settings that differ between BEFORE and AFTER.
+
+    Inherited settings are not compared. Each side is one of:
+
+    \b
+      7, current                  a release in --env, or the active one
+      staging:7, staging:current  a release in another environment
+      staging                     short for staging:current
+      billing.yaml                a file
+    """
+
+    def values(word: str) -> Mapping[str, Any]:
+        if (release := _release_named(word, env, options)) is None:
+            return read_file(word, options)
+        return find_release(session, app, *release).values
+
+    report_differences(session.out, values(before), values(after))
+
+
+def _release_named(word: str, env: str, options: FileOptions) -> tuple[str, int | None] | None:
+    """Return the environment and release number that a word names, or None if it names a file."""
+    other_env, _, release = word.rpartition(":")
+    if release == CURRENT or release.isdecimal():
+        return other_env or env, None if release == CURRENT else int(release)
+    path = Path(word)
+    is_file = "/" in word or format_of(path.name) or (options.format and path.is_file())
+    return None if is_file else (word, None)
+
+
+@click.command(cls=Verb, short_help="List the running instances and their releases.")
+@app_argument
+@env_option
+@with_session
+def users(session: Session, app: str, env: str) -> None:
+    """List the running instances of APP, with the releases that each one uses."""
+    found = releases_of(session, app, env).users()
+    if wants_json(session.out):
+        session.out.json([asdict(each) for each in found])
+        return
+    rows = [
+        (
+            each.instance,
+            " ".join(f"{layer}:{number}" for layer, number in each.releases.items()),
+            "cache file" if each.source == "copy" else each.source,
+            each.trouble,
+        )
+        for each in found
+    ]
+    empty = f"{app!r} has no running instances in {env!r}."
+    table(session.out, ("instance", "releases", "source", "error"), rows, empty=empty)
+
+
+COMMANDS: Final = (list_, show, history, diff, users)

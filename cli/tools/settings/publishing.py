@@ -1,0 +1,127 @@
+"""The ``settings`` commands that activate a new release for all instances."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+import click
+
+from ....client.errors import SettingsError
+from ....client.recipes.configuration.file_options import FileOptions
+from ....client.sync.recipes.releases import Releases
+from ...flags import Verb
+from ...session import Session, with_session
+from .common import (
+    app_argument,
+    author_option,
+    comment_option,
+    env_option,
+    number_argument,
+    releases_of,
+)
+from .files import read_for_publishing, with_file_options
+from .reports import report_published
+
+_based_on_option: Final = click.option(
+    "--based-on",
+    type=int,
+    metavar="NUMBER",
+    help="Fail if another release has replaced this one.",
+)
+
+
+@click.command(cls=Verb, short_help="Publish a file as a new release.")
+@app_argument
+@click.argument("file")
+@env_option
+@comment_option
+@author_option
+@_based_on_option
+@with_file_options
+@with_session
+def publish(
+    session: Session,
+    app: str,
+    file: str,
+    env: str,
+    comment: str | None,
+    author: str | None,
+    based_on: int | None,
+    options: FileOptions,
+) -> None:
+    """Publish the settings in FILE to all instances of APP.
+
+    The release replaces all settings of the environment, and ends its canaries.
+    """
+    releases = releases_of(session, app, env)
+    values = read_for_publishing(file, options)
+    before = _active_values(releases)
+    release = releases.publish(values, author=author, comment=comment or "", based_on=based_on)
+    report_published(session.out, before, release)
+
+
+@click.command(cls=Verb, short_help="Copy settings from one environment to another.")
+@app_argument
+@click.option("--from", "source", metavar="ENV", required=True, help="The source environment.")
+@click.option("--to", "target", metavar="ENV", required=True, help="The target environment.")
+@click.option(
+    "--release",
+    "number",
+    type=int,
+    metavar="NUMBER",
+    help="The release to copy.  [default: the active one]",
+)
+@comment_option
+@author_option
+@_based_on_option
+@with_session
+def copy(
+    session: Session,
+    app: str,
+    source: str,
+    target: str,
+    number: int | None,
+    comment: str | None,
+    author: str | None,
+    based_on: int | None,
+) -> None:
+    """Publish the settings of APP from one environment as a new release in another.
+
+    The target's earlier releases stay in its history. Preview the change with diff:
+
+    \b
+      pinwheel settings diff billing prod staging
+      pinwheel settings copy billing --from staging --to prod
+    """
+    releases = releases_of(session, app, target)
+    before = _active_values(releases)
+    release = releases.copy_from(source, number, author=author, comment=comment, based_on=based_on)
+    report_published(session.out, before, release)
+
+
+@click.command(cls=Verb, short_help="Roll back to an earlier release.")
+@app_argument
+@number_argument
+@env_option
+@comment_option
+@author_option
+@with_session
+def rollback(
+    session: Session, app: str, number: int, env: str, comment: str | None, author: str | None
+) -> None:
+    """Publish the settings of release NUMBER again, as a new release."""
+    releases = releases_of(session, app, env)
+    before = _active_values(releases)
+    report_published(session.out, before, releases.rollback(number, author=author, comment=comment))
+
+
+def _active_values(releases: Releases) -> Mapping[str, Any]:
+    try:
+        active = releases.current()
+    except SettingsError:  # An unreadable release must not prevent its own replacement.
+        return {}
+    return active.values if active else {}
+
+
+COMMANDS: Final = (publish, copy, rollback)

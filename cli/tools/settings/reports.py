@@ -1,0 +1,58 @@
+"""The output of the ``settings`` commands that change or compare releases."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict
+from typing import Any, Final
+
+from ....client.recipes.configuration.release import Canary, Release
+from ....client.recipes.configuration.values import differences
+from ...output.output import Output
+from ...output.quoting import one_line
+from ..screen import wants_json
+from .lines import difference_lines
+
+ACTIVE_STATE: Final = "in force"
+"""The ``state`` of the active release in JSON output, which scripts rely on."""
+
+
+def report_published(out: Output, before: Mapping[str, Any], release: Release) -> None:
+    """Print the new active release, and how it differs from the previous settings."""
+    if wants_json(out):
+        out.json(asdict(release))
+        return
+    out.line(f"Release {release.number} is active.")
+    report_ended(out, release.ended_trials)
+    report_differences(out, before, release.values)
+
+
+def report_state(out: Output, number: int, state: str, sentence: str) -> None:
+    """Print a release's new state as JSON, or as a sentence."""
+    if wants_json(out):
+        out.json({"number": number, "state": state})
+    else:
+        out.line(one_line(sentence))
+
+
+def report_ended(out: Output, canaries: Iterable[Canary]) -> None:
+    """Print the canaries that ended because another release became active."""
+    for canary in () if wants_json(out) else canaries:
+        scope = canary_scope(canary.labels, canary.percent)
+        out.line(one_line(f"Ended the canary of release {canary.release} on {scope}."))
+
+
+def report_differences(out: Output, before: Mapping[str, Any], after: Mapping[str, Any]) -> None:
+    """Print the settings that differ."""
+    if wants_json(out):
+        out.json([asdict(each) for each in differences(before, after)])
+        return
+    for line in list(difference_lines(before, after)) or ["No differences."]:
+        out.line(one_line(line))
+
+
+def canary_scope(labels: Mapping[str, str], percent: float) -> str:
+    """Describe a canary's instances, as in "10% of the instances with zone=a"."""
+    share = "" if percent == 100 else f"{percent:g}% of "
+    pairs = " ".join(f"{name}={value}" for name, value in labels.items())
+    return f"{share}the instances with {pairs}" if labels else f"{share}all instances"
