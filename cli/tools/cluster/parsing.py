@@ -87,8 +87,9 @@ def parse(line: str, members: Sequence[MemberView], partitioned: Collection[str]
         raise CommandError(f"there is nothing to {typed}")
     if len(names) > 1 and verb in _ONE_MEMBER:
         raise CommandError(f"{typed} takes one member; got {', '.join(names)}")
-    if verb == "remove" and [each.name for each in members if each.votes] == [*names]:
-        raise CommandError(f"cannot remove {names[0]}, the only voter; 'quit' stops the cluster")
+    voters = [each.name for each in members if each.votes]
+    if verb == "remove" and voters == [*names]:
+        raise CommandError(f"cannot remove {voters[0]}, the only voter; 'quit' stops the cluster")
     return Command(verb, names)
 
 
