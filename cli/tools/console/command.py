@@ -220,7 +220,6 @@ def _run(
         async with workload or nullcontext():
             await server.serve_until_signal()
 
-    with (
-        browser.opened(server.address) if with_browser and browser.is_available() else nullcontext()
-    ):
+    opens_browser = with_browser and browser.is_available()
+    with browser.opened(server.address) if opens_browser else nullcontext():
         asyncio.run(serve())

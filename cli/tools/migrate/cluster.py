@@ -118,9 +118,7 @@ class Cluster:
         Such a member can still follow. As the leader, it could not renew leases for the clients of
         other members.
         """
-        if not any(map(_accepts_connections, learner.peerURLs)) and any(
-            map(_accepts_connections, health.leader.peerURLs)
-        ):
+        if not _is_reachable(learner) and _is_reachable(health.leader):
             raise NotYet(
                 f"{learner.name} is unreachable at {', '.join(learner.peerURLs)}; check its"
                 " --listen-peer-urls, or pass --no-peer-check if only members can connect there"
@@ -200,6 +198,10 @@ class Cluster:
                 each.ID: pool.submit(send, each, rpc, request, timeout_seconds) for each in members
             }
             return {member_id: future.result() for member_id, future in futures.items()}
+
+
+def _is_reachable(member: pb.Member) -> bool:
+    return any(map(_accepts_connections, member.peerURLs))
 
 
 def _accepts_connections(peer_url: str) -> bool:

@@ -1,4 +1,4 @@
-"""``pinwheel migrate`` with real members, under load: this test is the operator who starts them."""
+"""``pinwheel migrate`` with real members, under load. The tests start the new members."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
 
 
 class Operator:
-    """Runs the command, and starts each member when it says so."""
+    """A simulated user who runs the command and starts each new member when prompted."""
 
     def __init__(self, stack, names, flags=QUICK):
         self._stack, self._flags = stack, flags
@@ -33,11 +33,11 @@ class Operator:
         return [f"127.0.0.1:{self.ports[name].numbers[0]}" for name in names]
 
     def migrate(self, endpoints, old, new, binary, *flags, starts=True):
-        """Return the exit code, and all that the command has written."""
+        """Return the exit code and the unwrapped output."""
         to = ",".join(f"{name}=http://127.0.0.1:{self.ports[name].numbers[1]}" for name in new)
         command = [sys.executable, "-m", "etcd_pinwheel.cli", f"--endpoints={','.join(endpoints)}"]
         command += ["migrate", *old, f"--to={to}", f"--wait={SECONDS}s", *flags]
-        said, told = [], {}
+        lines, variables = [], {}
         with subprocess.Popen(
             command,
             stdin=subprocess.DEVNULL,
@@ -48,23 +48,23 @@ class Operator:
             self._stack.callback(run.kill)
             for line in run.stdout:
                 print(line, end="")
-                said.append(line)
+                lines.append(line)
                 if line.startswith("ETCD_"):
-                    told |= [shlex.split(line)[0].split("=", 1)]
+                    variables |= [shlex.split(line)[0].split("=", 1)]
                 if line.startswith("ETCD_INITIAL_CLUSTER_STATE") and starts:
-                    self._start(told, binary)
-        assert all(len(line) <= 80 for line in said if line[0].isdigit() or line[0] == " ")
-        return run.returncode, " ".join("".join(said).split())
+                    self._start(variables, binary)
+        assert all(len(line) <= 80 for line in lines if line[0].isdigit() or line[0] == " ")
+        return run.returncode, " ".join("".join(lines).split())
 
-    def _start(self, told, binary):
-        name = told["ETCD_NAME"]
+    def _start(self, variables, binary):
+        name = variables["ETCD_NAME"]
         member = self.started[name] = LocalMember(
             *self._flags,
             binary=binary,
             name=name,
             ports=tuple(self.ports[name].numbers),
-            cluster=told["ETCD_INITIAL_CLUSTER"],
-            cluster_state=told["ETCD_INITIAL_CLUSTER_STATE"],
+            cluster=variables["ETCD_INITIAL_CLUSTER"],
+            cluster_state=variables["ETCD_INITIAL_CLUSTER_STATE"],
         )
         self._stack.callback(member.close)
         member.launch()
@@ -72,7 +72,7 @@ class Operator:
 
 @contextmanager
 def writing(endpoints):
-    """Write all the time; yield the keys whose writes were acknowledged, and the failures."""
+    """Write continuously. Yield the lists of acknowledged keys and of errors."""
     done, failed, stopping = [], [], threading.Event()
 
     def write():
@@ -96,16 +96,16 @@ def writing(endpoints):
 
 
 @pytest.mark.timeout(300)
-def test_a_cluster_becomes_one_of_etcd_and_back_without_a_stop(newest):
+def test_migration_to_etcd_and_back_has_no_downtime(newest):
     with ExitStack() as stack:
         cluster = stack.enter_context(LocalCluster(*QUICK, processes=True))
         operator = Operator(stack, "abcxyz")
         there, back = operator.endpoints("abc"), operator.endpoints("xyz")
         with writing([*cluster.endpoints, *there, *back]) as (done, failed):
-            code, said = operator.migrate(cluster.endpoints, ["m1", "m2", "m3"], "abc", newest)
+            code, output = operator.migrate(cluster.endpoints, ["m1", "m2", "m3"], "abc", newest)
             assert code == 0
-            assert "Healthy: a, m1, m2, m3, with the same data at revision" in said
-            assert "Removing m3" in said
+            assert "Healthy: a, m1, m2, m3, with the same data at revision" in output
+            assert "Removing m3" in output
             assert [member.wait() for member in cluster] == [0, 0, 0]
             assert operator.migrate(there, "abc", "xyz", None)[0] == 0
         with Client(back) as etcd:
@@ -115,17 +115,17 @@ def test_a_cluster_becomes_one_of_etcd_and_back_without_a_stop(newest):
         assert failed == []
 
 
-def test_a_cluster_of_each_release_becomes_a_bundled_one_with_etcds_checks_on(etcd):
-    """One member, with users, and the five seconds that a change has to wait for."""
+def test_each_release_migrates_to_the_bundled_server_with_strict_checks(etcd):
+    """One member with authentication, and etcd's 5 s wait before a membership change."""
     with ExitStack() as stack:
         (old,) = stack.enter_context(LocalCluster("--bcrypt-cost=4", binaries=[etcd]))
         with client_of(old) as client:
             client.put("kept", "yes")
         enable_auth(old)
         operator = Operator(stack, "a", flags=())
-        code, said = operator.migrate([old.endpoint], ["m1"], "a", None, "--user=root:secret")
-        assert (code, f"using etcd {etcd.parent.name[:3]} or the bundled" in said) == (0, True)
-        assert ("m1 is the last member on" in said) == (etcd.parent.name < "3.7")
+        code, output = operator.migrate([old.endpoint], ["m1"], "a", None, "--user=root:secret")
+        assert (code, f"using etcd {etcd.parent.name[:3]} or the bundled" in output) == (0, True)
+        assert ("m1 is the last member on" in output) == (etcd.parent.name < "3.7")
         with client_of(operator.started["a"], **ROOT) as client:
             assert client.get("kept").text == "yes"
 
@@ -135,13 +135,13 @@ def test_nothing_is_added_during_a_downgrade():
         (old,) = stack.enter_context(LocalCluster(*QUICK, size=1))
         client = stack.enter_context(client_of(old))
         client.maintenance.enable_downgrade("3.6")
-        code, said = Operator(stack, "a").migrate([old.endpoint], ["m1"], "a", None, "--wait=1s")
-        assert (code, "a downgrade to 3.6.0 is in progress" in said) == (1, True)
+        code, output = Operator(stack, "a").migrate([old.endpoint], ["m1"], "a", None, "--wait=1s")
+        assert (code, "a downgrade to 3.6.0 is in progress" in output) == (1, True)
         assert len(client.members.list()) == 1
 
 
 def test_a_two_member_migration_resumes_after_the_promotion():
-    """Three voters, of which one replaces another, are the state after that promotion."""
+    """After the promotion there are three voters, one of which replaces another."""
     with LocalCluster(*QUICK, size=3) as cluster:
         old, kept, new = cluster
         command = [sys.executable, "-m", "etcd_pinwheel.cli", f"--endpoints={kept.endpoint}"]
@@ -153,45 +153,43 @@ def test_a_two_member_migration_resumes_after_the_promotion():
         assert "leaves an even number of voters: 2" in run.stdout
 
 
-def test_it_starts_nothing_and_goes_on_after_a_break():
+def test_an_interrupted_migration_resumes():
     with ExitStack() as stack:
         (old,) = stack.enter_context(LocalCluster(*QUICK, size=1))
         operator = Operator(stack, "a")
-        asked = [old.endpoint], ["m1"], "a", None
-        code, said = operator.migrate(*asked, "--dry-run")
-        assert (code, "Cannot be undone: m1" in said, "Nothing was changed" in said) == (
-            0,
-            True,
-            True,
-        )
-        code, said = operator.migrate(*asked, "--wait=1s", starts=False)
-        assert (code, "timed out after 1 s: a has not started" in said) == (1, True)
-        assert "Add its endpoint" not in said
-        code, said = operator.migrate(*asked, "--confirm")  # standard input is empty
-        assert (code, "the removal of m1 was not confirmed" in said) == (1, True)
+        arguments = [old.endpoint], ["m1"], "a", None
+        code, output = operator.migrate(*arguments, "--dry-run")
+        assert code == 0
+        assert "Cannot be undone: m1" in output
+        assert "Nothing was changed" in output
+        code, output = operator.migrate(*arguments, "--wait=1s", starts=False)
+        assert (code, "timed out after 1 s: a has not started" in output) == (1, True)
+        assert "Add its endpoint" not in output
+        code, output = operator.migrate(*arguments, "--confirm")  # standard input is empty
+        assert (code, "the removal of m1 was not confirmed" in output) == (1, True)
         assert (
-            said.index("Start a now") < said.index("Promoting a") < said.index("Add its endpoint")
+            output.index("Start a now")
+            < output.index("Promoting a")
+            < output.index("Add its endpoint")
         )
-        code, said = operator.migrate(*asked)
-        assert (code, "Adding a" in said, "Moving leadership from m1 to a" in said) == (
-            0,
-            False,
-            True,
-        )
-        assert said.endswith(f"http://{operator.endpoints('a')[0]}")
-        assert operator.migrate(operator.endpoints("a"), *asked[1:])[0] == 0, (
+        code, output = operator.migrate(*arguments)
+        assert code == 0
+        assert "Adding a" not in output
+        assert "Moving leadership from m1 to a" in output
+        assert output.endswith(f"http://{operator.endpoints('a')[0]}")
+        assert operator.migrate(operator.endpoints("a"), *arguments[1:])[0] == 0, (
             "nothing is left to do"
         )
 
 
 @pytest.mark.parametrize(
-    ("trouble", "text"),
+    ("fault", "text"),
     [
         ("down", "m3 failed at its advertised client URL"),
         ("differs", "data differs at revision 2"),
     ],
 )
-def test_nothing_is_changed_in_a_cluster_that_is_not_well(trouble, text):
+def test_an_unhealthy_cluster_is_not_changed(fault, text):
     with ExitStack() as stack:
         cluster = stack.enter_context(LocalCluster(*QUICK))
         client = stack.enter_context(client_of(cluster[0]))
@@ -199,27 +197,27 @@ def test_nothing_is_changed_in_a_cluster_that_is_not_well(trouble, text):
         with client_of(cluster[2]) as third:
             third.get("balance")
         cluster[2].stop()
-        if trouble == "differs":
+        if fault == "differs":
             change_a_value(cluster[2])
             cluster[2].start()
-        patience = "--wait=1s" if trouble == "down" else "--wait=30s"
-        code, said = Operator(stack, "a").migrate(
-            [cluster[0].endpoint], ["m1"], "a", None, patience
+        timeout = "--wait=1s" if fault == "down" else "--wait=30s"
+        code, output = Operator(stack, "a").migrate(
+            [cluster[0].endpoint], ["m1"], "a", None, timeout
         )
-        assert (code, text in said) == (1, True)
+        assert (code, text in output) == (1, True)
         assert len(client.members.list()) == 3
 
 
-def test_a_member_that_is_started_wrongly_is_not_promoted():
+def test_a_misconfigured_member_is_not_promoted():
     with ExitStack() as stack:
         (old,) = stack.enter_context(LocalCluster(*QUICK, size=1))
         operator = Operator(stack, "a", flags=(*QUICK, "--listen-peer-urls=http://127.0.0.1:0"))
-        asked = [old.endpoint], ["m1"], "a", None, "--wait=1s"
-        operator.migrate(*asked)
+        arguments = [old.endpoint], ["m1"], "a", None, "--wait=1s"
+        operator.migrate(*arguments)
         operator.started["a"].wait_until_ready()
-        code, said = operator.migrate(*asked)
-        assert (code, "a is unreachable at http://127.0.0.1" in said) == (1, True)
+        code, output = operator.migrate(*arguments)
+        assert (code, "a is unreachable at http://127.0.0.1" in output) == (1, True)
         operator.started["a"].kill()
         stack.enter_context(LocalMember(name="a", ports=tuple(operator.ports["a"].numbers)))
-        code, said = operator.migrate(*asked)
-        assert (code, "another cluster responds there" in said) == (1, True)
+        code, output = operator.migrate(*arguments)
+        assert (code, "another cluster responds there" in output) == (1, True)
