@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from ....extras import install
 from ....nesting import TooDeep, check_depth
-from ....text_files import UndecodableText, decode_text
+from ....text_files import UndecodableText, decode_text, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
 from ...runtime import events
@@ -224,11 +224,7 @@ def _with_hint(problem: str, text: str) -> str:
         line = text.split("\n")[int(found[1]) - 1 : int(found[1])]
         if template := re.search(r"{{.*?}}|{%.*?%}", "".join(line)[:_HINT_COLUMNS]):
             return f"{found[0]} has {template[0]}: fill in the template first"
-    if "```" in text:
-        return f"{problem} (remove the lines with ```)"
-    if "\N{NO-BREAK SPACE}" in text:
-        return f"{problem} (it has non-breaking spaces)"
-    return f"{problem} (it has typographic quotes)" if set(text) & set("“”„‘’") else problem
+    return problem + paste_hint(text)
 
 
 def _truncated(warnings: Sequence[str]) -> tuple[str, ...]:
