@@ -34,6 +34,15 @@ def test_a_resolved_secret_is_not_published(etcd):
     assert releases.history() == ()
 
 
+def test_a_reference_is_kept_under_another_case(etcd):
+    class Upper(BaseModel):
+        PASSWORD: str = ""
+
+    etcd.releases("app").publish({"password": "secret://db"})
+    with pytest.raises(InvalidArgument, match="PASSWORD is a secret:// reference"):
+        etcd.releases("app", Upper).publish(Upper(PASSWORD="plaintext"))
+
+
 @pytest.mark.parametrize("model", [Pool, Section, dict])
 def test_a_secret_of_a_canary_or_the_defaults_is_not_published_elsewhere(etcd, model):
     etcd.releases("canary", model).start_trial({"password": "secret://db"})

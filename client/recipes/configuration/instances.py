@@ -63,9 +63,10 @@ def check_references_kept(active: Mapping[str, Any], values: Mapping[str, Any]) 
 
     This covers secrets that ``resolved_secrets`` cannot recognize, such as another process's.
     """
-    secret = {path for path, value in all_values(active) if is_reference(value)}
+    # Case is ignored, because a field named PASSWORD reads the ``password`` of a .env file.
+    secret = {path.lower() for path, value in all_values(active) if is_reference(value)}
     for path, value in all_values(values):
-        if path in secret and value is not None and not is_reference(value):
+        if path.lower() in secret and value is not None and not is_reference(value):
             _reject(
                 path,
                 f"is a {SECRET} reference in the active settings, and would be stored in "
