@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping
+from itertools import count
 from typing import Any, Final
 
 MAX_DEPTH: Final = 100
@@ -43,7 +44,7 @@ class TooDeep(ValueError):
 def check_depth(value: object, limit: int = MAX_DEPTH) -> None:
     """Raise TooDeep if mappings and lists nest more than ``limit`` levels, or form a cycle."""
     level: list[Any] = [value]
-    for depth in range(1, limit + 2):
+    for depth in count(1):
         kinds = {kind for kind in set(map(type, level)) if issubclass(kind, list | tuple | Mapping)}
         if not kinds:
             return

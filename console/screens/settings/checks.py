@@ -80,7 +80,8 @@ def _row_of(place: Sequence[str | int], rows: Mapping[Sequence[str], str]) -> st
     """Return the setting that an error is about: the whole of a list, for one of its elements."""
     names = tuple(map(str, place))
     for length in range(len(names), 0, -1):
-        if (path := rows.get(names[:length])) is not None:
+        lowercase = tuple(name.lower() for name in names[:length])  # as from a .env file
+        if (path := rows.get(names[:length], rows.get(lowercase))) is not None:
             return path
     path = ""
     for name in names:

@@ -6,8 +6,10 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from ....client.errors import SettingsError
+from ....nesting import MAX_DEPTH, TooDeep, check_depth
 from ...fields import Fields
 from ...look import Look
+from ...sentences import say
 from ...sources.applications import InForce, SettingsKeys
 from ...sources.releases import Releases
 from .checks import Remark, all_remarks
@@ -27,8 +29,13 @@ def read_changes(sent: Mapping[str, object]) -> tuple[dict[str, Any], list[Remar
     for path, fields in sent.items():
         try:
             new = typed(fields)
-            names_in(path)
-            values[path] = ABSENT if new is None else new.value()
+            levels = len(names_in(path))
+            value = ABSENT if new is None else new.value()
+            if new is not None:
+                check_depth([value], MAX_DEPTH - levels + 1)
+            values[path] = value
+        except TooDeep:
+            misfits.append(Remark(path, say("settings.too-deep", MAX_DEPTH)))
         except Misfit as misfit:
             misfits.append(Remark(path, misfit.why))
     return values, misfits

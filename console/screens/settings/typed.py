@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias, cast, get_args
 
 from ....client.recipes.configuration.values import differences
+from ....nesting import MAX_DEPTH, TooDeep, parse_json
 from ...sentences import Sentence, say
 
 Kind: TypeAlias = Literal["text", "number", "switch", "lines", "json", "none"]
@@ -74,8 +75,10 @@ class Typed:
             case "lines":
                 return [line for line in self.text.split("\n") if line]
         try:
-            return json.loads(self.text, parse_constant=_no_constant)
-        except (ValueError, RecursionError):
+            return parse_json(self.text, parse_constant=_no_constant)
+        except TooDeep:
+            raise Misfit(say("settings.too-deep", MAX_DEPTH)) from None
+        except ValueError:
             raise Misfit(say("settings.no-json")) from None
 
 

@@ -191,3 +191,13 @@ def test_changes_stand_in_the_order_of_the_rows():
     ]
     assert len(differ[1].after.text) < 300
     assert (differ[0].before, differ[2].after) == (None, None)
+
+
+@pytest.mark.parametrize(("in_path", "in_value"), [(1, 100), (1, 100_000), (60, 41), (5000, 0)])
+def test_a_change_that_is_too_deep_is_rejected(in_path, in_value):
+    def change(names, levels):
+        return {".".join("a" * names): ["json", "[" * levels + "1" + "]" * levels]}
+
+    values, (remark,) = read_changes(change(in_path, in_value))
+    assert (values, remark.text) == ({}, say("settings.too-deep", 100))
+    assert read_changes(change(60, 40))[1] == []

@@ -113,6 +113,7 @@ export default {
   'settings.no-number': 'Must be a number, such as 40 or 2.5.',
   'settings.no-fraction': 'Must be a whole number.',
   'settings.no-json': 'This is no valid JSON.',
+  'settings.too-deep': (levels) => `Settings can be nested at most ${levels} levels deep.`,
   'settings.no-path': (path) => `${path} is no name of a setting.`,
   'settings.needs-text': 'Must be a text.',
   'settings.needs-switch': 'Must be yes or no.',

@@ -95,6 +95,7 @@ export default {
   'settings.no-number': '必须是数字，例如 40 或 2.5。',
   'settings.no-fraction': '必须是整数。',
   'settings.no-json': '这不是有效的 JSON。',
+  'settings.too-deep': (levels) => `配置最多可嵌套 ${levels} 层。`,
   'settings.no-path': (path) => `${path} 不是配置的名称。`,
   'settings.needs-text': '必须是文本。',
   'settings.needs-switch': '必须是“是”或“否”。',
