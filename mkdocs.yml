@@ -92,6 +92,7 @@ nav:
       - recipes/index.md
       - Service discovery: recipes/services.md
       - Dynamic configuration: recipes/settings.md
+      - Settings files: recipes/settings-files.md
       - Watch cache: recipes/mirror.md
       - Leader election and scheduled jobs: recipes/leader.md
       - Job queues: recipes/jobs.md
