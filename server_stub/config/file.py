@@ -47,6 +47,8 @@ _BOOLEANS: Final = {
 """The additional booleans of YAML 1.1, which is the version that etcd reads."""
 _FLOAT: Final = re.compile(r"[+-]?(?:(?:\d+\.\d*|\.\d+)(?:e[+-]?\d+)?|\d+e[+-]?\d+|0\d*[89]\d*)")
 """A number that YAML 1.1 reads as a float. That includes ``09``, which is not valid octal."""
+_NOT_IN_ARGUMENTS: Final = re.compile(r"[\0\ud800-\udfff]")
+"""The characters that a YAML escape can produce, but that no path or name can contain."""
 _YAML_TAG: Final = "tag:yaml.org,2002:"
 
 
@@ -183,6 +185,8 @@ def _text(value: Any, flag: Flag[Any], where: str) -> str:
         return ",".join(_text(each, flag, where) for each in value)
     if not isinstance(value, str):
         raise FlagError(f"{where} must be a value or a list of values")
+    if found := _NOT_IN_ARGUMENTS.search(value):
+        raise FlagError(f"{where} must not contain the character {found[0]!r}")
     if flag.is_switch:
         return _BOOLEANS.get(value.lower(), value)
     if not (flag.is_integer or flag.is_duration):

@@ -27,7 +27,7 @@ from .values import Url
 class Settings:
     """The server's settings, with etcd's defaults. Field names include their units."""
 
-    name: str = Flag(MEMBER, "name", "default", read.text, "name of this member").field()
+    name: str = Flag(MEMBER, "name", "default", read.utf_8, "name of this member").field()
     data_dir: Path = Flag(
         MEMBER, "data-dir", "", read.text, "data directory ('': <name>.etcd)"
     ).field(Path("default.etcd"))
@@ -199,7 +199,7 @@ class Settings:
         CLUSTERING,
         "initial-cluster-token",
         "etcd-cluster",
-        read.text,
+        read.utf_8,
         "token that makes the cluster and member IDs unique",
     ).field()
     advertise_client_urls: tuple[str, ...] = Flag(

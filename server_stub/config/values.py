@@ -58,6 +58,15 @@ def text(value: str) -> str:
     return value
 
 
+def utf_8(value: str) -> str:
+    """Parse text that other members receive. Unlike a path, it cannot hold arbitrary bytes."""
+    try:
+        value.encode()
+    except UnicodeEncodeError:
+        raise ValueError("must be valid UTF-8") from None
+    return value
+
+
 def path(value: str) -> Path | None:
     """Parse a path, or return None for an empty string."""
     return Path(value) if value else None
@@ -218,7 +227,7 @@ def required_bind_urls(value: str) -> tuple[Url, ...]:
 
 def advertised_urls(value: str) -> tuple[str, ...]:
     """Parse one or more URLs to advertise."""
-    return tuple(each.text for each in urls(value) or _none_given())
+    return tuple(each.text for each in urls(utf_8(value)) or _none_given())
 
 
 def _none_given() -> tuple[Url, ...]:
@@ -228,7 +237,7 @@ def _none_given() -> tuple[Url, ...]:
 def initial_cluster(value: str) -> tuple[tuple[str, tuple[str, ...]], ...]:
     """Parse ``name=url,name=url,...`` into names and peer URLs. A name may repeat."""
     members: dict[str, tuple[str, ...]] = {}
-    for part in words(value):
+    for part in words(utf_8(value)):
         name, equals, peer_url = part.partition("=")
         if not equals or not name:
             raise ValueError(f'expected "name=url": {part}')

@@ -108,6 +108,27 @@ def test_any_file(file, text):
     read(file(text))
 
 
+@pytest.mark.parametrize("escape", ["\\0", "\\ud800"])
+def test_a_character_that_no_path_can_contain_is_rejected(file, escape):
+    with pytest.raises(FlagError, match=r"data-dir in .* must not contain the character"):
+        parse(file(f'data-dir: "a{escape}"'), {})
+
+
+@pytest.mark.parametrize(
+    "flag",
+    [
+        "--name=\udcff",
+        "--initial-cluster-token=\udcff",
+        "--initial-cluster=default=http://\udcff:1",
+        "--advertise-client-urls=http://\udcff:1",
+    ],
+    ids=ascii,
+)
+def test_what_other_members_receive_must_be_utf_8(flag):
+    with pytest.raises(FlagError, match="must be valid UTF-8"):
+        parse([flag], {})
+
+
 def aliases(first, step):
     """Return nine levels of aliases, each of which repeats the one before nine times."""
     lines = (f"a{n + 1}: &a{n + 1} " + step.format(", ".join([f"*a{n}"] * 9)) for n in range(9))
