@@ -102,7 +102,8 @@ def _load(name: str) -> dict[str, Any]:
     text = ""
     try:
         text = decode_text(Path(os.path.expanduser(name)).read_bytes())
-        return parse_toml(StringIO(text, newline=None).read())  # normalizes line endings
+        document = parse_toml(StringIO(text, newline=None).read())  # normalizes line endings
+        repr(document)  # fails for a hexadecimal integer that is too long for an error message
     except OSError as error:
         raise ConfigError(name, f"cannot be read: {error.strerror}") from error
     except UndecodableText as error:
@@ -111,3 +112,4 @@ def _load(name: str) -> dict[str, Any]:
         raise ConfigError(name, f"cannot be read: {error}") from None
     except ValueError as error:
         raise ConfigError(name, f"is not TOML: {error}{paste_hint(text)}") from error
+    return document

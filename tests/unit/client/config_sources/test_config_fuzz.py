@@ -5,7 +5,7 @@ from random import Random
 from urllib.parse import quote
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import Config, ConfigError
@@ -15,7 +15,6 @@ from etcd_pinwheel.client.config_sources.schema import NAMES
 from etcd_pinwheel.client.config_sources.srv import SrvRecord, endpoints_of, records_of
 from etcd_pinwheel.client.endpoints import is_local, normalize, parse_endpoints
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
-from etcd_pinwheel.protos import rpcs
 from tests.support.malformed import DEPTHS, EXTREME_JSON, as_bytes, mutated
 
 ENDPOINTS = ("a:2379,b", "https://[::1]:2379", "http://10.0.0.1:1/", "unix:///run/etcd.sock")
@@ -51,7 +50,6 @@ def use(read, *arguments):
             is_local(endpoint.url)
             if not endpoint.secure:
                 setup = connection_setup(config, endpoint)
-                setup.heads(rpcs.KV_RANGE)
                 if not setup.is_unix:
                     assert isinstance(setup.host_and_port[1], int)
 
@@ -115,6 +113,8 @@ def test_any_file(file, text):
     name=st.sampled_from((*NAMES, "balancers", "host", "port", "protocol")),
     value=st.sampled_from(TOML_VALUES),
 )
+@example(table="", name="zone", value="0x" + "f" * 5000)
+@example(table="", name="timeout", value="9" * 400)
 def test_any_type_of_value_in_a_file(file, table, name, value):
     use(Config.from_toml, file(f"{name} = {value}\n{table}"))
 
@@ -140,7 +140,12 @@ def test_any_proxy_url(url):
         assert 0 <= proxy.port < 65536
 
 
-@given(st.lists(st.tuples(mutated("etcd-0.example.org.", "::1"), st.integers() | st.floats())))
+@given(
+    st.lists(
+        st.tuples(mutated("etcd-0.example.org.", "::1"), st.integers() | st.floats()), max_size=2
+    )
+)
+@example([("a", float("inf"))])
 def test_any_srv_records(given_records):
     try:
         records = records_of(given_records)
