@@ -35,6 +35,9 @@ OPTIONS = ("thing", "at", "time", "most", "begin", "with", "in", "key", "leases"
 REGISTRATION = {"Addr": "10.0.0.7:80", "Metadata": {"weight": 1, "metadata": {"zone": "a"}}}
 SHARES_THE_CONSOLE = settings(suppress_health_check=list(HealthCheck))
 
+# Hypothesis blames the strategy if a thread of the console or the cluster draws a random number.
+pytestmark = pytest.mark.filterwarnings("ignore:Do not use the `random` module")
+
 
 def reject_constant(name):
     raise AssertionError(f"JSON.parse rejects {name}")
