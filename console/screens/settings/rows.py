@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from ....client.errors import SettingsError
+from ....client.errors import InvalidArgument, SettingsError
 from ....client.recipes.configuration.values import differences
 from ...look import Look
 from .described import NOTHING, Described, Description, description_of
@@ -50,7 +50,10 @@ async def rows(look: Look, thing: str) -> Mapping[str, Any]:
     """
     layer = layer_named(thing)
     description = description_of(look.models.get(layer.app))
-    release, other = (int(look.options.get(name) or 0) for name in ("release", "with"))
+    try:
+        release, other = (int(look.options.get(name) or 0) for name in ("release", "with"))
+    except ValueError:
+        raise InvalidArgument("release and with must be release numbers") from None
     try:
         values = await values_of(look, layer, release)
         before = await replaceable(look, layer, other) if other else {}

@@ -24,14 +24,15 @@ BODIES = {
     "keys/new-name": {"folder": "sent/", "typed": "a"},
     "locks/end": {"lease": "7b", "known": ""},
     "overview/promote": {"member": "nobody"},
+    "settings/preview": {"thing": "sent/a", "base": 0, "changes": {"a.b": ["json", "[1]"]}},
+    "settings/publish": {"thing": "sent/b", "base": 0, "comment": "a", "count": 1, "changes": {}},
+    "settings/back": {"thing": "sent/b", "to": 1, "base": 0},
+    "settings/again": {"thing": "sent/b", "release": 1, "labels": {"a": "b"}, "percent": "1"},
 }
 PAGES = [
-    f"{name}/{read}".rstrip("/")
-    for name, screen in SCREENS.items()
-    for read in ("", *screen.reads)
-    if name != "settings"
+    f"{name}/{read}".rstrip("/") for name, screen in SCREENS.items() for read in ("", *screen.reads)
 ]
-OPTIONS = ("thing", "at", "time", "most", "begin", "with", "in", "key", "leases", "all")
+OPTIONS = ("thing", "at", "time", "most", "begin", "with", "in", "key", "leases", "all", "release")
 REGISTRATION = {"Addr": "10.0.0.7:80", "Metadata": {"weight": 1, "metadata": {"zone": "a"}}}
 SHARES_THE_CONSOLE = settings(suppress_health_check=list(HealthCheck))
 
@@ -81,10 +82,10 @@ def test_any_query(served, page, query):
     send(served, f"{page}?{urlencode({name: as_bytes(text) for name, text in query.items()})}")
 
 
-@pytest.mark.parametrize("option", ["most", "with", "leases", "thing"])
+@pytest.mark.parametrize("option", ["most", "with", "leases", "release", "thing"])
 def test_a_huge_number_in_a_query(served, option):
     for page in PAGES:
-        send(served, f"{page}?{option}={'9' * 5000}")
+        send(served, f"{page}?{urlencode({'thing': 'sent/a', option: '9' * 5000})}")
 
 
 def test_every_screen_shows_a_store_with_extreme_values(served, etcd):
@@ -98,10 +99,15 @@ def test_every_screen_shows_a_store_with_extreme_values(served, etcd):
         for version in (b"{}", b'{"a": %b}' % value):
             etcd.put(f"odd/{name}", version)
         etcd.put(f"odd-lock/{name}/{lease.id:x}", b'{"a": %b}' % value, lease=lease)
-    things = ["", "odd", "odd/", "odd-lock/nan"]
+        etcd.put(f"settings/odd/{name}/releases/{1:010}", b'{"values": {"a": %b}}' % value)
+        etcd.put(f"settings/odd/{name}/current", '{"release": 1, "latest": 1}')
+    etcd.put(f"settings/odd/nan/releases/{'9' * 5000}", "{}")
+    things = ["", "odd", "odd/", "odd-lock/nan", "odd/nan"]
     for screen in SCREENS:
         for thing in things:
             send(served, f"{screen}?thing={quote(thing)}")
     for name in EXTREME_JSON:
         assert "view" in send(served, f"keys?thing=odd/{name}")
+        assert "view" in send(served, f"settings?thing=odd/{name}")
+        send(served, f"settings/rows?thing=odd/{name}&release=1")
     assert "1.1.1.1:1" in json.dumps(send(served, "services?thing=odd&all=1"))
