@@ -33,7 +33,14 @@ from ..errors import EtcdError, InvalidArgument
 from ..recipes.configuration.values import all_values, below
 from ..runtime import events
 from .dynaconf_literals import IDENTIFIER as IDENTIFIER
-from .dynaconf_literals import MERGE_MARKERS, is_token, literal, note_published, source_metadata
+from .dynaconf_literals import (
+    MERGE_MARKERS,
+    is_token,
+    literal,
+    note_published,
+    release_unused_literals,
+    source_metadata,
+)
 from .dynaconf_literals import OPTIONS as OPTIONS
 from .reading import read_stored, with_secrets
 
@@ -109,6 +116,7 @@ def _load_releases(
     # dynaconf's merge concatenates lists, so first clear the lists that releases override.
     obj.update(_without_lists(values), loader_identifier=origin, merge=True, validate=False)
     obj.update(values, loader_identifier=origin, merge=True, validate=validate)
+    release_unused_literals()
 
 
 def _as_data(obj: Any, app: str, values: dict[str, Any], *, warn_of_syntax: bool) -> Any:

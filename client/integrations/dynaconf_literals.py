@@ -9,11 +9,14 @@ those objects. An equal string from a file or an environment variable is parsed 
 
 from __future__ import annotations
 
+import copy
+import sys
+import threading
 from collections.abc import Callable, Iterable, Mapping
 from functools import wraps
 from typing import Any, Final
 
-from dynaconf import base
+from dynaconf import base, validator
 from dynaconf.utils import parse_conf
 
 from ..errors import SettingsError
@@ -24,6 +27,7 @@ OPTIONS: Final = "ETCD_FOR_DYNACONF"
 MERGE_MARKERS: Final = ("dynaconf_merge", "dynaconf_merge_unique")
 
 _MASKED: Final = {f"\0{marker}": marker for marker in MERGE_MARKERS}
+_PROBE: Final = "@\0probe"
 _OTHER_ARGUMENTS: Final = frozenset(
     {"ENVIRONMENT", "FILTER_STRATEGY", "FRESH", "POST_HOOKS", "SETTINGS_FILES"}
 )
@@ -31,6 +35,7 @@ _OTHER_ARGUMENTS: Final = frozenset(
 
 _literals: Final[dict[str, str]] = {}
 """The one literal object for each text. Only text that dynaconf would change is recorded."""
+_literals_lock: Final = threading.RLock()
 _option_like_names: Final[set[str]] = set()
 
 
@@ -52,7 +57,22 @@ def literal(value: Any) -> Any:
     private = _copy(value)
     if private is _copy(value):  # The interpreter may share all strings of one character.
         return value
-    return _literals.setdefault(private, private)
+    with _literals_lock:
+        return _literals.setdefault(private, private)
+
+
+def release_unused_literals() -> None:
+    """Drop the strings that only the record refers to, such as rotated secrets."""
+    if not hasattr(sys, "getrefcount"):  # PyPy
+        return
+    with _literals_lock:
+        # Strings have no weak references. The probe shows the count of an unused entry.
+        literal(_PROBE)
+        counts = [(text, sys.getrefcount(text)) for text in list(_literals)]
+        unused = next(count for text, count in counts if text == _PROBE)
+        for text, count in counts:
+            if count <= unused and text not in MERGE_MARKERS:  # A merge may be masking a marker.
+                del _literals[text]
 
 
 def is_token(value: Any) -> bool:
@@ -88,15 +108,32 @@ def _keep_result(evaluate: Callable[..., Any], lazy: Any, *args: Any, **kwargs: 
     The result may start with published text, and validators write results back to the settings.
     """
     result = evaluate(lazy, *args, **kwargs)
-    store = getattr(getattr(lazy, "settings", None), "store", None)
-    return _literal_tokens(result) if store and OPTIONS in store else result
+    return _literal_tokens(result) if _uses_loader(getattr(lazy, "settings", None)) else result
+
+
+def _keep_cast(
+    validate: Callable[..., Any], rule: Any, /, settings: Any, *args: Any, **kwargs: Any
+) -> Any:
+    """Run a validator, and make tokens in the result of its cast literal.
+
+    dynaconf writes the result back, and a cast such as ``str.split`` may return published text.
+    """
+    cast = getattr(rule, "cast", None)
+    if cast and cast is not getattr(validator, "DEFAULT_CAST", None) and _uses_loader(settings):
+        rule = copy.copy(rule)  # Other settings objects may share the validator.
+        rule.cast = lambda value: _literal_tokens(cast(value))
+    return validate(rule, settings, *args, **kwargs)
+
+
+def _uses_loader(settings: Any) -> bool:
+    return isinstance(settings, base.Settings | base.LazySettings) and OPTIONS in settings.store
 
 
 def _literal_tokens(value: Any) -> Any:
     if type(value) is dict:
         return {name: _literal_tokens(inner) for name, inner in value.items()}
-    if type(value) is list:
-        return [_literal_tokens(inner) for inner in value]
+    if type(value) in (list, tuple):
+        return type(value)(map(_literal_tokens, value))
     return literal(value) if isinstance(value, str) and value.startswith("@") else value
 
 
@@ -181,6 +218,7 @@ def _wrap(owner: Any, name: str, around: Callable[..., Any]) -> None:
 
 _wrap(parse_conf, "_parse_conf_data", _skip_literals)
 _wrap(parse_conf.Lazy, "__call__", _keep_result)
+_wrap(validator.Validator, "validate", _keep_cast)
 _wrap(base, "object_merge", _mask_markers)
 _wrap(base.Settings, "_merge_before_set", _mask_markers)
 _wrap(base.LazySettings, "__init__", _construct)

@@ -1,8 +1,10 @@
 """dynaconf reads published values and secrets literally, however it reaches them."""
 
 import copy
+import gc
 import json
 import threading
+from types import SimpleNamespace
 
 import pytest
 from dynaconf import Dynaconf, Validator
@@ -11,6 +13,7 @@ from structlog.testing import capture_logs
 
 from etcd_pinwheel import InvalidArgument, SettingsError
 from etcd_pinwheel.client.integrations import dynaconf as loader
+from etcd_pinwheel.client.integrations import dynaconf_literals
 
 pytestmark = pytest.mark.release_independent
 
@@ -133,6 +136,45 @@ def test_a_local_template_does_not_evaluate_published_text(load):
         {"name": text, "at": "@", "rest": text[1:]}, file, validators=[Validator(*file)]
     )
     assert (settings.same, settings.longer, settings.joined) == (text, f"{text}!", text)
+
+
+@pytest.mark.parametrize(
+    ("cast", "text", "expected"),
+    [
+        (str.strip, " @format {env[PRIVATE]}", "@format {env[PRIVATE]}"),
+        (lambda text: text.split(","), "a,@int 1", ["a", "@int 1"]),
+        (lambda text: tuple(text.split(",")), "a,@int 1", ["a", "@int 1"]),
+        (json.loads, '{"a": ["@int 1"]}', {"a": ["@int 1"]}),
+    ],
+)
+def test_the_cast_of_a_validator_does_not_evaluate_published_text(load, cast, text, expected):
+    rules = [Validator("top", "db.inner", cast=cast), Validator("db.added", default="@int 7")]
+    settings = load({"top": text, "db": {"inner": text}}, validators=rules)
+    assert plain(settings.top) == plain(settings.db.inner) == expected
+    assert settings.db.added == 7
+
+
+def test_other_settings_objects_are_unaffected():
+    settings = Dynaconf(a="x,@int 1", validators=[Validator("a", cast=lambda a: a.split(","))])
+    assert settings.a == ["x", 1]
+    assert parse_conf.Lazy("{this.store}")(SimpleNamespace(store=5)) == "5"
+
+
+def test_rotated_secrets_are_released(load):
+    def with_secret(number):
+        settings = load(
+            {"db": {"key": "secret://a"}}, etcd={"resolve": lambda _: f"@int {number}7"}
+        )
+        assert settings.db.key == f"@int {number}7"
+        return settings
+
+    live = with_secret(100)
+    with_secret(200)
+    gc.collect()
+    with_secret(300)
+    assert "@int 2007" not in dynaconf_literals._literals
+    live.set("db.added", 1)
+    assert live.db.key == "@int 1007"
 
 
 @pytest.fixture
