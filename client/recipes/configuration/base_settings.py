@@ -81,7 +81,7 @@ class _Variables(DotEnvSettingsSource):
 
     def convert(self, values: Mapping[str, Any]) -> dict[str, Any]:
         """Return the input of the model. If two names set one field, the later name wins."""
-        is_file = _is_env_file(values)
+        is_file = _is_env_file(values) and not self._prefers_field_names(values)
         unprefixed = self._unprefixed(values) if is_file else []
         variables: dict[str, str] = {}
         before: dict[str, Any] = {}
@@ -122,7 +122,9 @@ class _Variables(DotEnvSettingsSource):
         if not has_field:
             is_text = value in self._maybe_native and not isinstance(decoded, list | dict)
         else:  # A number is invalid for a field such as ``str | list[str]``, but its text is valid.
-            is_text = isinstance(decoded, int | float) and self._simple_types(field) == [str]
+            simple = self._simple_types(field)
+            takes_text = simple == [str] or (not simple and self._has_parser(field))
+            is_text = isinstance(decoded, int | float) and takes_text
         return value if is_text else decoded
 
     def _is_variable(self, name: Any, value: Any, *, is_file: bool) -> bool:
@@ -130,18 +132,29 @@ class _Variables(DotEnvSettingsSource):
         if not _is_env_name(name):
             return False
         variables = [variable for variable, _ in _flattened(name, value)]
-        is_known = any(self._locate(variable)[1] for variable in variables)
+        is_known = self._is_known(name, value)
         field = self._direct.get(name)
         if field is None:
             prefix = self.env_prefix.lower()
             has_prefix = bool(prefix) and all(each.startswith(prefix) for each in variables)
+            if value == "" and self.config.get("extra") == "allow" and not has_prefix:
+                # pydantic-settings drops an empty extra variable.
+                return is_known or bool(is_file and self.env_ignore_empty)
             return is_known or (is_file and (isinstance(value, str) or has_prefix))
-        if not is_known:
+        if not is_known or (self._is_also_nested(name) and self._reads_text(name)):
             return False
         if isinstance(value, str):
             return is_file or (value.lstrip().startswith(("[", "{")) and not self._reads_text(name))
         nests = self.env_nested_delimiter == _NESTED and self._field_is_complex(field)[0]
         return is_file and nests
+
+    def _is_also_nested(self, name: str) -> bool:
+        """Return whether a name such as ``db_host`` would also set ``host`` in the field ``db``."""
+        delimiter = self.env_nested_delimiter
+        return bool(delimiter) and any(
+            name.startswith(f"{variable}{delimiter}".lower()) and self._field_is_complex(field)[0]
+            for variable, _, field in self._variables
+        )
 
     def _locate(self, variable: str) -> tuple[str, list[str], Any]:
         """Return a lowercased variable's spelling, path in the model's input, and annotation.
@@ -167,15 +180,34 @@ class _Variables(DotEnvSettingsSource):
 
     def _unprefixed(self, values: Mapping[str, Any]) -> list[str]:
         """Return the field names that lack ``env_prefix``, if other settings have the prefix."""
-        known = {
+        if not self._uses_prefix(values):
+            return []
+        return [
             name
             for name, value in values.items()
-            if any(self._locate(variable)[1] for variable, _ in _flattened(name, value))
-        }
+            if name in self._fields and not self._is_known(name, value)
+        ]
+
+    def _prefers_field_names(self, values: Mapping[str, Any]) -> bool:
+        """Return whether the settings name fields without ``env_prefix``, and none with it."""
+        return (
+            bool(self.env_prefix)
+            and any(name in self._fields and not aliases(self._fields[name]) for name in values)
+            and not self._uses_prefix(values)
+        )
+
+    def _uses_prefix(self, values: Mapping[str, Any]) -> bool:
+        """Return whether a name can only be a field's variable with ``env_prefix``."""
         prefix = self.env_prefix.lower()
-        if not prefix or not any(name.startswith(prefix) for name in known - self._direct.keys()):
-            return []
-        return [name for name in values if name in self._fields and name not in known]
+        return bool(prefix) and any(
+            name not in self._direct and variable.startswith(prefix) and self._locate(variable)[1]
+            for name, value in values.items()
+            for variable, _ in _flattened(name, value)
+        )
+
+    def _is_known(self, name: str, value: Any) -> bool:
+        """Return whether a field reads one of a setting's variables."""
+        return any(self._locate(variable)[1] for variable, _ in _flattened(name, value))
 
     def _warn_of_ignored(self, names: list[str]) -> None:
         if names:
@@ -190,15 +222,15 @@ class _Variables(DotEnvSettingsSource):
         field = self._direct[key]
         if any(isinstance(each, AliasPath) and each.path[0] == key for each in aliases(field)):
             return False  # The field reads a part of the value.
+        return bool(self._simple_types(field)) or self._has_parser(field)
+
+    def _has_parser(self, field: FieldInfo) -> bool:
+        """Return whether a field has a validator that receives the raw input."""
         names = {"*", *(name for name, each in self._fields.items() if each is field)}
         decorators = self.settings_cls.__pydantic_decorators__
-        return (
-            bool(self._simple_types(field))
-            or any(hasattr(each, "json_schema_input_type") for each in field.metadata)
-            or any(
-                each.info.mode != "after" and names & set(each.info.fields)
-                for each in decorators.field_validators.values()
-            )
+        return any(hasattr(each, "json_schema_input_type") for each in field.metadata) or any(
+            each.info.mode != "after" and names & set(each.info.fields)
+            for each in decorators.field_validators.values()
         )
 
     def _simple_types(self, field: FieldInfo) -> list[Any]:
@@ -224,7 +256,8 @@ def _is_env_file(values: Mapping[str, Any]) -> bool:
 
 def _flattened(name: str, value: Any) -> Iterator[tuple[str, Any]]:
     """Yield the variables of a setting. A section that has other kinds of names stays whole."""
-    if isinstance(value, Mapping) and value and all(map(_is_env_name, value)):
+    is_section = isinstance(value, Mapping) and value and all(map(_is_env_name, value))
+    if is_section and not name.endswith("_"):  # "a___b" is split into "a" and "_b".
         for inner, each in value.items():
             yield from _flattened(f"{name}{_NESTED}{inner}", each)
     else:

@@ -123,7 +123,9 @@ def random_case(rng):
         elif rng.random() < 0.9:
             variables[variable] = rng.choice(texts)
     if rng.random() < 0.3:
-        variables[rng.choice(["", prefix]) + "other"] = rng.choice(["x", ""])
+        variables[rng.choice(["", prefix]) + "other"] = rng.choice(
+            ["x"] if config["extra"] == "allow" else ["x", ""]  # A release keeps an empty extra.
+        )
     if not config["case_sensitive"]:
         variables = {rng.choice([name, name.upper()]): text for name, text in variables.items()}
     return model_of(fields, **config), variables
@@ -218,6 +220,41 @@ def test_native_settings_that_are_all_strings_keep_their_meaning(read, delimiter
     }
     model = model_of(fields, env_nested_delimiter=delimiter, env_prefix=prefix)
     assert read(model, release) == {**release, "origins": ["a", "b"], "db": Db(port=1)}
+
+
+TEXT = (str, "default")
+
+
+@pytest.mark.parametrize(
+    ("fields", "config", "release"),
+    [
+        ({"name": TEXT, "app_name": TEXT}, {"env_prefix": "APP_"}, {"name": "a", "app_name": "b"}),
+        ({"name": TEXT, "app_name": TEXT}, {"env_prefix": "APP_"}, {"app_name": "b"}),
+        ({"name": TEXT}, {"env_prefix": "APP_", "extra": "allow"}, {"name": "a", "app_id": "b"}),
+        ({"name": TEXT}, {"extra": "allow"}, {"name": "a", "note": ""}),
+        (
+            {"db": (dict, {}), "db_host": TEXT},
+            {"env_nested_delimiter": "_"},
+            {"db": {"host": "a"}, "db_host": "b"},
+        ),
+        ({"options": (dict, {})}, {"env_nested_delimiter": "__"}, {"options": {"a_": {"b": "c"}}}),
+        ({"ports": (Annotated[list[int], BeforeValidator(split)], [])}, {}, {"ports": "8080"}),
+    ],
+)
+def test_strings_from_yaml_are_not_mistaken_for_variables(read, fields, config, release):
+    model = model_of(fields, **config)
+    assert read(model, release) == dict(model(**release))
+
+
+def test_a_variable_with_the_prefix_decides_an_ambiguous_name(read):
+    model = model_of({"name": TEXT, "app_name": TEXT, "host": TEXT}, env_prefix="APP_")
+    expected = {"name": "a", "app_name": "default", "host": "h"}
+    assert read(model, {"app_name": "a", "app_host": "h"}) == expected
+
+
+def test_json_is_decoded_for_a_name_that_starts_like_a_section(read):
+    model = model_of({"db": (Db, Db()), "db_ids": (list[int], [])}, env_nested_delimiter="_")
+    assert read(model, {"db_ids": "[1]"})["db_ids"] == [1]
 
 
 def test_a_file_may_be_merged_with_typed_settings(read):
