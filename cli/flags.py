@@ -120,7 +120,8 @@ def _endpoint_options() -> list[click.Option]:
             multiple=True,
             callback=_join_repeated,
             metavar="URLS",
-            help="Comma-separated endpoints, or an etcd:// connection URL.",
+            help="Comma-separated endpoints, or an etcd:// connection URL."
+            "  [default: 127.0.0.1:2379]",
         ),
         _file(["--config"], help="TOML file with the client configuration."),
         _option(
@@ -129,7 +130,10 @@ def _endpoint_options() -> list[click.Option]:
             help="Discover the endpoints from this domain's SRV records.",
         ),
         _option(["--discovery-srv-name"], metavar="NAME", help="Suffix of the SRV service name."),
-        _flag(["--insecure-discovery"], help="Set to false to discover only TLS endpoints."),
+        _flag(
+            ["--insecure-discovery"],
+            help="Pass --insecure-discovery=false to discover only TLS endpoints.",
+        ),
     ]
 
 
@@ -144,7 +148,7 @@ def _security_options() -> list[click.Option]:
         ),
         _flag(
             ["--insecure-transport"],
-            help="Set to false to use TLS even without a certificate flag.",
+            help="Pass --insecure-transport=false to use TLS even without certificate flags.",
         ),
         _option(
             ["--user"],
@@ -175,7 +179,7 @@ def _output_options() -> list[click.Option]:
             ["-w", "--write-out"],
             shell_complete=_complete_format,
             metavar="FORMAT",
-            help="Output format: simple, table, json, fields or protobuf.",
+            help="Output format: simple, table, json, fields or protobuf.  [default: simple]",
         ),
         _flag(["--hex"], help="Print keys, values and IDs in hexadecimal."),
         click.Option(
@@ -203,6 +207,9 @@ _CONNECTION_NAMES: Final = frozenset(option.name for option in _CONNECTION)
 
 class GoFlags(click.Command):
     """A command that accepts Go-style flags, and collects the global options for the session."""
+
+    connects = True
+    """Whether the command uses the connection options, so that its help refers to them."""
 
     def get_params(self, ctx: click.Context) -> list[click.Parameter]:
         own = super().get_params(ctx)
@@ -243,9 +250,10 @@ class GoFlags(click.Command):
         if records := [record for record in own if record]:
             with formatter.section("Options"):
                 formatter.write_dl(records)
-        name = ctx.find_root().info_name
-        formatter.write_paragraph()
-        formatter.write_text(f"Run '{name} options' for the global options, such as --endpoints.")
+        if self.connects:
+            command = f"{ctx.find_root().info_name} options"
+            formatter.write_paragraph()
+            formatter.write_text(f"Run '{command}' for the global options, such as --endpoints.")
 
 
 def write_connection_flags(context: click.Context, formatter: click.HelpFormatter) -> None:
@@ -338,6 +346,12 @@ class Verb(GoFlags):
                 raise
             hint = "Put -- before arguments that start with a dash."
             raise click.UsageError(f"{error.format_message()} {hint}", ctx) from None
+
+
+class LocalVerb(Verb):
+    """A command that never connects to the cluster that the global options describe."""
+
+    connects = False
 
 
 class VerbWithCommand(GoFlags):

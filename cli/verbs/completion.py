@@ -6,12 +6,12 @@ import click
 from click.shell_completion import get_completion_class
 
 from ..exits import Failure
-from ..flags import Verb
+from ..flags import LocalVerb
 
 SHELLS = ("bash", "zsh", "fish", "powershell")
 
 
-@click.command(cls=Verb)
+@click.command(cls=LocalVerb)
 @click.argument("shell", type=click.Choice(SHELLS))
 def completion(shell: str) -> None:
     """Print a shell completion script.

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from ..flags import Verb
+from ..flags import LocalVerb
 
 
-@click.command("help", cls=Verb)
+@click.command("help", cls=LocalVerb)
 @click.argument("words", metavar="[COMMAND ...]", nargs=-1)
 def help_(words: tuple[str, ...]) -> None:
     """Show the help for a command.

@@ -16,15 +16,15 @@ from ..session import Session, with_session
 from .arguments import check_count, consistency_flag, is_serializable, member_id
 from .changes import change
 
-_NO_ID = "exactly one member ID is required; run `member list` to see the IDs"
+_NO_ID = "exactly one member ID is required; run 'member list' to see the IDs"
 
 
 @click.group(cls=Verbs, short_help="List, add, promote, update and remove members.")
 def member() -> None:
     """List, add, promote, update and remove members.
 
-    To add a member safely, run `member add --learner`, start the new member, and then run
-    `member promote`.
+    To add a member safely, run 'member add --learner', start the new member, and then run
+    'member promote'.
     """
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from ..flags import Verb, write_connection_flags
+from ..flags import LocalVerb, write_connection_flags
 
 
-@click.command(cls=Verb)
+@click.command(cls=LocalVerb)
 @click.argument("words", nargs=-1, metavar="")
 def options(words: tuple[str, ...]) -> None:
     """List the global options."""

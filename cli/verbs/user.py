@@ -17,8 +17,8 @@ from .permissions import print_names, print_role
 _interactive = click.option(
     "--interactive/--no-interactive",
     default=True,
-    help="Prompt twice for the password. Set to false to read it from the first line of standard"
-    " input.  [default: true]",
+    help="Prompt twice for the password. Pass --interactive=false to read it from the first line"
+    " of standard input.  [default: true]",
 )
 
 

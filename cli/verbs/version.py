@@ -6,10 +6,10 @@ import click
 
 from ... import __version__
 from ...server_stub.version import SERVER_VERSION
-from ..flags import Verb
+from ..flags import LocalVerb
 
 
-@click.command(cls=Verb)
+@click.command(cls=LocalVerb)
 @click.argument("words", nargs=-1, metavar="")
 def version(words: tuple[str, ...]) -> None:
     """Show the version.

@@ -33,8 +33,14 @@ KEY, RANGE_END = "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"
 
 @click.command(cls=VerbWithCommand, short_help="Watch a key or a range for changes.")
 @click.argument("words", metavar="KEY [RANGE_END]", nargs=-1)
-@click.option("--prefix", is_flag=True, help="Watch all keys that start with KEY.")
-@click.option("--rev", type=INT64, default=0, metavar="REVISION", help="Start at this revision.")
+@click.option("--prefix", is_flag=True, help="Watch all keys with the prefix KEY.")
+@click.option(
+    "--rev",
+    type=INT64,
+    default=0,
+    metavar="REVISION",
+    help="Start at this revision.  [default: next]",
+)
 @click.option("--prev-kv", is_flag=True, help="Also print the previous key and value.")
 @click.option("--progress-notify", is_flag=True, help="Print the revision periodically while idle.")
 @click.option("-i", "--interactive", is_flag=True, help="Read watches from standard input.")
@@ -197,7 +203,7 @@ def _run_command(command: Sequence[str], event: Event, revision: int) -> None:
     except EnvironmentRejected as error:
         stderr.warning(
             f"{error}. Skipped the event at revision {event.kv.mod_revision}; the watch continues."
-            " To handle such events, read the output of `watch -w json`."
+            " To handle such events, read the output of 'watch -w json'."
         )
         return
     with process:

@@ -87,6 +87,7 @@ def usage() -> str:
                 lines += flag.usage()
         lines.append("")
     lines.append("Each flag has an environment variable, such as ETCD_MAX_TXN_OPS.")
+    lines.append("'pinwheel serve' accepts the same arguments as etcd-pinwheel-server.")
     return "\n".join(lines)
 
 

@@ -184,7 +184,7 @@ class Settings:
         "initial-cluster",
         "",
         read.initial_cluster,
-        "initial members, as name=peer-url,...",
+        "initial members, as comma-separated name=peer-url pairs",
     ).field()
     """The members' names and peer URLs. Empty for a single-member cluster."""
     initial_cluster_state: str = Flag(
