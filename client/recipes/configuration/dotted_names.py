@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from ....nesting import MAX_DEPTH, TooDeep
 from .limits import Expansion
-from .values import below, merged
+from .values import below
 
 WORD: Final = re.compile(r"[^\s.\[\]/*:@]+")
 """A part of a name that needs no brackets. URLs, paths and patterns are not paths of settings."""
@@ -26,6 +26,13 @@ class Index(str):
 
 class ValueAndSection(ValueError):
     """A name that has both a value and names nested under it."""
+
+
+class SetTwice(ValueError):
+    """A setting that has two different values, under two spellings of its name."""
+
+    def __init__(self, path: Sequence[Any]) -> None:
+        super().__init__(f"{_joined(path)} is set twice, with its name written in two ways")
 
 
 def split_name(name: Any) -> tuple[Any, ...]:
@@ -66,7 +73,7 @@ def nest(documents: Iterable[Mapping[Any, Any]], *, strict: bool = False) -> dic
     If a name has both a value and names under it, as with ``a=1`` and ``a.b=2``, the longer name
     keeps its dot. With ``strict``, that raises ValueAndSection instead.
     """
-    builder, root = _Builder(strict), _Node()
+    builder, root = _Builder(strict=strict), _Node()
     for document in documents:
         layer = _Node()
         builder.insert(layer, document, ())
@@ -75,13 +82,34 @@ def nest(documents: Iterable[Mapping[Any, Any]], *, strict: bool = False) -> dic
 
 
 def merge_unnested(documents: Sequence[Mapping[Any, Any]]) -> dict[Any, Any]:
-    """Merge documents with their names as written. ``a[0]`` replaces all earlier items of ``a``."""
+    """Merge documents with their names as written.
+
+    As in Spring, ``a[0]`` replaces all earlier items of ``a``, and a name without a value leaves an
+    earlier section unchanged.
+    """
     layers, replaced = [], set[str]()
     for document in reversed(documents):
         names = [name for name in document if str(name).partition("[")[0] not in replaced]
         layers.append({name: document[name] for name in names})
         replaced |= {str(name).partition("[0]")[0] for name in names if "[0]" in str(name)}
-    return merged(reversed(layers))
+    result: dict[Any, Any] = {}
+    sections: dict[Any, list[Mapping[Any, Any]]] = {}
+    for layer in reversed(layers):
+        for name, value in layer.items():
+            result[name] = value
+            if isinstance(value, Mapping):
+                sections.setdefault(name, []).append(value)
+            elif value is not None:
+                sections.pop(name, None)
+    return result | {
+        name: merge_unnested(parts) if len(parts) > 1 else parts[0]
+        for name, parts in sections.items()
+    }
+
+
+def check_spellings(values: Mapping[Any, Any]) -> None:
+    """Raise SetTwice if a dotted name and the nested setting that it stands for disagree."""
+    _Builder().insert(_Node(), values, ())
 
 
 class _Node:
@@ -114,7 +142,7 @@ class _Node:
 class _Builder:
     """The conversion of documents to a tree, and of the tree to nested settings."""
 
-    def __init__(self, strict: bool) -> None:
+    def __init__(self, *, strict: bool = False) -> None:
         self._strict = strict
         self._expansion = Expansion("dotted names")
 
@@ -122,9 +150,10 @@ class _Builder:
         if len(path) > MAX_DEPTH:
             raise TooDeep
         if not isinstance(value, Mapping) or not value:
-            if node.value is not _NO_VALUE:
-                raise _set_twice(path)
-            node.value = self._leaf(value, path)
+            leaf = self._leaf(value, path)
+            if node.value is not _NO_VALUE and repr(node.value) != repr(leaf):
+                raise SetTwice(path)
+            node.value = leaf
             return
         for name, inner in value.items():
             child, parts = node, split_name(name)
@@ -166,13 +195,9 @@ class _Builder:
                 inner = self.section(child, here).items()
                 entries = {name: child.value} | {f"{name}.{key}": value for key, value in inner}
             if twice := entries.keys() & section.keys():
-                raise _set_twice((*path, twice.pop()))
+                raise SetTwice((*path, twice.pop()))
             section |= entries
         return section
-
-
-def _set_twice(path: Sequence[Any]) -> ValueError:
-    return ValueError(f"{_joined(path)} is set twice, with its name written in two ways")
 
 
 def _joined(path: Sequence[Any]) -> str:

@@ -13,7 +13,7 @@ from ....text_files import UndecodableText, decode_text, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
 from ...runtime import events
-from .dotted_names import ValueAndSection, merge_unnested, nest
+from .dotted_names import SetTwice, ValueAndSection, check_spellings, merge_unnested, nest
 from .file_formats import FORMATS, format_of, parse, serialize
 from .file_options import DottedNames, FileOptions, Format
 from .limits import MAX_FILE_BYTES
@@ -190,9 +190,21 @@ def _combine(documents: Sequence[Any], file_format: Format, options: FileOptions
             values = nest(selected, strict=True)
         except ValueAndSection as error:
             raise ValueError(f"{error}; {options.dotted_name_choices}") from None
+    if len(selected) > 1:
+        _check_overrides(values, options)
     if file_format == "yaml" and (problem := same_names(values)):  # Others have only string keys.
         raise ValueError(problem)
     return values
+
+
+def _check_overrides(values: Mapping[str, Any], options: FileOptions) -> None:
+    """Raise ValueError if an override has no effect, because it spells the name differently."""
+    try:
+        check_spellings(values)
+    except SetTwice as error:
+        nest_them = f", or pass {options.spell('dotted_names', 'nest')}"
+        advice = "use one spelling" + ("" if options.dotted_names == "nest" else nest_them)
+        raise ValueError(f"{error}; {advice}") from None
 
 
 def _changes_on_reading(values: Mapping[str, Any], text: str, file_format: Format) -> list[str]:

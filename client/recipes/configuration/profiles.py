@@ -61,9 +61,10 @@ def select_documents(
     default = options.spell("profile", DEFAULT_PROFILE)
     if options.profile is None:
         if known:
+            example = next((name for name in known if name != DEFAULT_PROFILE), "NAME")
             raise ValueError(
                 f"the file has the profiles {', '.join(known)}; select one with "
-                f"{options.spell('profile', known[0])}, or pass {default} for the shared settings"
+                f"{options.spell('profile', example)}, or pass {default} for the shared settings"
             )
         if path := _first_override(documents):
             raise ValueError(
@@ -72,6 +73,8 @@ def select_documents(
             )
         return documents
     wanted = _names(options.profile)
+    if not wanted:  # probably an unset variable in a deployment script
+        raise ValueError(f"the profile name is empty; pass {default} for the shared settings")
     for name in wanted if known else ():
         if name not in (*known, DEFAULT_PROFILE) and not _group(parsed, name):
             raise ValueError(

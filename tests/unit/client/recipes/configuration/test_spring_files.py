@@ -155,3 +155,35 @@ def test_profile_expressions():
             matches(each, {"a"})
     with pytest.raises(ValueError, match="exceeds 200"):
         matches("(" * 1000, {"a"})
+
+
+def test_a_setting_may_be_repeated_with_the_same_value(load):
+    assert load("a.yml", "a.b: x\na: {b: x}", dotted_names="nest") == {"a": {"b": "x"}}
+    with pytest.raises(InvalidArgument, match=r"a\.b is set twice"):
+        load("a.yml", "a.b: 1\na: {b: true}", dotted_names="nest")
+
+
+@pytest.mark.parametrize("dotted_names", [None, "keep", "nest"])
+def test_an_empty_section_in_a_profile_overrides_nothing(load, dotted_names):
+    text = "a: {db: {url: x}, size: 1}\n---\nspring.profiles: prod\na:\n  size:\n  db:\n  # url: y"
+    loaded = load("a.yml", text, profile="prod", dotted_names=dotted_names)
+    assert loaded == {"a": {"db": {"url": "x"}, "size": None}}
+
+
+@pytest.mark.parametrize("dotted_names", [None, "keep"])
+def test_an_override_in_another_spelling_is_not_ignored(load, dotted_names):
+    text = "db: {url: dev}\n---\nspring.profiles: prod\ndb.url: prod"
+    with pytest.raises(InvalidArgument, match=r"db\.url is set twice.*dotted_names='nest'"):
+        load("a.yml", text, profile="prod", dotted_names=dotted_names)
+    assert load("a.yml", text, profile="prod", dotted_names="nest") == {"db": {"url": "prod"}}
+
+
+@pytest.mark.parametrize("profile", ["", " ", [""]])
+def test_an_empty_profile_name_is_rejected(load, profile):
+    with pytest.raises(InvalidArgument, match="the profile name is empty"):
+        load("a.yml", PROFILES, profile=profile)
+
+
+def test_the_suggested_profile_is_not_the_default(load):
+    with pytest.raises(InvalidArgument, match="select one with profile='docker'"):
+        load("a.yml", "spring.profiles: default\n---\nspring.profiles: docker")
