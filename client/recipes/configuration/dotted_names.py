@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import reduce
 from typing import Any, Final
 
 from ....nesting import MAX_DEPTH, TooDeep
@@ -15,6 +16,7 @@ WORD: Final = re.compile(r"[^\s.\[\]/*:@]+")
 """A part of a name that needs no brackets. URLs, paths and patterns are not paths of settings."""
 
 _PART: Final = re.compile(rf"(?:\A(?!\d)|(?!\A)\.)({WORD.pattern})|(?:(?!\A)\.)?\[([^\[\]]+)\]")
+_LOG_LEVELS: Final = (("logging", "level"), ("logging", "loglevel"))
 _NO_VALUE: Final = object()
 
 
@@ -54,13 +56,34 @@ def split_name(name: Any) -> tuple[Any, ...]:
     return tuple(parts) if parts and position == len(name) else (name,)
 
 
-def name_with_dots(values: Mapping[Any, Any], path: str = "") -> str:
+def _parts_below(path: tuple[Any, ...], name: Any) -> tuple[Any, ...]:
+    """Like ``split_name``, but keep the names in well-known maps whole.
+
+    The keys of ``logging.level`` (Spring) and ``Logging.LogLevel`` (.NET) are logger names, and
+    those of ``spring.*.properties`` are the options of a library such as Hibernate or Kafka.
+    """
+    parts = split_name(name)
+    if len(parts) < 2:
+        return parts
+    whole = (*path, *parts)
+    if tuple(str(each).lower() for each in whole[:2]) in _LOG_LEVELS:
+        map_depth = 2
+    elif whole[0] == "spring" and "properties" in whole:
+        map_depth = whole.index("properties") + 1
+    else:
+        return parts
+    start = max(map_depth - len(path), 0)
+    return (*parts[:start], _joined(parts[start:])) if len(parts) > start + 1 else parts
+
+
+def name_with_dots(values: Mapping[Any, Any], path: tuple[Any, ...] = ()) -> str:
     """Describe the first name whose dots may stand for nesting, if any."""
     for name, value in values.items():
+        here = (*path, name)
         with suppress(TooDeep):
-            if "." in str(name) and len(split_name(name)) > 1:
-                return f"{below(path, name)} could be one name with dots, or nested settings"
-        if isinstance(value, Mapping) and (found := name_with_dots(value, below(path, name))):
+            if "." in str(name) and len(_parts_below(path, name)) > 1:
+                return f"{reduce(below, here, '')} could be one name with dots, or nested settings"
+        if isinstance(value, Mapping) and (found := name_with_dots(value, here)):
             return found
     return ""
 
@@ -109,7 +132,7 @@ def merge_unnested(documents: Sequence[Mapping[Any, Any]]) -> dict[Any, Any]:
 
 def check_spellings(values: Mapping[Any, Any]) -> None:
     """Raise SetTwice if a dotted name and the nested setting that it stands for disagree."""
-    _Builder().insert(_Node(), values, ())
+    _Builder(split_all=True).insert(_Node(), values, ())
 
 
 class _Node:
@@ -142,8 +165,9 @@ class _Node:
 class _Builder:
     """The conversion of documents to a tree, and of the tree to nested settings."""
 
-    def __init__(self, *, strict: bool = False) -> None:
+    def __init__(self, *, strict: bool = False, split_all: bool = False) -> None:
         self._strict = strict
+        self._split_all = split_all
         self._expansion = Expansion("dotted names")
 
     def insert(self, node: _Node, value: Any, path: tuple[Any, ...]) -> None:
@@ -156,7 +180,7 @@ class _Builder:
             node.value = leaf
             return
         for name, inner in value.items():
-            child, parts = node, split_name(name)
+            child, parts = node, split_name(name) if self._split_all else _parts_below(path, name)
             for part in parts:
                 if part not in child.children:
                     self._expansion.add(len(str(part)) + 8)

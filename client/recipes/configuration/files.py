@@ -181,29 +181,27 @@ def _combine(documents: Sequence[Any], file_format: Format, options: FileOptions
         if file_format == "yaml":  # Aliases add depth that the parser does not see.
             check_depth(document)
     selected = select_documents([each for each in documents if each], options)
-    if options.dotted_names == "nest":
-        values = nest(selected)
-    elif options.dotted_names == "keep" or file_format != "properties":
-        values = merge_unnested(selected)
-    else:
-        try:
-            values = nest(selected, strict=True)
-        except ValueAndSection as error:
-            raise ValueError(f"{error}; {options.dotted_name_choices}") from None
+    choice = options.dotted_names
+    is_nested = choice == "nest" if choice else file_format == "properties"
+    try:
+        values = nest(selected, strict=not choice) if is_nested else merge_unnested(selected)
+    except ValueAndSection as error:
+        raise ValueError(f"{error}; {options.dotted_name_choices}") from None
     if len(selected) > 1:
-        _check_overrides(values, options)
+        _check_overrides(values, options, is_nested=is_nested)
     if file_format == "yaml" and (problem := same_names(values)):  # Others have only string keys.
         raise ValueError(problem)
     return values
 
 
-def _check_overrides(values: Mapping[str, Any], options: FileOptions) -> None:
+def _check_overrides(values: Mapping[str, Any], options: FileOptions, *, is_nested: bool) -> None:
     """Raise ValueError if an override has no effect, because it spells the name differently."""
     try:
         check_spellings(values)
     except SetTwice as error:
-        nest_them = f", or pass {options.spell('dotted_names', 'nest')}"
-        advice = "use one spelling" + ("" if options.dotted_names == "nest" else nest_them)
+        advice = "use one spelling"
+        if not is_nested:
+            advice += f", or pass {options.spell('dotted_names', 'nest')}"
         raise ValueError(f"{error}; {advice}") from None
 
 
@@ -214,7 +212,7 @@ def _changes_on_reading(values: Mapping[str, Any], text: str, file_format: Forma
     documents, _ = parse(text, file_format)
     loaded = nest(documents) if file_format == "properties" else documents[0]
     changed = [each for each in differences(values, loaded) if each.before is not None]
-    renamed = "in lowercase" if file_format == "env" else "nested"
+    renamed = "in lowercase" if file_format == "env" else "nested differently"
     paths = {
         "as strings": [each.path for each in changed if each.after is not None],
         f"with their names {renamed}": [each.path for each in changed if each.after is None],

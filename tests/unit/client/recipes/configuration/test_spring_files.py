@@ -187,3 +187,26 @@ def test_an_empty_profile_name_is_rejected(load, profile):
 def test_the_suggested_profile_is_not_the_default(load):
     with pytest.raises(InvalidArgument, match="select one with profile='docker'"):
         load("a.yml", "spring.profiles: default\n---\nspring.profiles: docker")
+
+
+@pytest.mark.parametrize(
+    ("path", "values"),
+    [
+        ("logging.level", {"logging": {"level": {"org": "INFO", "org.web": "DEBUG"}}}),
+        ("Logging.LogLevel", {"Logging": {"LogLevel": {"org": "INFO", "org.web": "DEBUG"}}}),
+        (
+            "spring.jpa.properties",
+            {"spring": {"jpa": {"properties": {"org": "INFO", "org.web": "DEBUG"}}}},
+        ),
+    ],
+)
+def test_names_in_well_known_maps_keep_their_dots(load, path, values):
+    assert name_with_dots(values) == ""
+    assert load("a.properties", f"{path}.org=INFO\n{path}.org.web=DEBUG") == values
+    assert load("a.yml", f"{path}: {{org: INFO, org.web: DEBUG}}", dotted_names="nest") == values
+
+
+def test_an_override_in_a_well_known_map_must_use_the_same_spelling(load):
+    text = "logging.level: {org: {web: INFO}}\n---\nspring.profiles: dev\nlogging.level.org.web: ALL"
+    with pytest.raises(InvalidArgument, match=r"org\.web is set twice.*use one spelling$"):
+        load("a.yml", text, profile="dev", dotted_names="nest")
