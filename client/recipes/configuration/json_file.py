@@ -24,7 +24,7 @@ def json_problem(error: json.JSONDecodeError) -> str:
     """Explain an error caused by a comment or a trailing comma. Return "" for other errors."""
     before, after = error.doc[: error.pos].rstrip(), error.doc[error.pos :].lstrip()
     if after.startswith(("//", "/*", "#")):
-        return f"line {error.lineno} has a comment, which JSON forbids; remove it or use .yaml"
+        return f"line {error.lineno} has a comment, which JSON forbids; remove it"
     if re.match(r",\s*[}\]]", after if after.startswith(",") else before[-1:] + after):
         line = before.count("\n") + 1
         return f"line {line} has a trailing comma; remove it"

@@ -34,7 +34,9 @@ def explain_error(error: MarkedYAMLError, text: str) -> str:
     """Return an error message with the likely cause and its line number."""
     problem, line = str(error.problem), error.problem_mark.line
     lines = _LINE_END.split(text)
-    if "could not find expected ':'" in problem and error.context_mark is not None:
+    if problem.startswith("found duplicate key"):
+        problem = problem.partition(" with value ")[0]  # The values may be secrets.
+    elif "could not find expected ':'" in problem and error.context_mark is not None:
         line = error.context_mark.line
         if _lacks_space(lines[line]):
             problem = _NO_SPACE

@@ -140,7 +140,7 @@ def test_an_invalid_option_is_rejected(option, tmp_path):
     [
         ("s.json", '{"a": 1, "a": 2}', "duplicate key 'a'"),
         ("s.json", "[1]", "must be a mapping"),
-        ("s.json", '{\n"a": 1 // more load\n}', "line 2 has a comment, which JSON forbids"),
+        ("s.json", '{\n"a": 1 // more load\n}', "line 2 has a comment, .*; remove it$"),
         ("s.json", '{\n# more load\n"a": 1}', "line 2 has a comment"),
         ("s.json", '/* more load */ {"a": 1}', "line 1 has a comment"),
         ("s.json", '{\n"a": [1, 2],\n}', "line 2 has a trailing comma"),
@@ -168,3 +168,9 @@ def test_errors_name_the_file_and_cause(name: str, text: str, message: str, tmp_
     with pytest.raises(InvalidArgument, match=message) as caught:
         load_settings(tmp_path / name)
     assert name in str(caught.value)
+
+
+def test_a_duplicate_key_is_reported_without_its_values(tmp_path: Path) -> None:
+    (tmp_path / "s.yaml").write_text("password: hunter2\npassword: hunter3")
+    with pytest.raises(InvalidArgument, match=r'found duplicate key "password" \(at line 2\)$'):
+        load_settings(tmp_path / "s.yaml")
