@@ -217,6 +217,7 @@ class _Builder:
                 raise ValueAndSection(f"{_joined(here)} has a value, and {longer} is under it")
             else:
                 inner = self.section(child, here).items()
+                self._expansion.add(len(str(name)) * len(inner))
                 entries = {name: child.value} | {f"{name}.{key}": value for key, value in inner}
             if twice := entries.keys() & section.keys():
                 raise SetTwice((*path, twice.pop()))

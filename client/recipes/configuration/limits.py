@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from itertools import repeat
 from typing import Any, Final
 
 from ....nesting import MAX_DEPTH, TooDeep
@@ -12,6 +13,9 @@ MAX_RELEASE_BYTES: Final = 1_000_000
 
 MAX_FILE_BYTES: Final = 4_000_000
 """Larger than any release, even in UTF-16. It also limits a file's size after expansion."""
+
+MAX_PATHS_LENGTH: Final = 50_000_000
+"""The total length of the paths of all settings, which diffs and flat formats spell out."""
 
 MAX_STORED_DEPTH: Final = 250
 """The depth of the deepest readable release. Earlier versions published beyond ``MAX_DEPTH``."""
@@ -39,20 +43,28 @@ def check_limits(values: object, max_bytes: int) -> None:
     The check stops at the limit, so it is fast even if the values share or contain themselves.
     """
     size = -2  # The top level has no separator.
-    pending: list[tuple[Any, int]] = [((values,), 0)]
+    paths_length = 0
+    pending: list[tuple[Any, int, int]] = [((values,), 0, 0)]
     while pending:
-        container, depth = pending.pop()
+        container, depth, path_length = pending.pop()
         if depth > MAX_DEPTH:
             raise TooDeep
+        paths_length += path_length * len(container)
+        if paths_length > MAX_PATHS_LENGTH:
+            limit = f"the limit of {MAX_PATHS_LENGTH:,} characters"
+            raise ValueError(f"the paths of all settings together exceed {limit}")
+        names: Iterable[Any] = repeat(None)
         if not isinstance(container, list | tuple):
             size += sum(len(name) + 4 for name in container if isinstance(name, str))
-            container = container.values()
+            names, container = container.keys(), container.values()
         size += 3 * len(container)  # the shortest value, and a separator or the brackets
-        for each in container if size - len(container) <= max_bytes else ():
+        items = container if size - len(container) <= max_bytes else ()
+        for name, each in zip(names, items, strict=False):
             if isinstance(each, str):
                 size += len(each)
             elif isinstance(each, list | tuple | dict | Mapping):
                 size -= 1  # Its own items pay for it.
-                pending.append((each, depth + 1))
+                name_length = len(name) if isinstance(name, str) else 0
+                pending.append((each, depth + 1, path_length + name_length))
         if size > max_bytes:
             raise ValueError(f"the size exceeds the limit of {max_bytes:,} bytes")

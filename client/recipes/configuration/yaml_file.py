@@ -80,6 +80,7 @@ def _sexagesimal(digits: str) -> float:
     """Parse a base-60 number. For example, 12:30 is 750."""
     number: float = 0
     for part in digits.lstrip("+-").split(":"):
+        number = min(number, 1e300)  # Unbounded integers would make the loop quadratic.
         number = number * 60 + (float(part) if "." in part else int(part))
     return -number if digits.startswith("-") else number
 

@@ -58,3 +58,18 @@ def test_a_cache_file_that_is_too_deep_is_not_used(depth, tmp_path):
     (tmp_path / "cache").write_text(f'{{"app/prod": {{"release": 1, "values": {values}}}}}')
     with pytest.raises(SettingsError):
         ReleaseCacheFile(tmp_path / "cache").read([Layer("app", "prod")])
+
+
+def test_a_long_name_is_not_repeated_without_bound(tmp_path):
+    name, section = "a" * 100_000, {f"b{n}": 1 for n in range(1000)}
+    with pytest.raises(InvalidArgument, match=r"paths of all settings .* 50,000,000 characters"):
+        check_size({name: section})
+    (tmp_path / "a.json").write_text(json.dumps({f"x.{name}": 1, "x": {name: section}}))
+    with pytest.raises(InvalidArgument, match="when its dotted names are expanded"):
+        load_settings(tmp_path / "a.json", dotted_names="nest")
+
+
+def test_a_long_base_60_number_is_a_string(tmp_path):
+    text = "1:" * 5000 + "1"
+    (tmp_path / "a.yaml").write_text(f"a: {text}")
+    assert load_settings(tmp_path / "a.yaml") == {"a": text}
