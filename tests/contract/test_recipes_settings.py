@@ -72,6 +72,19 @@ def test_a_release_is_never_overwritten(etcd):
     assert [prod.get(1), prod.get(2)] == earlier
 
 
+def test_without_a_model_no_other_environment_is_read(etcd):
+    etcd.put("settings/app/default/current", "unreadable")
+    assert etcd.releases("app", env="prod").publish({"size": 1}).number == 1
+    with pytest.raises(SettingsError, match="cannot be read"):
+        etcd.releases("app", Pool, env="prod").publish({"size": 2})
+
+
+def test_the_history_ignores_other_keys(etcd):
+    release = etcd.releases("app").publish({"size": 1})
+    etcd.put("settings/app/default/releases/backup", "{}")
+    assert etcd.releases("app").history() == (release,)
+
+
 def test_values_are_validated_as_readers_get_them(etcd):
     etcd.releases("app", Pool).publish({"size": 1, "name": date(2026, 1, 31)})
     with etcd.settings("app", Pool) as settings:

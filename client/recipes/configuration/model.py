@@ -71,6 +71,11 @@ class StoredModel:
         self._may_have_dots = model is not Section
         self._class = get_origin(model) or model
 
+    @property
+    def has_schema(self) -> bool:
+        """Whether the model validates values, unlike ``dict`` and ``Section``."""
+        return self._adapter is not None
+
     def stored_values(self, given: Any) -> Mapping[str, Any]:
         """Return a mapping, or an instance of the model, as the values of a release.
 

@@ -272,6 +272,11 @@ class Layer:
     def release(self, number: int) -> str:
         return f"{self.releases}{number:010}"
 
+    def release_number(self, key: bytes) -> int:
+        """Return the number in a release's key, or 0 for any other key."""
+        name = key.removeprefix(self.releases.encode())
+        return int(name) if name.isdigit() else 0
+
     def __str__(self) -> str:
         return f"{self.app}/{self.env}"
 

@@ -25,7 +25,6 @@ from ...recipes.configuration.release import (
 )
 from ...recipes.configuration.resolved_secrets import RESOLVED
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
-from ...results import KeyValue
 from ..drivers.core import SyncCore
 from ..kv import KV
 from .settings import ReleaseReader
@@ -95,11 +94,18 @@ class Releases:
 
         Returns:
             The releases, newest first.
+
+        Raises:
+            SettingsError: One of the releases cannot be parsed.
         """
         found = self._kv.range(
             self._layer.releases, prefix=True, limit=limit, sort_by="key", order="descend"
         )
-        return tuple(Release.from_json(_number(kv), kv.value, any_depth=True) for kv in found)
+        return tuple(
+            Release.from_json(number, kv.value, any_depth=True)
+            for kv in found
+            if (number := self._layer.release_number(kv.key))
+        )
 
     def diff(
         self,
@@ -398,8 +404,7 @@ class Releases:
         """
         start, end = self._layer.release(first), prefix_end(self._layer.releases)
         found = self._kv.range(start, end, keys_only=True)
-        names = (text_of(kv.key).removeprefix(self._layer.releases) for kv in found)
-        return max((int(name) for name in names if name.isdecimal()), default=0)
+        return max((self._layer.release_number(kv.key) for kv in found), default=0)
 
     def _check_base(self, pointer: Pointer, based_on: int | None) -> None:
         """Raise SettingsError if ``based_on`` is no longer the active release."""
@@ -423,11 +428,12 @@ class Releases:
         """Validate the values as instances will see them, merged with all other layers.
 
         Values for the default environment are validated in every environment that inherits them.
+        Without a model, no other layer is read, so the publisher needs no access to them.
         """
-        own = self._layer
-        envs = (self._other_envs() if own.env == DEFAULT_ENV else []) or [own.env]
-        for env in envs:
-            parts = layers(own.app, env, self._inherits)
+        own, has_schema = self._layer, self._model.has_schema
+        is_inherited = has_schema and own.env == DEFAULT_ENV
+        for env in (self._other_envs() if is_inherited else []) or [own.env]:
+            parts = layers(own.app, env, self._inherits) if has_schema else (own,)
             others = [each for each in parts if each != own]
             releases = ReleaseReader(self._kv, others).read_active()
             present = {layer: found for layer, (_, found) in releases.items()} | {own: values}
@@ -460,10 +466,6 @@ class Releases:
             envs.append(env)
             position = prefix_end(f"{start}{env}/")
         return [env for env in envs if env != DEFAULT_ENV]
-
-
-def _number(kv: KeyValue) -> int:
-    return int(kv.key.rpartition(b"/")[2])
 
 
 def _name(author: str | None) -> str:
