@@ -122,8 +122,12 @@ def promote(session: Session, app: str, number: int, env: str) -> None:
 @with_session
 def end_trial(session: Session, app: str, number: int, env: str) -> None:
     """End the canary of release NUMBER. Its instances return to the active release."""
-    releases_of(session, app, env).end_trial(number)
-    sentence = f"Ended the canary of release {number}."
+    releases = releases_of(session, app, env)
+    if any(canary.release == number for canary in releases.trials()):
+        releases.end_trial(number)
+        sentence = f"Ended the canary of release {number}."
+    else:
+        sentence = f"Nothing changed: {app!r} has no canary of release {number} in {env!r}."
     report_state(session.out, number, "not on trial any more", sentence)
 
 

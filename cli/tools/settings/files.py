@@ -17,6 +17,7 @@ from ....client.recipes.configuration.file_options import DottedNames, FileOptio
 from ....client.recipes.configuration.files import read_settings, write_settings
 from ....client.recipes.configuration.release import check_size, stored_form
 from ....escaping import escape_line, shell_word
+from ....text_files import decode_text
 from ...exits import BadArguments, Failure
 from ...output import stderr
 
@@ -84,7 +85,7 @@ def read_file(file: str, options: FileOptions) -> dict[str, Any]:
 def read_for_publishing(file: str, options: FileOptions) -> dict[str, Any]:
     """Like ``read_file``, but reject a file that is probably not what the user meant to publish."""
     values = read_file(file, options)
-    if not values and (options.profile or not _has_empty_mapping(Path(file))):
+    if not values and (options.profile or not _has_empty_mapping(Path(file), options)):
         hint = "to remove all settings, publish a .json file that contains {}"
         raise Failure(f"nothing was published: {file} has no settings; {hint}")
     is_properties = (options.format or format_of(Path(file).name)) == "properties"
@@ -99,8 +100,9 @@ def save_file(values: Mapping[str, Any], file: str, file_format: Format | None) 
     _warn(file, write_settings(values, file, FileOptions(format=file_format, spell=_as_flag)))
 
 
-def _has_empty_mapping(file: Path) -> bool:
-    return file.is_file() and b"{}" in re.sub(rb"#.*", b"", file.read_bytes())
+def _has_empty_mapping(file: Path, options: FileOptions) -> bool:
+    text = decode_text(file.read_bytes(), options.encoding) if file.is_file() else ""
+    return re.search(r"{\s*}", re.sub(r"#.*", "", text)) is not None
 
 
 def _as_flag(option: str, value: str) -> str:

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import asdict
+from contextlib import suppress
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
+from ....client.errors import SettingsError
 from ....client.keys import prefix_end, text_of
 from ....client.recipes.configuration.file_formats import format_of
 from ....client.recipes.configuration.file_options import FileOptions, Format
-from ....client.recipes.configuration.release import ROOT, Canary, Layer, Pointer, Release
+from ....client.recipes.configuration.release import ROOT, Canary, Layer, Pointer, Release, layers
 from ....client.sync.client import Client
 from ...exits import BadArguments
 from ...flags import Verb
+from ...output import stderr
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ..screen import table, wants_json
@@ -98,15 +101,20 @@ def show(
 @with_session
 def history(session: Session, app: str, env: str, limit: int) -> None:
     """List the releases of APP, including canaries, newest first."""
-    releases = releases_of(session, app, env)
-    found = releases.history(limit=limit)
+    if limit < 0:
+        raise BadArguments(f"--limit must not be negative; got {limit}")
     is_json = wants_json(session.out)
-    states = _canary_states(found, releases.trials(), "trial" if is_json else "canary")
-    pointer = session.etcd.get(Layer(app, env).pointer)  # current() fails on an unreadable release
-    active = Pointer.from_json(pointer.value if pointer else None).release
-    states[active] = ACTIVE_STATE if is_json else "active"
+    layer = layers(app, env, ())[-1]
+    found, unreadable = _read_history(session.etcd, layer, limit)
+    stored = session.etcd.get(layer.pointer)
+    pointer = Pointer.from_json(stored.value if stored else None)
+    states = _canary_states(found, pointer.trials, "trial" if is_json else "canary")
+    states[pointer.release] = ACTIVE_STATE if is_json else "active"
     if is_json:
-        session.out.json([{**asdict(each), "state": states.get(each.number, "")} for each in found])
+        objects = [{**asdict(each), "state": states.get(each.number, "")} for each in found]
+        session.out.json(
+            [each | {"values": None} if each["number"] in unreadable else each for each in objects]
+        )
         return
     rows = [
         (
@@ -120,6 +128,28 @@ def history(session: Session, app: str, env: str, limit: int) -> None:
     ]
     header = ("release", "state", "time (UTC)", "author", "comment")
     table(session.out, header, rows, empty=f"{app!r} has no releases in {env!r}.")
+
+
+def _read_history(etcd: Client, layer: Layer, limit: int) -> tuple[list[Release], set[int]]:
+    """Return the latest releases, and the numbers of those whose values cannot be read.
+
+    Unlike ``Releases.history``, only warn about an unreadable release, because that is when a user
+    needs the history to choose a rollback.
+    """
+    found, unreadable = [], set[int]()
+    for kv in etcd.range(layer.releases, prefix=True, limit=limit, sort_by="key", order="descend"):
+        if not (number := layer.release_number(kv.key)):
+            continue
+        try:
+            release = Release.from_json(number, kv.value)
+        except SettingsError as error:
+            stderr.warning(str(error))
+            unreadable.add(number)
+            release = Release(number, {}, author="", time="", comment="")
+            with suppress(SettingsError):
+                release = replace(Release.from_json(number, kv.value, any_depth=True), values={})
+        found.append(release)
+    return found, unreadable
 
 
 def _canary_states(

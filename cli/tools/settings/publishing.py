@@ -11,6 +11,7 @@ from ....client.errors import SettingsError
 from ....client.recipes.configuration.file_options import FileOptions
 from ....client.sync.recipes.releases import Releases
 from ...flags import Verb
+from ...output import stderr
 from ...session import Session, with_session
 from .common import (
     app_argument,
@@ -97,6 +98,8 @@ def copy(
     releases = releases_of(session, app, target)
     before = _active_values(releases)
     release = releases.copy_from(source, number, author=author, comment=comment, based_on=based_on)
+    if release.number == 1:  # A misspelled target would otherwise look like a deployment.
+        stderr.warning(f"{app!r} had no releases in {target!r}, so this created the environment")
     report_published(session.out, before, release)
 
 

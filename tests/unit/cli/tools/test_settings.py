@@ -259,3 +259,34 @@ def test_a_release_that_is_too_deep_can_be_rolled_back(pinwheel, etcd_client):
     assert (
         pinwheel("settings", "rollback", "billing", 1).out == "Release 3 is active.\n+ size = 1\n"
     )
+
+
+def test_the_history_lists_unreadable_releases(pinwheel, etcd_client):
+    etcd_client.releases("billing").publish({"size": 1})
+    deep = '{"author": "ann", "values":' + '{"a":' * 600 + "1" + "}" * 601
+    for name, value in (("0000000002", deep), ("0000000003", "broken"), ("backup", "{}")):
+        etcd_client.put(f"settings/billing/default/releases/{name}", value)
+    listed = pinwheel("settings", "history", "billing", "-w", "json")
+    assert [each["values"] for each in listed.json] == [None, None, {"size": 1}]
+    assert listed.json[1]["author"] == "ann"
+    assert "Warning: release 2 cannot be read: nesting exceeds" in listed.err
+    assert "| active |" in pinwheel("settings", "history", "billing").out
+    assert "must not be negative" in pinwheel("settings", "history", "billing", "--limit=-1").err
+
+
+def test_a_wrong_environment_does_not_look_like_success(pinwheel, etcd_client):
+    etcd_client.releases("billing", env="prod").publish({"size": 1})
+    etcd_client.releases("billing", env="prod").start_trial({"size": 2})
+    end = ("settings", "end-trial", "billing", 2)
+    unchanged = "Nothing changed: 'billing' has no canary of release 2 in 'default'.\n"
+    assert pinwheel(*end).out == unchanged
+    assert pinwheel(*end, "--env", "prod").out == "Ended the canary of release 2.\n"
+    copy = ("settings", "copy", "billing", "--from", "prod", "--to", "tset")
+    assert "no releases in 'tset', so this created the environment" in pinwheel(*copy).err
+    assert pinwheel(*copy).err == ""
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_an_empty_object_is_published_however_it_is_written(pinwheel, tmp_path, encoding):
+    (tmp_path / "billing.json").write_text("{\n  \n}", encoding=encoding)
+    assert pinwheel("settings", "publish", "billing", tmp_path / "billing.json").code == 0

@@ -207,6 +207,6 @@ def test_names_in_well_known_maps_keep_their_dots(load, path, values):
 
 
 def test_an_override_in_a_well_known_map_must_use_the_same_spelling(load):
-    text = "logging.level: {org: {web: INFO}}\n---\nspring.profiles: dev\nlogging.level.org.web: ALL"
+    text = "logging.level: {org: {web: INFO}}\n---\nspring.profiles: dev\nlogging.level.org.web: X"
     with pytest.raises(InvalidArgument, match=r"org\.web is set twice.*use one spelling$"):
         load("a.yml", text, profile="dev", dotted_names="nest")
