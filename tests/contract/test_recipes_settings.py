@@ -81,7 +81,8 @@ def test_without_a_model_no_other_environment_is_read(etcd):
 
 def test_the_history_ignores_other_keys(etcd):
     release = etcd.releases("app").publish({"size": 1})
-    etcd.put("settings/app/default/releases/backup", "{}")
+    for name in ("backup", "9" * 5000):
+        etcd.put(f"settings/app/default/releases/{name}", "{}")
     assert etcd.releases("app").history() == (release,)
 
 

@@ -24,7 +24,7 @@ from .values import differences, same_names
 MAX_WARNINGS: Final = 5
 """The maximum number of warnings reported per file, and of settings named in one warning."""
 _HINT_COLUMNS: Final = 1000
-"""How much of a line is searched for template syntax. The search is quadratic."""
+"""The number of columns that are searched for template syntax. The search is quadratic."""
 
 
 def load_settings(

@@ -275,7 +275,7 @@ class Layer:
     def release_number(self, key: bytes) -> int:
         """Return the number in a release's key, or 0 for any other key."""
         name = key.removeprefix(self.releases.encode())
-        return int(name) if name.isdigit() else 0
+        return int(name) if name.isdigit() and len(name) < 20 else 0
 
     def __str__(self) -> str:
         return f"{self.app}/{self.env}"
