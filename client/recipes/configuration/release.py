@@ -112,7 +112,7 @@ class Release:
 
         :meta private:
         """
-        fields = asdict(self)
+        fields = asdict(replace(self, values={})) | {"values": self.values}  # without a deep copy
         del fields["number"]  # The number is part of the key.
         if not self.ended_trials:
             del fields["ended_trials"]

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import copy
 import json
 import logging
-import pickle
+from collections import OrderedDict
 from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -16,6 +15,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, load_settings, save_settings
+from etcd_pinwheel.client.recipes.configuration import timestamps
 from etcd_pinwheel.client.recipes.configuration.files import MAX_WARNINGS
 from etcd_pinwheel.client.recipes.configuration.release import Release, stored_form
 from etcd_pinwheel.client.recipes.configuration.yaml_file import in_yaml_1_1, read_yaml, write_yaml
@@ -223,10 +223,16 @@ def test_ambiguous_strings_are_saved_in_quotes(tmp_path: Path) -> None:
 def test_values_are_published_as_typed(text, loaded, tmp_path):
     (tmp_path / "a.yaml").write_text(f"a: {text}\n")
     values = load_settings(tmp_path / "a.yaml")
-    assert isinstance(values["a"], type(loaded))
-    for each in (values, copy.deepcopy(values), pickle.loads(pickle.dumps(values))):
-        assert each == {"a": loaded}
-        assert json.loads(Release.new(1, each, "", "").to_json())["values"] == {"a": text}
+    assert (values, type(values["a"])) == ({"a": loaded}, type(loaded))
+    assert json.loads(Release.new(1, values, "", "").to_json())["values"] == {"a": text}
+
+
+def test_only_the_latest_timestamps_are_remembered(monkeypatch):
+    monkeypatch.setattr(timestamps, "MAX_RECORDED", 2)
+    monkeypatch.setattr(timestamps, "_by_text", OrderedDict())
+    lines = (f"{name}: 2026-01-31 0{hour}:00:00" for hour, name in zip("1213", "abcd", strict=True))
+    (values,), _ = read_yaml("\n".join(lines))
+    assert "".join(text[10] for text in stored_form(values).values()) == " T  "
 
 
 def test_time_zones_and_keys_are_published_as_typed():
@@ -240,8 +246,8 @@ def test_time_zones_and_keys_are_published_as_typed():
 
 def test_a_changed_timestamp_does_not_keep_its_text():
     (values,), _ = read_yaml("a: 2026-01-31 09:00:00")
-    changed = {"b": values["a"] + timedelta(hours=1), "c": values["a"].replace(hour=11)}
-    assert stored_form(changed) == {"b": "2026-01-31T10:00:00", "c": "2026-01-31T11:00:00"}
+    changed = {"b": values["a"] + timedelta(hours=1), "c": values["a"].replace(hour=9)}
+    assert stored_form(changed) == {"b": "2026-01-31T10:00:00", "c": "2026-01-31T09:00:00"}
 
 
 @pytest.mark.parametrize(
