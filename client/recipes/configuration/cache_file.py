@@ -6,11 +6,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from ....nesting import check_depth
 from ...endpoints import PathLike
 from ...errors import SettingsError
 from ..cache_file import read_cache_file, write_cache_file
-from .limits import MAX_STORED_DEPTH
+from .limits import check_stored
 from .release import Layer, to_json
 
 Releases = Mapping[Layer, tuple[int, Mapping[str, Any]]]
@@ -62,7 +61,7 @@ class ReleaseCacheFile:
             found = {layer: named[str(layer)] for layer in layers if str(layer) in named}
             releases = {layer: (int(f["release"]), dict(f["values"])) for layer, f in found.items()}
             for _, values in releases.values():
-                check_depth(values, MAX_STORED_DEPTH)
+                check_stored(values)
         except FileNotFoundError:
             return None
         except (OSError, ValueError, TypeError, KeyError, OverflowError, RecursionError) as error:

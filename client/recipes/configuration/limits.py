@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 from itertools import repeat
 from typing import Any, Final
@@ -37,7 +38,12 @@ class Expansion:
             raise ValueError(f"the file exceeds {limit} when its {self._cause} are expanded")
 
 
-def check_limits(values: object, max_bytes: int) -> None:
+def check_stored(values: object) -> None:
+    """Raise ValueError if an application cannot load a stored release. etcd limits its size."""
+    check_limits(values, math.inf, MAX_STORED_DEPTH)
+
+
+def check_limits(values: object, max_bytes: float, max_depth: int = MAX_DEPTH) -> None:
     """Raise ValueError if values are too deep, or certain to exceed ``max_bytes`` as JSON.
 
     The check stops at the limit, so it is fast even if the values share or contain themselves.
@@ -47,8 +53,8 @@ def check_limits(values: object, max_bytes: int) -> None:
     pending: list[tuple[Any, int, int]] = [((values,), 0, 0)]
     while pending:
         container, depth, path_length = pending.pop()
-        if depth > MAX_DEPTH:
-            raise TooDeep
+        if depth > max_depth:
+            raise TooDeep(max_depth)
         paths_length += path_length * len(container)
         if paths_length > MAX_PATHS_LENGTH:
             limit = f"the limit of {MAX_PATHS_LENGTH:,} characters"

@@ -19,10 +19,10 @@ from datetime import UTC, datetime
 from hashlib import sha256
 from typing import Any, Final, TypeAlias
 
-from ....nesting import TooDeep, check_depth
+from ....nesting import TooDeep
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
-from .limits import MAX_RELEASE_BYTES, MAX_STORED_DEPTH, check_limits
+from .limits import MAX_RELEASE_BYTES, MAX_STORED_DEPTH, check_limits, check_stored
 from .timestamps import as_text
 from .values import DEFAULT_ENV, all_values, below, same_names
 
@@ -127,7 +127,7 @@ class Release:
     def from_json(cls, number: int, data: bytes, *, any_depth: bool = False) -> Release:
         """Parse a stored release. Raises SettingsError.
 
-        ``any_depth`` accepts values that are nested too deeply for an application to load.
+        ``any_depth`` accepts values that exceed the limits for loading them in an application.
 
         :meta private:
         """
@@ -137,7 +137,7 @@ class Release:
             if not isinstance(values, dict):
                 raise TypeError("values must be a JSON object")
             if not any_depth:
-                check_depth(values, MAX_STORED_DEPTH)
+                check_stored(values)
             author, time, comment = (
                 str(fields.get(name, "")) for name in ("author", "time", "comment")
             )

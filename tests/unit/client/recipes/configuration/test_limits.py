@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel import InvalidArgument, SettingsError, load_settings, save_settings
 from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile
 from etcd_pinwheel.client.recipes.configuration.limits import check_limits
-from etcd_pinwheel.client.recipes.configuration.release import Layer, check_size
+from etcd_pinwheel.client.recipes.configuration.release import Layer, Release, check_size
 from etcd_pinwheel.nesting import MAX_DEPTH
 from tests.support.client.settings_files import OVERSIZED
 
@@ -73,3 +73,9 @@ def test_a_long_base_60_number_is_a_string(tmp_path):
     text = "1:" * 5000 + "1"
     (tmp_path / "a.yaml").write_text(f"a: {text}")
     assert load_settings(tmp_path / "a.yaml") == {"a": text}
+
+
+def test_a_stored_release_with_overlong_paths_is_unreadable():
+    stored = json.dumps({"values": {"a" * 100_000: dict.fromkeys(range(1000))}}).encode()
+    with pytest.raises(SettingsError, match=r"release 7 cannot be read: .*50,000,000 characters"):
+        Release.from_json(7, stored)
