@@ -97,7 +97,7 @@ class Releases(Source):
         async with self.etcd.watch(keys.start, keys.end, start_revision=start_revision) as watch:
             async for batch in watch.batches():
                 for event in batch.events:
-                    number = _number(event.key)
+                    number = self._layer.release_number(event.key)
                     self._listed.pop(number, None)
                     self._kept.pop(number, None)
                     if event.type is EventType.PUT:
@@ -114,7 +114,7 @@ class Releases(Source):
             end = self._layer.release(last).encode() + b"\0"
             page = await self.etcd.range(self._layer.release(first).encode(), end)
             for kv in page:
-                if _number(kv.key) not in self._listed:
+                if self._layer.release_number(kv.key) not in self._listed:
                     self._take(kv)
             size = max((len(kv.value) for kv in page), default=size)
             read += sum(len(kv.value) for kv in page)
@@ -124,7 +124,7 @@ class Releases(Source):
         self.changed()
 
     def _take(self, kv: KeyValue) -> None:
-        number = _number(kv.key)
+        number = self._layer.release_number(kv.key)
         try:
             listed = Listed.of(kv, Release.from_json(number, kv.value))
         except SettingsError as error:
@@ -132,8 +132,3 @@ class Releases(Source):
         self._listed[number] = listed
         if listed.seconds is not None:
             self.notes.learn(listed.revision, listed.seconds)
-
-
-def _number(key: bytes) -> int:
-    name = key.rpartition(b"/")[2]
-    return int(name) if name.isdigit() else 0
