@@ -11,7 +11,7 @@ from ....client.recipes.configuration.file_options import FileOptions
 from ...exits import BadArguments
 from ...flags import Verb
 from ...session import Session, with_session
-from .common import (
+from .arguments import (
     app_argument,
     author_option,
     comment_option,

@@ -22,7 +22,7 @@ from ...output import stderr
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ..screen import table, wants_json
-from .common import app_argument, env_option, find_release, releases_of
+from .arguments import app_argument, env_option, find_release, releases_of
 from .files import format_option, read_file, save_file, with_file_options
 from .lines import value_lines
 from .reports import ACTIVE_STATE, report_differences

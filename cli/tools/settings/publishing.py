@@ -13,7 +13,7 @@ from ....client.sync.recipes.releases import Releases
 from ...flags import Verb
 from ...output import stderr
 from ...session import Session, with_session
-from .common import (
+from .arguments import (
     app_argument,
     author_option,
     comment_option,

@@ -1,4 +1,4 @@
-"""The arguments and lookups that the ``settings`` commands share."""
+"""The shared arguments of the ``settings`` commands, and the releases that they name."""
 
 from __future__ import annotations
 
