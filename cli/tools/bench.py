@@ -4,44 +4,34 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-from textwrap import fill, indent
-from typing import Final
 
 import click
 
 from ...extras import install
 from ..exits import BadArguments, Failure
-from ..flags import FILE, Verbs, typed_connection_flags
+from ..flags import FILE, LocalVerb, Verbs, typed_connection_flags
 from ..local_policy import allow_local_import
 from ..signals import interrupt_on_shutdown
 
-FAULTS: Final = (
-    "hang, partition, kill-leader, kill-follower, black-hole, restart, learner, rolling-restart, "
-    "rolling-defrag, hang-idle, black-hole-idle, partition-idle, pause-leader, stall, "
-    "partition-serializable, zones, zones-far-leader, lag-idle"
-)
-"""The fault names for ``--help``, which must work without the ``bench`` extra.
 
-A test compares this list with the benchmark's catalog.
-"""
+class _LocalVerbs(Verbs):
+    """A group whose commands start their own clusters."""
+
+    connects = False
 
 
-@click.group(cls=Verbs, short_help="Run a benchmark on local clusters.")
+@click.group(cls=_LocalVerbs, short_help="Run a benchmark on local clusters.")
 def bench() -> None:
-    """Run a benchmark on temporary local clusters."""
+    """Run a benchmark on local clusters."""
 
 
-@bench.command(
-    short_help="Compare the balancing policies while a member fails.",
-    # "\b" stops click from rewrapping the list, which would break the names at their hyphens.
-    epilog="\b\nFaults:\n" + indent(fill(FAULTS, 74, break_on_hyphens=False), "  "),
-)
+@bench.command(cls=LocalVerb, short_help="Compare the balancing policies while a member fails.")
 @click.option(
     "--fault",
     "faults",
     multiple=True,
     metavar="NAME",
-    help="Fault from the list below. Repeatable.  [default: hang, partition, kill-leader]",
+    help="Fault from the list above. Repeatable.  [default: hang, partition, kill-leader]",
 )
 @click.option(
     "--balancer",
@@ -74,14 +64,21 @@ def failover(
     output: Path | None,
     claims: bool,
 ) -> int:
-    """Compare the balancing policies while a member of a local cluster fails.
+    """Compare the balancing policies while a member fails.
 
     Prints failed requests, p99 latency and the longest outage for each policy and fault, and writes
-    a chart and the raw results. The default run takes under a minute. It never connects to your
-    cluster; 'pinwheel failover' does that.
+    a chart and the raw results. The default run takes under a minute. The benchmark starts local
+    clusters. To measure your own cluster, use 'pinwheel failover'.
 
     The exit code is 1 if a run could not be measured, or if the audit found a lost or duplicated
     write.
+
+    \b
+    Faults:
+      hang, partition, kill-leader, kill-follower, black-hole, restart,
+      learner, rolling-restart, rolling-defrag, hang-idle, black-hole-idle,
+      partition-idle, pause-leader, stall, partition-serializable, zones,
+      zones-far-leader, lag-idle
     """
     context = click.get_current_context()
     typed = typed_connection_flags(context)

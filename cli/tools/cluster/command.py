@@ -17,7 +17,7 @@ import click
 from ....server_stub.local.cluster import LocalCluster
 from ....server_stub.local.errors import LocalMemberError
 from ...exits import BadArguments, Failure
-from ...flags import Verb
+from ...flags import LocalVerb
 from ...output import stderr
 from ...output.output import Output
 from ...program import COMMANDS, run
@@ -35,11 +35,7 @@ _PROMPT: Final = "cluster> "
 _FOREVER_SECONDS: Final = 1e8
 
 
-@click.command(
-    cls=Verb,
-    short_help="Start a local cluster and inject faults into it.",
-    epilog="\b\nExample:\n  printf 'kill leader\\nput color blue\\n' | pinwheel cluster",
-)
+@click.command(cls=LocalVerb, short_help="Start a local cluster and inject faults into it.")
 @click.option(
     "--size",
     default=3,
@@ -62,6 +58,11 @@ def cluster(
     A script stops at the first command that fails. The members and their data are deleted on exit.
 
     FLAGS are etcd flags, which are passed to every member.
+
+    \b
+    Examples:
+      pinwheel cluster --ports 2379,22379,32379
+      echo 'kill leader' | pinwheel cluster -- --election-timeout=2000
     """
     wants_json(session.out)  # reject an unsupported format before starting anything
     if not 1 <= size <= MAX_SIZE:

@@ -81,7 +81,7 @@ class Options:
     "--port",
     type=click.IntRange(0, 65535),
     metavar="PORT",
-    help="Port to listen on.  [default: 2378, or a free port if it is taken]",
+    help="Port to listen on. Defaults to 2378, or to a free port if that is taken.",
 )
 @click.option("--no-browser", is_flag=True, help="Print the URL without opening a browser.")
 @click.option(

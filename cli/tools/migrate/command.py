@@ -23,7 +23,6 @@ from .cluster import Cluster, Health, NotYet
 from .plan import Statuses, plan_lines, removal_warnings, start_instructions, wrap
 from .prompt import wait_for_enter
 from .steps import (
-    EXAMPLE,
     Action,
     Replacement,
     Step,
@@ -44,11 +43,7 @@ _PERMANENT_ERRORS: Final = (
 _RESUME: Final = "To resume, run the same command with --endpoints set to a remaining member."
 
 
-@click.command(
-    cls=Verb,
-    short_help="Replace members one at a time, with no downtime.",
-    epilog=f"\b\nExample:\n  pinwheel migrate a b {EXAMPLE}",
-)
+@click.command(cls=Verb, short_help="Replace members one at a time, with no downtime.")
 @click.argument("old", nargs=-1, metavar="MEMBER...")
 @click.option(
     "--to", multiple=True, metavar="NAME=URL,...", help="Names and peer URLs of the new members."
@@ -96,6 +91,10 @@ def migrate(
     For each member, the command adds a learner, waits for you to start it, promotes it and removes
     the old member. Removing a member cannot be undone. Every step requires all members to be
     healthy. If the command is interrupted, run it again to resume.
+
+    \b
+    Example:
+      pinwheel migrate a b --to=d=http://10.0.0.4:2380,e=http://10.0.0.5:2380
     """
     if confirm is None:
         confirm = all(stream and stream.isatty() for stream in (sys.stdin, sys.stdout))

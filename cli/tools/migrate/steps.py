@@ -8,13 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Final
 from urllib.parse import urlsplit
 
 from ....protos.etcdserverpb import Member
 from ...exits import BadArguments, Failure
-
-EXAMPLE: Final = "--to=d=http://10.0.0.4:2380,e=http://10.0.0.5:2380"
 
 
 @dataclass(frozen=True, slots=True)

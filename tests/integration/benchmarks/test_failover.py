@@ -32,7 +32,7 @@ from etcd_pinwheel.benchmarks.failover.run import not_measured
 from etcd_pinwheel.benchmarks.failover.timelines import typical_run
 from etcd_pinwheel.benchmarks.failover.worker_process import WorkerFailed, WorkerProcess
 from etcd_pinwheel.cli.program import run as pinwheel
-from etcd_pinwheel.cli.tools.bench import FAULTS
+from etcd_pinwheel.cli.tools.bench import failover as failover_command
 from tests.support.benchmarks.failover_runs import outcome, put, steady
 
 POLICIES = ["pinned_multi", "pinned_single", "round_robin", "health_aware"]
@@ -98,7 +98,9 @@ def test_a_compared_fault_outlasts_the_load_and_a_claims_fault_does_not():
 
 
 def test_the_help_lists_the_faults():
-    assert FAULTS.split(", ") == [fault.name for fault in faults.FAULTS]
+    """The list is a copy, because ``--help`` must work without the ``bench`` extra."""
+    listed = failover_command.help.partition("Faults:")[2]
+    assert listed.replace(",", " ").split() == [fault.name for fault in faults.FAULTS]
 
 
 @pytest.mark.parametrize("preset", PRESETS, ids=lambda preset: preset.name)
