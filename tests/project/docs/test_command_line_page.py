@@ -1,4 +1,4 @@
-"""The manual of ``pinwheel`` describes the program."""
+"""The command-line page matches the program."""
 
 from __future__ import annotations
 
@@ -10,8 +10,10 @@ import pytest
 
 from etcd_pinwheel.cli.output.output import FORMATS
 from etcd_pinwheel.cli.program import program, run
+from etcd_pinwheel.cli.tools.cluster.parsing import VERBS
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.paths import ROOT
+from tests.support.promises.commands import commands
 from tests.support.promises.programs import archived_pages, untested
 
 PAGE = (ROOT / "docs" / "tools" / "command-line.md").read_text()
@@ -31,15 +33,25 @@ VERSIONS = {"today": PAGE, **untested(ARCHIVED, [PAGE], first_session)}
 
 
 def names_in_table(head: str) -> list[str]:
-    """The names in the first column of a table."""
+    """Return the names in the first column of a table."""
     table = re.search(rf"^\| {head} \|.*\n\|[-| ]+\|\n((?:\|.*\n)+)", PAGE, re.M)
     assert table, head
     return re.findall(r"`([\w-]+)`", "\n".join(row.split("|")[1] for row in table[1].splitlines()))
 
 
 def test_commands() -> None:
-    commands = program.list_commands(click.Context(program))
-    assert sorted(names_in_table("Command")) == sorted(commands)
+    names = program.list_commands(click.Context(program))
+    assert sorted(names_in_table("Command")) == sorted(names)
+
+
+def test_cluster_commands() -> None:
+    assert sorted(names_in_table("At the prompt")) == sorted(VERBS)
+
+
+def test_every_flag_exists() -> None:
+    text = re.sub(r" -- .*|\]\(.*?\)", "", PAGE)  # drop other programs' flags, and link targets
+    known = {flag for flags in commands().values() for flag in flags} | {"--help"}
+    assert set(re.findall(r"(?<![\w-])--[a-z][a-z-]*", text)) - known == set()
 
 
 def test_formats() -> None:
