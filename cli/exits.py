@@ -49,7 +49,7 @@ class BadArguments(Failure):
         super().__init__(message, BAD_ARGUMENTS)
 
 
-def code_of(error: EtcdError) -> int:
+def exit_code_for(error: EtcdError) -> int:
     """Return the exit code for a client error."""
     if isinstance(error, ConfigError):
         return BAD_ARGUMENTS
@@ -57,7 +57,7 @@ def code_of(error: EtcdError) -> int:
     return BAD_CONNECTION if is_login else ERROR
 
 
-def explained(error: EtcdError) -> str:
+def error_message(error: EtcdError) -> str:
     """Return the message for a client error.
 
     A server error keeps etcd's wording, as in etcdctl. The error's advice follows if that wording
@@ -79,13 +79,13 @@ def _with_endpoint(url: str, reason: str) -> str:
     return reason if address in reason else f"{address}: {reason}"
 
 
-def about_file(error: OSError) -> str:
+def file_error_message(error: OSError) -> str:
     """Format a file error as ``path: reason``."""
     reason = error.strerror or str(error)
     return escape_line(f"{error.filename}: {reason}" if error.filename else reason)
 
 
-def in_a_line(error: EtcdError) -> str:
+def failure_reason(error: EtcdError) -> str:
     """Return the reason why a call to a single member failed, without the call details."""
     if isinstance(error, CallError):
         return error.reasons.get(error.endpoint or "", error.text)

@@ -156,9 +156,9 @@ def _run(argv: Sequence[str], name: str) -> int:
     except click.ClickException as error:
         return _fail(error.format_message(), exits.ERROR)
     except EtcdError as error:
-        return _fail(exits.explained(error), exits.code_of(error))
+        return _fail(exits.error_message(error), exits.exit_code_for(error))
     except OSError as error:
-        return _fail(exits.about_file(error), exits.ERROR)
+        return _fail(exits.file_error_message(error), exits.ERROR)
 
 
 def _exit_code(result: Any) -> int:

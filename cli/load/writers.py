@@ -13,7 +13,7 @@ from typing import Final
 from ...client.aio.client import AsyncClient
 from ...client.config import Config
 from ...client.errors import EtcdError
-from ..exits import in_a_line
+from ..exits import failure_reason
 from .stats import WriteStats
 
 _WRITE_TIMEOUT_SECONDS: Final = 30.0
@@ -77,7 +77,7 @@ async def _write(task: Task, report: Callable[[int], None]) -> WriteStats:
                 try:
                     await etcd.put(key, value, timeout=_WRITE_TIMEOUT_SECONDS)
                 except EtcdError as error:
-                    stats.errors[in_a_line(error)] += 1
+                    stats.errors[failure_reason(error)] += 1
                 else:
                     stats.record_write(time.monotonic() - sent)
 

@@ -80,14 +80,14 @@ class Output:
         """Return whether the output is that of an etcdctl release, such as "3.6", or later."""
         return RELEASES.index(self._release) >= RELEASES.index(release)
 
-    def refuse_table(self) -> None:
+    def reject_table_format(self) -> None:
         """Reject the ``table`` format. Commands without a table call this before any request."""
         if self.form == "table":
             raise unsupported(self.form)
 
-    def refuse_missing(self, reply: type[Message]) -> None:
+    def reject_unsupported_format(self, reply: type[Message]) -> None:
         """Reject a format that this response type lacks, before the request is sent."""
-        self.refuse_table()
+        self.reject_table_format()
         if self.form == "fields" and not fields.supports(reply):
             raise unsupported(self.form)
 

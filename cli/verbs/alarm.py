@@ -38,7 +38,7 @@ def disarm(session: Session, words: tuple[str, ...]) -> None:
     For NOSPACE, first free space with the compaction and defrag commands.
     """
     check_count(words, 0, 0, "alarm disarm command accepts no arguments")
-    session.out.refuse_missing(pb.AlarmResponse)
+    session.out.reject_unsupported_format(pb.AlarmResponse)
     disarmed = pb.AlarmResponse()
     for each in _active(session).alarms:
         request = pb.AlarmRequest(

@@ -24,7 +24,7 @@ def change(
 
     An unsupported output format is rejected before the request is sent.
     """
-    session.out.refuse_missing(rpc.reply)
+    session.out.reject_unsupported_format(rpc.reply)
     reply = session.etcd.call(rpc, request)
     text = message if isinstance(message, str) else message(reply)
     session.out.reply(reply, lambda: session.out.text(text))

@@ -41,7 +41,7 @@ def delete(session: Session, /, is_range: bool, **params: Any) -> None:
       pinwheel del config/color
       pinwheel del --prefix config/
     """
-    session.out.refuse_table()
+    session.out.reject_table_format()
     request = delete_request(**params)
     if len(params["words"]) == 2 and not is_range and sys.stderr.isatty():
         _warn_and_wait(request)

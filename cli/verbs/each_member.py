@@ -14,7 +14,7 @@ from ...client.runtime.thread_pool import threads
 from ...client.sync.client import Client
 from ...protos.etcdserverpb import MemberListRequest
 from ...protos.rpcs import CLUSTER_MEMBER_LIST
-from ..exits import Failure, in_a_line
+from ..exits import Failure, failure_reason
 from ..output import stderr
 from ..session import Session
 from ..trust import pin_server_certificates
@@ -74,7 +74,7 @@ class Members:
             yield endpoint, get_result()
         except EtcdError as error:
             self.last_error = error
-            stderr.notice(f"Failed to {action} {endpoint} ({in_a_line(error)})")
+            stderr.notice(f"Failed to {action} {endpoint} ({failure_reason(error)})")
 
 
 def config_for(session: Session, urls: list[str]) -> Config:

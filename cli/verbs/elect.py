@@ -33,7 +33,7 @@ def elect(session: Session, words: tuple[str, ...], listen: bool) -> int:
       pinwheel elect scheduler "$(hostname)"
       pinwheel elect --listen scheduler
     """
-    session.out.refuse_table()
+    session.out.reject_table_format()
     if len(words) != (1 if listen else 2) or not words[0]:
         raise BadArguments("elect requires ELECTION and VALUE, or only ELECTION with --listen")
     election = session.etcd.election(bytes_of(words[0]))

@@ -12,7 +12,7 @@ import click
 from ...client.errors import EtcdError, PermissionDenied
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
-from ..exits import ERROR, Failure, in_a_line
+from ..exits import ERROR, Failure, failure_reason
 from ..flags import INT64, Verb, Verbs
 from ..output import fields, go_json, stderr
 from ..output.amounts import duration, size
@@ -192,7 +192,7 @@ def _health_of(members: Members, at: str) -> Health:
     except PermissionDenied:  # the read reached a quorum before it was denied
         pass
     except EtcdError as error:
-        reason = in_a_line(error)
+        reason = failure_reason(error)
     took_seconds = time.perf_counter() - started
     return Health(at, took_seconds, reason or _alarms_at(members, at))
 
@@ -237,7 +237,7 @@ def hashkv(session: Session, words: tuple[str, ...], rev: int, cluster: bool) ->
         fields=(field for at, reply in results for field in _hash_fields(at, reply)),
     )
     if members.last_error:
-        raise Failure(in_a_line(members.last_error))
+        raise Failure(failure_reason(members.last_error))
 
 
 def _hash_fields(at: str, reply: pb.HashKVResponse) -> Iterator[fields.Field]:

@@ -84,7 +84,7 @@ def get(session: Session, /, print_value_only: bool, stream: bool, **params: Any
       pinwheel get --prefix config/
       pinwheel get --prefix '' --keys-only    # list all keys
     """
-    session.out.refuse_table()
+    session.out.reject_table_format()
     if params["count_only"] and session.out.form == "simple":
         raise BadArguments("--count-only requires -w fields or -w json")
     if print_value_only and session.out.form != "simple":

@@ -12,7 +12,7 @@ from ...client.errors import EtcdError, LeaseNotFound
 from ...client.keys import text_of
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
-from ..exits import BAD_CONNECTION, BadArguments, Failure, explained
+from ..exits import BAD_CONNECTION, BadArguments, Failure, error_message
 from ..flags import Verb, Verbs
 from ..output.go_json import plain
 from ..session import Session, with_session
@@ -41,7 +41,7 @@ def grant(session: Session, words: tuple[str, ...]) -> None:
       pinwheel lease grant 60
       pinwheel put workers/1 alive --lease=LEASE_ID
     """
-    session.out.refuse_table()
+    session.out.reject_table_format()
     try:
         request = pb.LeaseGrantRequest(TTL=int(_single_argument(words, "a TTL in seconds")))
     except ValueError:
@@ -56,7 +56,7 @@ def grant(session: Session, words: tuple[str, ...]) -> None:
 @with_session
 def revoke(session: Session, words: tuple[str, ...]) -> None:
     """Revoke a lease and delete its keys."""
-    session.out.refuse_table()
+    session.out.reject_table_format()
     request = pb.LeaseRevokeRequest(ID=_lease_argument(words))
     reply = session.etcd.call(rpcs.LEASE_LEASE_REVOKE, request)
     session.out.reply(reply, lambda: session.out.line(f"lease {request.ID:016x} revoked"))
@@ -68,7 +68,7 @@ def revoke(session: Session, words: tuple[str, ...]) -> None:
 @with_session
 def timetolive(session: Session, words: tuple[str, ...], keys: bool) -> None:
     """Show a lease's granted and remaining TTL."""
-    session.out.refuse_table()
+    session.out.reject_table_format()
     request = pb.LeaseTimeToLiveRequest(ID=_lease_argument(words), keys=keys)
     reply = session.etcd.call(rpcs.LEASE_LEASE_TIME_TO_LIVE, request)
     fields = {"id": reply.ID, "ttl": reply.TTL, "granted-ttl": reply.grantedTTL}
@@ -88,7 +88,7 @@ def _ttl_line(reply: pb.LeaseTimeToLiveResponse, keys: bool) -> str:
 @with_session
 def list_(session: Session) -> None:
     """List the IDs of all leases."""
-    session.out.refuse_table()
+    session.out.reject_table_format()
     reply = session.etcd.call(rpcs.LEASE_LEASE_LEASES, pb.LeaseLeasesRequest())
     ids = [lease.ID for lease in reply.leases]
     lines = [f"found {len(ids)} leases", *(f"{each:016x}" for each in ids)]
@@ -105,7 +105,7 @@ def keep_alive(session: Session, words: tuple[str, ...], once: bool) -> None:
     Renews the lease until it is revoked or you press Ctrl-C. After Ctrl-C, the lease expires when
     its TTL runs out.
     """
-    session.out.refuse_table()
+    session.out.reject_table_format()
     lease = _lease_argument(words)
     seconds_left = None  # the TTL is not known yet, so use the client's timeout
     while True:
@@ -113,11 +113,11 @@ def keep_alive(session: Session, words: tuple[str, ...], once: bool) -> None:
             ttl_seconds = session.etcd.leases.keep_alive_once(lease, timeout=seconds_left)
         except LeaseNotFound as error:
             if once:
-                raise Failure(explained(error), BAD_CONNECTION) from None
+                raise Failure(error_message(error), BAD_CONNECTION) from None
             session.out.line(f"lease {lease:016x} expired or revoked.")
             return
         except EtcdError as error:
-            message = f"failed to renew lease {lease:016x}: {explained(error)}"
+            message = f"failed to renew lease {lease:016x}: {error_message(error)}"
             raise Failure(message, BAD_CONNECTION) from None
         _show_renewal(session, lease, ttl_seconds)
         if once:

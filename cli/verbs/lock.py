@@ -37,7 +37,7 @@ def lock(session: Session, words: tuple[str, ...], ttl: int, command: tuple[str,
     Example:
       pinwheel lock backup -- ./backup.sh --full
     """
-    session.out.refuse_table()
+    session.out.reject_table_format()
     name, *program = (*words, *(command or ())) or ("",)
     if not name:
         raise BadArguments("lock requires a name: lock NAME [-- COMMAND ...]")

@@ -81,7 +81,7 @@ def add(session: Session, words: tuple[str, ...], peer_urls: str, learner: bool)
     hint = f"; did you mean --peer-urls={words[-1]}?" if "://" in words[-1] else ""
     check_count(words, 1, 1, f"member add requires exactly one name{hint}")
     request = pb.MemberAddRequest(peerURLs=_peer_urls(peer_urls), isLearner=learner)
-    session.out.refuse_missing(pb.MemberAddResponse)
+    session.out.reject_unsupported_format(pb.MemberAddResponse)
     reply = session.etcd.call(rpcs.CLUSTER_MEMBER_ADD, request)
     role = " as learner" if reply.member.isLearner and session.out.since("3.6") else ""
     summary = f"Member {reply.member.ID:16x} added{role} to cluster {reply.header.cluster_id:16x}"

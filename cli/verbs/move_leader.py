@@ -24,7 +24,7 @@ def move_leader(session: Session, words: tuple[str, ...]) -> None:
     hexadecimal member ID, as shown by 'member list'. --endpoints must include the current leader.
     """
     check_count(words, 1, 1, "move-leader command needs 1 argument")
-    session.out.refuse_missing(pb.MoveLeaderResponse)
+    session.out.reject_unsupported_format(pb.MoveLeaderResponse)
     target = member_id(words[0])
     members = Members(session, cluster=False)
     statuses = members.call_concurrently(

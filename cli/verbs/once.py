@@ -13,7 +13,7 @@ from ...client.keys import bytes_of
 from ...client.recipes.lock_queue import prefix_of
 from ...client.recipes.periods import KINDS, Every
 from ...client.sync.lock import Leadership
-from ..exits import BadArguments, Failure, explained
+from ..exits import BadArguments, Failure, error_message
 from ..flags import INT64, VerbWithCommand
 from ..output import stderr
 from ..session import Session, with_session
@@ -99,4 +99,4 @@ def _warn_if_unavailable(session: Session, name: str) -> None:
     except EtcdError as error:
         if not is_temporary(error):
             raise
-        stderr.notice(f"{explained(error)}. Waiting for etcd...")
+        stderr.notice(f"{error_message(error)}. Waiting for etcd...")

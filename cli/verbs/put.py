@@ -43,7 +43,7 @@ def put(
       pinwheel put config/logo < logo.png
       pinwheel put -- config/offset -5    # a value that starts with a dash
     """
-    session.out.refuse_table()
+    session.out.reject_table_format()
     if len(words) == 1 and not ignore_value:
         words = (*words, _read_value())
     request = put_request(words, lease, prev_kv, ignore_value, ignore_lease)

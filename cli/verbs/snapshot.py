@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from ...client.errors import EtcdError
-from ..exits import NOT_SAVED, Failure, about_file, explained
+from ..exits import NOT_SAVED, Failure, error_message, file_error_message
 from ..flags import FILE, INT64, Verb, Verbs
 from ..output import stderr
 from ..output.amounts import size
@@ -48,9 +48,9 @@ def save(session: Session, words: tuple[str, ...]) -> None:
                 path, progress=report_progress, timeout=timeout
             )
         except EtcdError as error:
-            raise Failure(f"snapshot not saved: {explained(error)}", NOT_SAVED) from error
+            raise Failure(f"snapshot not saved: {error_message(error)}", NOT_SAVED) from error
         except OSError as error:
-            raise Failure(f"snapshot not saved: {about_file(error)}", NOT_SAVED) from error
+            raise Failure(f"snapshot not saved: {file_error_message(error)}", NOT_SAVED) from error
     session.out.text(f"Snapshot saved at {words[0]}")
     if saved.version and session.out.since("3.6"):
         session.out.text(f"Server version {saved.version}")

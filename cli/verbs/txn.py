@@ -46,7 +46,7 @@ def txn(session: Session, words: tuple[str, ...], interactive: bool) -> None:
     """
     if words:
         raise BadArguments("txn accepts no arguments; pass the transaction on standard input")
-    session.out.refuse_table()
+    session.out.reject_table_format()
 
     def section(title: str, parse: Callable[[str], T]) -> list[T]:
         if interactive:

@@ -18,7 +18,15 @@ from ...protos.etcdserverpb import RangeRequest, WatchResponse
 from ...protos.mvccpb import Event
 from ...protos.rpcs import KV_RANGE
 from ..child_process import EnvironmentRejected, start_command
-from ..exits import ERROR, WATCH_ENDED, BadArguments, Failure, ReaderGone, about_file, explained
+from ..exits import (
+    ERROR,
+    WATCH_ENDED,
+    BadArguments,
+    Failure,
+    ReaderGone,
+    error_message,
+    file_error_message,
+)
 from ..flags import INT64, VerbWithCommand
 from ..limits import check_size
 from ..output import stderr
@@ -61,7 +69,7 @@ def watch(
     Example:
       pinwheel watch --prefix conf/ -- printenv ETCD_WATCH_KEY
     """
-    session.out.refuse_table()
+    session.out.reject_table_format()
     if interactive:
         read_watches(partial(_start_in_background, session))
     with _create_watch(session, **arguments) as changes:
@@ -85,7 +93,7 @@ def _start_in_background(session: Session, words: list[str]) -> ResponseWatch:
         except Failure as failure:
             stderr.notice(str(failure))
         except OSError as error:
-            stderr.notice(about_file(error))
+            stderr.notice(file_error_message(error))
         except ReaderGone:
             pass
         finally:
@@ -150,7 +158,7 @@ def _follow(session: Session, changes: ResponseWatch, command: Sequence[str]) ->
     except Compacted as error:
         if session.out.form != "simple":
             _show(session, _cancellation(session, error))
-        message = f"watch was canceled ({explained(error)})"
+        message = f"watch was canceled ({error_message(error)})"
         raise Failure(
             f"{message}; the oldest available revision is {error.compact_revision}"
             if error.compact_revision
@@ -158,7 +166,7 @@ def _follow(session: Session, changes: ResponseWatch, command: Sequence[str]) ->
             WATCH_ENDED,
         ) from None
     except EtcdError as error:
-        raise Failure(f"watch was canceled ({explained(error)})", WATCH_ENDED) from None
+        raise Failure(f"watch was canceled ({error_message(error)})", WATCH_ENDED) from None
 
 
 def _cancellation(session: Session, error: Compacted) -> WatchResponse:

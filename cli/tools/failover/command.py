@@ -16,7 +16,7 @@ import click
 
 from ....client.errors import CallError, PermissionDenied
 from ....loadgen.stats import Figures, figures
-from ...exits import BadArguments, Failure, code_of, explained
+from ...exits import BadArguments, Failure, error_message, exit_code_for
 from ...flags import DURATION, Verb
 from ...output import stderr
 from ...output.quoting import one_line
@@ -85,11 +85,13 @@ def failover(
         results = asyncio.run(_measure(Load(configs, plan), plan))
     except PermissionDenied as error:
         access = "readwrite" if writes else "read"
-        message = f"{explained(error)}; the user needs {access} permission on the prefix {PREFIX!r}"
+        message = (
+            f"{error_message(error)}; the user needs {access} permission on the prefix {PREFIX!r}"
+        )
         raise Failure(message) from None
     except CallError as error:  # only during setup; later errors are counted
-        message = f"cannot start the run: {explained(error)}; run 'pinwheel doctor' for details"
-        raise Failure(message, code_of(error)) from None
+        message = f"cannot start the run: {error_message(error)}; run 'pinwheel doctor' for details"
+        raise Failure(message, exit_code_for(error)) from None
     if as_json:
         session.out.json(_to_json(results))
     else:

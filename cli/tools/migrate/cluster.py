@@ -18,7 +18,7 @@ from ....protos import etcdserverpb as pb
 from ....protos import rpcs
 from ....protos.errors import UNHEALTHY
 from ....protos.rpc import Rpc
-from ...exits import Failure, in_a_line
+from ...exits import Failure, failure_reason
 from ...session import Session
 from ...verbs.each_member import config_for
 
@@ -169,7 +169,9 @@ class Cluster:
             except CallError as error:
                 if isinstance(error, PermissionDenied | Unauthenticated):
                     raise
-                reason = f"{member.name} failed at its advertised client URL: {in_a_line(error)}"
+                reason = (
+                    f"{member.name} failed at its advertised client URL: {failure_reason(error)}"
+                )
                 if error.text.startswith("etcdserver:"):
                     reason = (
                         _SETTLING

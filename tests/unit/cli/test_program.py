@@ -8,7 +8,7 @@ import pytest
 from click.shell_completion import get_completion_class
 
 from etcd_pinwheel.cli.__main__ import open_missing_streams
-from etcd_pinwheel.cli.exits import explained
+from etcd_pinwheel.cli.exits import error_message
 from etcd_pinwheel.cli.output.output import Output
 from etcd_pinwheel.cli.program import run
 from etcd_pinwheel.client.endpoints import Endpoint
@@ -188,7 +188,7 @@ def test_certificates_that_do_not_exist(pinwheel):
 def test_the_endpoint_that_does_not_answer():
     reasons = {"http://a:1": "connecting, no reason known", "http://b:2": "b:2: refused"}
     error = CallError("not sent", code=Code.UNAVAILABLE, rpc="/KV/Range", reasons=reasons)
-    assert explained(error) == "not sent: a:1: connecting, no reason known; b:2: refused"
+    assert error_message(error) == "not sent: a:1: connecting, no reason known; b:2: refused"
 
 
 def test_a_password_in_the_open(pinwheel, monkeypatch):
