@@ -168,8 +168,7 @@ export default {
 
   'A client setting is invalid.': '客户端的某项设置有误。',
   'DNS discovery failed.': 'DNS 服务发现失败。',
-  'Check the domain in --discovery-srv, or pass --endpoints.':
-    '请更正 --discovery-srv 的域名，或者给出 --endpoints。',
+  'Check the domain in --discovery-srv, or pass --endpoints.': '请更正 --discovery-srv 的域名，或者给出 --endpoints。',
   'the flags or ETCDCTL_ variables': '命令行参数或 ETCDCTL_ 变量',
   'the ETCD_PINWHEEL_ variables': 'ETCD_PINWHEEL_ 变量',
   'the file {file}': '文件 {file}',
