@@ -19,6 +19,6 @@ else:
     except ModuleNotFoundError as error:
         if error.name != "starlette":
             raise
-        raise ConfigError("console", f"needs starlette: {install('console')}") from None
+        raise ConfigError("console", f"requires starlette: {install('console')}") from None
 
 __all__ = ["console"]

@@ -94,7 +94,7 @@ def failover(
         from ...server_stub import process  # noqa: F401 - fails here, not in each member
     except ModuleNotFoundError as missing:
         package = (missing.name or "").partition(".")[0]
-        raise Failure(f"the benchmark needs {package}: {install('bench')}") from missing
+        raise Failure(f"the benchmark requires {package}: {install('bench')}") from missing
     if config is None and "config" in typed:  # before the command, as in other commands
         config = context.ensure_object(dict)["config"]
     for name in (*balancers, config and selected_policy(config)):

@@ -28,4 +28,4 @@ def test_a_missing_package_names_the_extra_that_has_it(missing, program, extra):
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
     assert done.returncode == 1
-    assert done.stderr.endswith(f" {missing}: {install(extra)}\n")
+    assert done.stderr.endswith(f"requires {missing}: {install(extra)}\n")

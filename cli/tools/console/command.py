@@ -127,7 +127,7 @@ def _check_installed(*modules: str) -> None:
         try:
             import_module(name)
         except ModuleNotFoundError as missing:
-            raise Failure(f"the console needs {name}: {install('console')}") from missing
+            raise Failure(f"the console requires {name}: {install('console')}") from missing
 
 
 def _serve_cluster(session: Session, options: Options) -> None:

@@ -61,7 +61,7 @@ def adapter(wanted: Any) -> Any:
     try:
         from pydantic import PydanticUserError, TypeAdapter
     except ImportError:
-        raise InvalidArgument(f"{wanted!r} needs pydantic: {install('settings')}") from None
+        raise InvalidArgument(f"{wanted!r} requires pydantic: {install('settings')}") from None
     try:
         return TypeAdapter(wanted)
     except PydanticUserError as error:

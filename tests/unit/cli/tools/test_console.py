@@ -59,7 +59,7 @@ def test_a_port_in_use(capfd):
 def test_a_missing_extra(capfd, monkeypatch, missing):
     monkeypatch.setitem(sys.modules, missing, None)
     assert run(["console"], "pinwheel") == 1
-    assert f"needs {missing}: {install('console')}" in capfd.readouterr().err
+    assert f"requires {missing}: {install('console')}" in capfd.readouterr().err
 
 
 def test_remote_access_requires_authentication(capfd, etcd_member, tmp_path):
