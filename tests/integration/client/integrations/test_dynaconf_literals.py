@@ -9,7 +9,6 @@ from types import SimpleNamespace
 import pytest
 from dynaconf import Dynaconf, Validator
 from dynaconf.utils import parse_conf
-from structlog.testing import capture_logs
 
 from etcd_pinwheel import InvalidArgument, SettingsError
 from etcd_pinwheel.client.integrations import dynaconf as loader
@@ -192,14 +191,13 @@ def script(tmp_path):
         *("default_settings_paths", "settings_module", "dynaboxify", "__core__"),
     ],
 )
-def test_names_that_configure_dynaconf_are_skipped(load, script, name):
+def test_names_that_configure_dynaconf_are_skipped(load, script, name, logged):
     expected = load({"other": 1}).as_dict(internal=True)
-    with capture_logs() as logs:
-        settings = load({name: script, "other": 1})
-        assert settings.as_dict(internal=True) == expected
-        settings.reload()
-        assert settings.get("loaded") is settings.from_env("other").get("loaded") is None
-    [warning] = logs
+    settings = load({name: script, "other": 1})
+    assert settings.as_dict(internal=True) == expected
+    settings.reload()
+    assert settings.get("loaded") is settings.from_env("other").get("loaded") is None
+    [warning] = logged
     assert name in warning["reason"]
     assert "interpret_releases" in warning["reason"]
 
@@ -238,12 +236,11 @@ def test_a_name_with_separators_is_read_under_that_name(load):
         assert (read("db.host"), read("db__port"), read("db")["a.b"]) == ("@none", "@int 1", "@del")
 
 
-def test_the_option_enables_dynaconf_syntax(load, script):
+def test_the_option_enables_dynaconf_syntax(load, script, logged):
     release = {"a": "@int 7", "b": {"c": "@format {env[PRIVATE]}"}, "dynaconf_include": [script]}
-    with capture_logs() as logs:
-        settings = load(release, etcd={"interpret_releases": True})
-        assert (settings.a, settings.b.c, settings.loaded) == (7, "private", True)
-    assert logs == []
+    settings = load(release, etcd={"interpret_releases": True})
+    assert (settings.a, settings.b.c, settings.loaded) == (7, "private", True)
+    assert logged == []
 
 
 def test_the_option_must_be_a_boolean(load):
@@ -251,7 +248,7 @@ def test_the_option_must_be_a_boolean(load):
         load({}, etcd={"interpret_releases": "false"}).get("a")
 
 
-def test_one_warning_names_the_settings_and_the_option(load, monkeypatch):
+def test_one_warning_names_the_settings_and_the_option(load, monkeypatch, logged):
     monkeypatch.setattr("etcd_pinwheel.client.runtime.events._throttle.admit", lambda *_: 0)
     release = {
         "db": {"url": "@format hidden", "dynaconf_merge": True},
@@ -260,13 +257,12 @@ def test_one_warning_names_the_settings_and_the_option(load, monkeypatch):
         "password": "secret://db",
     }
     etcd = {"resolve": lambda name: "@int 7"}
-    with capture_logs() as logs:
-        assert load(release, etcd={**etcd, "interpret_releases": False}).password == "@int 7"
-        assert logs == []
-        settings = load(release, etcd=etcd)
-        settings.reload()
-        settings.from_env("other").get("db")
-    assert [each["reason"] for each in logs] == [
+    assert load(release, etcd={**etcd, "interpret_releases": False}).password == "@int 7"
+    assert logged == []
+    settings = load(release, etcd=etcd)
+    settings.reload()
+    settings.from_env("other").get("db")
+    assert [each["reason"] for each in logged] == [
         "dynaconf syntax is read literally in db.dynaconf_merge, db.url, tags[1]. To evaluate it, "
         "set 'interpret_releases' to True in ETCD_FOR_DYNACONF. To silence this warning, set it "
         "to False"

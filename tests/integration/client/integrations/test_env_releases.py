@@ -20,7 +20,6 @@ from pydantic import (
     field_validator,
 )
 from pydantic_settings import BaseSettings
-from structlog.testing import capture_logs
 
 from etcd_pinwheel import SettingsError, load_settings
 from etcd_pinwheel.client.integrations import pydantic_settings as integration
@@ -292,13 +291,12 @@ def test_the_later_layer_wins_if_spellings_differ(read):
     assert read(model, {"name": "default", "NAME": "prod"}) == {"NAME": "prod"}
 
 
-def test_a_file_with_the_prefix_may_hold_variables_of_other_programs(read, tmp_path):
+def test_a_file_with_the_prefix_may_hold_variables_of_other_programs(read, tmp_path, logged):
     model = model_of({"name": (str, ""), "port": (int, 0)}, env_prefix="APP_", extra="ignore")
     (file := tmp_path / ".env").write_text("APP_NAME=x\nPORT=80\n")
     expected = dict(model(_env_file=file))
-    with capture_logs() as logs:
-        assert read(model, load_settings(file)) == expected
-    assert all("ignored port, because" in each["reason"] for each in logs)
+    assert read(model, load_settings(file)) == expected
+    assert {each["reason"].partition(",")[0] for each in logged} == {"ignored port"}
 
 
 def test_secrets_are_read_like_the_values_in_a_file(through_source):
