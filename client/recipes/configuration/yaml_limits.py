@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 from ruamel.yaml.composer import Composer
 from ruamel.yaml.events import AliasEvent, ScalarEvent
@@ -10,6 +10,9 @@ from ruamel.yaml.events import AliasEvent, ScalarEvent
 from ....nesting import MAX_DEPTH, TooDeep
 from ....yaml_tabs import TabScanner
 from .limits import Expansion
+
+MAX_NODES: Final = 200_000
+"""The maximum number of keys and values in a file. Parsing takes about 1 KB of memory for each."""
 
 
 class BoundedScanner(TabScanner):
@@ -22,12 +25,13 @@ class BoundedScanner(TabScanner):
 
 
 class BoundedComposer(Composer):
-    """A composer that limits nesting, and counts each alias at the size of its anchor."""
+    """A composer that limits nodes and nesting, and counts each alias at the size of its anchor."""
 
     def __init__(self, loader: Any = None) -> None:
         super().__init__(loader)
         self.warn_double_anchors = False  # YAML allows redefining an anchor.
         self._expansion = Expansion("aliases")
+        self._nodes = 0
         self._open_nodes = 0
         self._sizes: dict[Any, int] = {}
         """The expanded size of each complete node that has an anchor."""
@@ -35,6 +39,9 @@ class BoundedComposer(Composer):
     def compose_node(self, parent: Any, index: Any) -> Any:
         if self._open_nodes > MAX_DEPTH:
             raise TooDeep
+        self._nodes += 1
+        if self._nodes > MAX_NODES:
+            raise ValueError(f"the file exceeds the limit of {MAX_NODES:,} keys and values")
         event, size_before = self.parser.peek_event(), self._expansion.size
         self._open_nodes += 1
         node = super().compose_node(parent, index)

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from etcd_pinwheel import InvalidArgument, SettingsError, load_settings, save_settings
+from etcd_pinwheel.client.recipes.configuration import yaml_limits
 from etcd_pinwheel.client.recipes.configuration.cache_file import ReleaseCacheFile
 from etcd_pinwheel.client.recipes.configuration.limits import check_limits
 from etcd_pinwheel.client.recipes.configuration.release import Layer, Release, check_size
@@ -31,6 +32,15 @@ def test_every_format_has_the_same_depth_limit(suffix, tmp_path):
     assert load_settings(file) == nested(MAX_DEPTH)
     with pytest.raises(InvalidArgument, match="limit of 100 levels"):
         save_settings(nested(MAX_DEPTH + 1), file)
+
+
+def test_the_number_of_yaml_nodes_is_limited(tmp_path, monkeypatch):
+    monkeypatch.setattr(yaml_limits, "MAX_NODES", 5)
+    (file := tmp_path / "a.yaml").write_text("a: [1, 2]")
+    assert load_settings(file) == {"a": [1, 2]}
+    file.write_text("a: [1, 2, 3]")
+    with pytest.raises(InvalidArgument, match="limit of 5 keys and values"):
+        load_settings(file)
 
 
 def test_shared_and_cyclic_values_are_rejected_without_expanding_them():
