@@ -23,11 +23,10 @@ from pydantic_settings import BaseSettings, DotEnvSettingsSource, EnvSettingsSou
 from ...errors import SettingsError
 from ...runtime import events
 from ..mirroring.decoding import adapter
+from .env_file import NESTED
 from .field_names import aliases, input_names, member, respelled, union_members
 from .values import is_reference, merged
 
-_NESTED: Final = "__"
-"""The separator on which ``load_settings`` nests the names in a ``.env`` file."""
 _NOT_TEXT: Final = (bool, float, int)
 _CONSTRUCTOR_OPTIONS: Final = frozenset(
     name for name in inspect.signature(BaseSettings.__init__).parameters if name.startswith("_")
@@ -145,7 +144,7 @@ class _Variables(DotEnvSettingsSource):
             return False
         if isinstance(value, str):
             return is_file or (value.lstrip().startswith(("[", "{")) and not self._reads_text(name))
-        nests = self.env_nested_delimiter == _NESTED and self._field_is_complex(field)[0]
+        nests = self.env_nested_delimiter == NESTED and self._field_is_complex(field)[0]
         return is_file and nests
 
     def _is_also_nested(self, name: str) -> bool:
@@ -243,7 +242,7 @@ class _Variables(DotEnvSettingsSource):
 
 
 def _is_env_name(name: Any) -> bool:
-    return isinstance(name, str) and name == name.lower() and _NESTED not in name
+    return isinstance(name, str) and name == name.lower() and NESTED not in name
 
 
 def _is_env_file(values: Mapping[str, Any]) -> bool:
@@ -259,7 +258,7 @@ def _flattened(name: str, value: Any) -> Iterator[tuple[str, Any]]:
     is_section = isinstance(value, Mapping) and value and all(map(_is_env_name, value))
     if is_section and not name.endswith("_"):  # "a___b" is split into "a" and "_b".
         for inner, each in value.items():
-            yield from _flattened(f"{name}{_NESTED}{inner}", each)
+            yield from _flattened(f"{name}{NESTED}{inner}", each)
     else:
         yield name, value
 

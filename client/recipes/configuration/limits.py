@@ -18,7 +18,7 @@ MAX_FILE_BYTES: Final = 4_000_000
 MAX_PATHS_LENGTH: Final = 50_000_000
 """The total length of the paths of all settings, which diffs and flat formats spell out."""
 
-MAX_STORED_DEPTH: Final = 250
+MAX_READABLE_DEPTH: Final = 250
 """The depth of the deepest readable release. Earlier versions published beyond ``MAX_DEPTH``."""
 
 
@@ -40,7 +40,7 @@ class Expansion:
 
 def check_stored(values: object) -> None:
     """Raise ValueError if an application cannot load a stored release. etcd limits its size."""
-    check_limits(values, math.inf, MAX_STORED_DEPTH)
+    check_limits(values, math.inf, MAX_READABLE_DEPTH)
 
 
 def check_limits(values: object, max_bytes: float, max_depth: int = MAX_DEPTH) -> None:

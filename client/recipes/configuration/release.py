@@ -22,7 +22,7 @@ from typing import Any, Final, TypeAlias
 from ....nesting import TooDeep
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
-from .limits import MAX_RELEASE_BYTES, MAX_STORED_DEPTH, check_limits, check_stored
+from .limits import MAX_READABLE_DEPTH, MAX_RELEASE_BYTES, check_limits, check_stored
 from .timestamps import as_text
 from .values import DEFAULT_ENV, all_values, below, same_names
 
@@ -144,7 +144,7 @@ class Release:
             ended = tuple(Canary.from_fields(each) for each in fields.get("ended_trials", ()))
             return cls(number, values, author, time, comment, ended)
         except (TooDeep, RecursionError):
-            problem = TooDeep(MAX_STORED_DEPTH)
+            problem = TooDeep(MAX_READABLE_DEPTH)
             raise SettingsError(f"release {number} cannot be read: {problem}") from None
         except _MALFORMED as error:
             raise SettingsError(f"release {number} cannot be read: {error!r}") from None
