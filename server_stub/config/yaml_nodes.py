@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import chain
-from typing import Any, Final
+from typing import Final
 
 from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 from ruamel.yaml.nodes import MappingNode, Node, ScalarNode
 
-from ...nesting import MAX_DEPTH
+from ...nesting import MAX_DEPTH, TooDeep
 from ...yaml_tabs import TabScanner
 
 MAX_ALIASED_CHARACTERS: Final = 100_000
@@ -26,23 +26,14 @@ _TOO_DEEP: Final = f"it is nested too deeply; the limit is {MAX_DEPTH} levels"
 def compose(text: str) -> Iterator[Node]:
     """Yield the root node of each document. Raises one of ``MALFORMED``."""
     yaml = YAML(typ="safe", pure=True)
-    yaml.Scanner = _Scanner
+    yaml.Scanner = TabScanner
     yaml.composer.warn_double_anchors = False  # YAML allows an anchor to be redefined
     try:
         for root in yaml.compose_all(text):
             _Expansion().measure(root, MAX_DEPTH)
             yield root
-    except RecursionError:
+    except (TooDeep, RecursionError):
         raise ValueError(_TOO_DEEP) from None
-
-
-class _Scanner(TabScanner):
-    """A scanner that stops at too many open brackets, for which it would need quadratic time."""
-
-    def fetch_flow_collection_start(self, *args: Any, **kwargs: Any) -> None:
-        if self.flow_level >= MAX_DEPTH:
-            raise ValueError(_TOO_DEEP)
-        super().fetch_flow_collection_start(*args, **kwargs)
 
 
 class _Expansion:

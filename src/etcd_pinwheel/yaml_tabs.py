@@ -1,7 +1,7 @@
-"""YAML with tabs between words, which the specification allows and ruamel.yaml refuses.
+"""The YAML scanner for the client's and the server's files.
 
-Client and server read files that people write. As etcd does, they take a tab between a name and its
-value, within a text and before a comment; only indentation has to be of spaces.
+The specification and etcd allow a tab after a name, inside a string and before a comment, but
+ruamel.yaml rejects it. Only indentation must use spaces.
 """
 
 from __future__ import annotations
@@ -10,9 +10,17 @@ from typing import Any
 
 from ruamel.yaml.scanner import Scanner, ScannerError
 
+from .nesting import MAX_DEPTH, TooDeep
+
 
 class TabScanner(Scanner):
-    """For ``YAML.Scanner``; what it loads has to be text or bytes, and no open file."""
+    """A ``YAML.Scanner`` that accepts tabs. Its input must be text or bytes, not an open file."""
+
+    def fetch_flow_collection_start(self, *arguments: Any, **options: Any) -> None:
+        """Raise TooDeep for too many open brackets, because lookahead is quadratic in them."""
+        if self.flow_level >= MAX_DEPTH:
+            raise TooDeep
+        super().fetch_flow_collection_start(*arguments, **options)
 
     def scan_to_next_token(self) -> None:
         super().scan_to_next_token()

@@ -18,8 +18,9 @@ from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.nodes import Node, ScalarNode
 from ruamel.yaml.representer import RoundTripRepresenter
 
+from ....yaml_tabs import TabScanner
 from .timestamps import with_text
-from .yaml_limits import BoundedComposer, BoundedScanner
+from .yaml_limits import BoundedComposer
 from .yaml_problems import explain_error
 
 _BOOLEANS_1_1: Final = {
@@ -48,7 +49,7 @@ _TAG: Final = re.compile(r"(?:&\S+\s+)?!")
 def read_yaml(text: str) -> tuple[list[Any], tuple[str, ...]]:
     """Parse YAML, and return its documents and any ambiguity warnings. Raises ValueError."""
     yaml = YAML(typ="safe", pure=True)
-    yaml.Scanner = BoundedScanner
+    yaml.Scanner = TabScanner
     yaml.Composer = BoundedComposer
     yaml.Constructor = _Constructor
     try:

@@ -1,4 +1,4 @@
-"""A YAML scanner and composer that stop at the limits, before any alias is expanded."""
+"""A YAML composer that stops at the limits, before any alias is expanded."""
 
 from __future__ import annotations
 
@@ -8,20 +8,10 @@ from ruamel.yaml.composer import Composer
 from ruamel.yaml.events import AliasEvent, ScalarEvent
 
 from ....nesting import MAX_DEPTH, TooDeep
-from ....yaml_tabs import TabScanner
 from .limits import Expansion
 
 MAX_NODES: Final = 200_000
 """The maximum number of keys and values in a file. Parsing takes about 1 KB of memory for each."""
-
-
-class BoundedScanner(TabScanner):
-    """A scanner that limits open brackets, because its lookahead is quadratic in their number."""
-
-    def fetch_flow_collection_start(self, *arguments: Any, **options: Any) -> None:
-        if self.flow_level >= MAX_DEPTH:
-            raise TooDeep
-        super().fetch_flow_collection_start(*arguments, **options)
 
 
 class BoundedComposer(Composer):
