@@ -1,7 +1,7 @@
 """Packet capture of the traffic between the members and the client, using tcpdump.
 
 The members need no instrumentation and are not slowed down, so any server can be measured. The
-kernel filter passes only packets to and from the members' ports.
+kernel filter passes only packets to and from the members' ports, and an end marker.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import signal
 import socket
 import subprocess
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,7 +23,12 @@ from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 
 CLIENT: Final = "client"
 PACKET: Final = re.compile(r"^([\d.]+) IP 127\.0\.0\.1\.(\d+) > 127\.0\.0\.1\.(\d+): tcp (\d+)")
+DROPPED: Final = re.compile(r"\b([1-9]\d*) packets? dropped by kernel")
 READY_SECONDS: Final = 10.0
+HEADER_BYTES: Final = 128
+"""The captured part of each packet, which sets the size of a slot in the kernel's buffer. With
+whole packets the buffer has so few slots that a short stall of tcpdump overflows it."""
+BUFFER_KIB: Final = 8192
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,31 +54,49 @@ def capturing(cluster: LocalCluster) -> Iterator[Capture]:
     """Capture all messages during the block. Connections must stay open until it exits."""
     members = [each for each in cluster if isinstance(each, LocalMember)]
     ports = [port for each in members for port in (each.client_port, each.peer_port)]
-    command = ["tcpdump", "-i", "lo", "-l", "-n", "-q", "-tt", "--immediate-mode"]
-    condition = f"tcp and ({' or '.join(f'port {port}' for port in ports)})"
     capture = Capture()
-    with TemporaryDirectory() as folder:
+    with TemporaryDirectory() as folder, socket.socket(type=socket.SOCK_DGRAM) as marker:
+        marker.bind(("127.0.0.1", 0))
+        command = _command(ports, marker.getsockname()[1])
         output, log = Path(folder, "packets"), Path(folder, "stderr")
         with output.open("w") as packets, log.open("w") as stderr:
-            tcpdump = subprocess.Popen([*command, condition], stdout=packets, stderr=stderr)
+            tcpdump = subprocess.Popen(command, stdout=packets, stderr=stderr)
         try:
             _wait_for(log, "listening on")
             yield capture
             owners = _owners(members)
-            # tcpdump discards its unread packets at SIGINT, so wait until it prints a last one
-            with socket.create_connection(("127.0.0.1", ports[0])) as last:
-                _wait_for(output, f".{last.getsockname()[1]} > 127.0.0.1.{ports[0]}:")
+            # tcpdump discards its unread packets at SIGINT, so wait until it prints a last one.
+            # A full buffer drops that packet too, so keep sending it.
+            _wait_for(output, ": UDP", lambda: marker.sendto(b"end", marker.getsockname()))
         finally:
             tcpdump.send_signal(signal.SIGINT)
             tcpdump.wait(READY_SECONDS)
+        if dropped := DROPPED.search(log.read_text()):
+            raise SystemExit(
+                f"the kernel dropped {dropped[1]} packets because tcpdump fell behind; "
+                "run the benchmark on a less busy machine"
+            )
         capture.messages += _messages(output.read_text(), owners)
 
 
-def _wait_for(output: Path, expected: str) -> None:
+def _command(member_ports: list[int], marker_port: int) -> list[str]:
+    """Return the tcpdump command line that prints one line per packet."""
+    conditions = [*(f"tcp port {port}" for port in member_ports), f"udp port {marker_port}"]
+    return [
+        *("tcpdump", "-i", "lo", "-l", "-n", "-q", "-tt", "--immediate-mode"),
+        f"--snapshot-length={HEADER_BYTES}",
+        f"--buffer-size={BUFFER_KIB}",
+        " or ".join(conditions),
+    ]
+
+
+def _wait_for(output: Path, expected: str, trigger: Callable[[], object] = lambda: None) -> None:
+    """Call ``trigger`` repeatedly until ``output`` contains ``expected``."""
     deadline = time.monotonic() + READY_SECONDS
     while expected not in (text := output.read_text()):
         if time.monotonic() > deadline:
             raise TimeoutError(f"tcpdump did not print {expected!r}; last output: {text[-500:]}")
+        trigger()
         time.sleep(0.05)
 
 
