@@ -70,7 +70,7 @@ class ClusterMember:
             return cls(
                 id=int(fields["id"]),
                 peer_urls=tuple(fields.get("peerURLs") or ()),
-                name=fields.get("name", ""),
+                name=fields.get("name") or "",
                 client_urls=tuple(fields.get("clientURLs") or ()),
                 is_learner=bool(fields.get("isLearner", False)),
             )
@@ -95,7 +95,9 @@ def members_to_json(members: Iterable[ClusterMember]) -> bytes:
 
 def members_from_json(encoded: bytes) -> tuple[ClusterMember, ...]:
     """Decode a member list, sorted by ID. Raises ``ValueError`` or ``TypeError`` if invalid."""
-    members = (ClusterMember.from_json(json.dumps(each).encode()) for each in parse_json(encoded))
+    members = [ClusterMember.from_json(json.dumps(each).encode()) for each in parse_json(encoded)]
+    for member in members:
+        member.to_proto()  # Protobuf checks the type and range of each field.
     return tuple(sorted(members, key=lambda member: member.id))
 
 

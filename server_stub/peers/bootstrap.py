@@ -53,8 +53,9 @@ async def _fetch(dialer: Dialer, url: str) -> ClusterInfo:
     try:
         reported = parse_json(versions.body)
         server, cluster = reported["etcdserver"], reported["etcdcluster"].replace("not_decided", "")
-        for version in filter(None, (server, cluster)):
-            release_of(version)
+        for version in (server, cluster):
+            if version != "":
+                release_of(version)
         return ClusterInfo(
             int(members.headers[CLUSTER_ID], 16),
             members_from_json(members.body),

@@ -159,5 +159,5 @@ def _decoding(response: Response) -> Iterator[None]:
         raise PeerUnreachable(f"unexpected response: {response}")
     try:
         yield
-    except (DecodeError, ValueError, TypeError, AttributeError) as error:
+    except (DecodeError, ValueError, TypeError, AttributeError, OverflowError) as error:
         raise PeerUnreachable(f"cannot decode the response: {error}") from None
