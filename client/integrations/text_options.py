@@ -7,6 +7,7 @@ from typing import Any
 
 from ..endpoints import is_connection_url
 from ..errors import ConfigError
+from ..operations.lease import MAX_TTL_SECONDS
 
 
 def endpoints_of(hosts: str | None, protocol: str | None) -> dict[str, Any]:
@@ -31,6 +32,13 @@ def whole_seconds(given: Mapping[str, Any], name: str, default: int) -> int:
     try:
         if (seconds := int(raw)) > 0:
             return seconds
-    except (TypeError, ValueError):
+    except (TypeError, ValueError, OverflowError):
         pass
     raise ConfigError(name, f"must be a positive whole number of seconds; got {raw!r}")
+
+
+def lease_ttl(given: Mapping[str, Any], name: str, default: int) -> int:
+    """Parse an option as a lease TTL in seconds. Raises ConfigError."""
+    if (seconds := whole_seconds(given, name, default)) > MAX_TTL_SECONDS:
+        raise ConfigError(name, f"must be at most {MAX_TTL_SECONDS:,} seconds; got {seconds}")
+    return seconds

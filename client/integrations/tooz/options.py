@@ -9,7 +9,7 @@ from urllib.parse import SplitResult, parse_qs, unquote
 
 from ...config import Config, resolve_config
 from ...errors import ConfigError
-from ..text_options import endpoints_of, whole_seconds
+from ..text_options import endpoints_of, lease_ttl, whole_seconds
 
 DEFAULT_SECONDS: Final = 30
 """Default request timeout, lock TTL and membership TTL, as in tooz's other drivers."""
@@ -69,6 +69,6 @@ class Options:
         }
         return cls(
             resolve_config(arguments=settings),
-            whole_seconds(given, "lock_timeout", timeout_seconds),
-            whole_seconds(given, "membership_timeout", timeout_seconds),
+            lease_ttl(given, "lock_timeout", timeout_seconds),
+            lease_ttl(given, "membership_timeout", timeout_seconds),
         )

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from ...config import Config, resolve_config
-from ..text_options import endpoints_of, whole_seconds
+from ..text_options import endpoints_of, lease_ttl, whole_seconds
 
 DEFAULT_PREFIX: Final = "torchrun"
 DEFAULT_TTL_SECONDS: Final = 300
@@ -54,5 +54,5 @@ class Options:
         return cls(
             resolve_config(arguments=settings),
             prefix,
-            whole_seconds(given, "ttl", DEFAULT_TTL_SECONDS),
+            lease_ttl(given, "ttl", DEFAULT_TTL_SECONDS),
         )
