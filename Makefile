@@ -19,7 +19,7 @@ unexport PYTHONDONTWRITEBYTECODE
 WORKERS ?= 6
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal
 DEFAULT_TIERS = --numprocesses 3 --dist worksteal tests/contract tests/unit
-RELEASES = release-3.6 release-3.5 release-3.4
+RELEASES = release-3.6 release-3.4
 CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	{ echo "etcd-pinwheel needs Python 3.11 or newer: make PYTHON=python3.11 ..."; exit 1; }
 
@@ -49,22 +49,20 @@ proofs: $(STAMP) etcds  ## tests/proofs, and all examples of the random unit tes
 	THOROUGH=1 $(PYTEST) --numprocesses 2 -q tests/unit -m "hypothesis or scaled"
 	THOROUGH=1 $(PYTEST) tests/proofs
 
-# These runs mostly wait for timeouts. Running them side by side takes fewer workers in total, and
-# each worker has to collect all tests.
-releases: $(STAMP) etcds  ## test the client against etcd 3.6, 3.5 and 3.4
+# These runs mostly wait for timeouts, so they run side by side. `make versions` covers etcd 3.5.
+releases: $(STAMP) etcds  ## test the client against etcd 3.6 and 3.4
 	@$(MAKE) --no-print-directory --jobs --keep-going --output-sync $(RELEASES)
 
 # Each release gets another client API or transport. The server follows etcd 3.7, so of the
 # differential tests, only the command-line comparisons depend on the release.
 COMMAND_LINES = tests/interop/differential/test_*command*.py tests/interop/differential/test_etcdctl*.py
 release-3.6: TESTS = -m "real_etcd and not release_independent" --variant=etcd,uvloop,http2 $(COMMAND_LINES)
-release-3.5: TESTS = -m per_release --variant=etcd,sync,grpcio
 release-3.4: TESTS = -m per_release --variant=etcd,async,http2
-$(RELEASES): WORKERS = 3
+$(RELEASES): WORKERS = 5
 $(RELEASES): release-%:
 	COMPARE_WITH=$* $(PYTEST) -q $(TESTS) tests/integration/client
 
-versions: $(STAMP) etcds  ## test with the oldest allowed dependencies
+versions: $(STAMP) etcds  ## test with the oldest allowed dependencies and etcd 3.5
 	$(BIN)/python -m tests.support.oldest_dependencies
 
 combinations: $(STAMP) etcds  ## every server, API, transport and balancer; takes hours

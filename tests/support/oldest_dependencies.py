@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from .paths import ROOT
@@ -26,15 +27,10 @@ CLIENT_TOOLS = (
 )
 """The part of the interop group that tests/integration/client needs."""
 
-OLDEST = (
-    "tests/contract",
-    "tests/integration/cli",
-    "tests/integration/client",
-    "tests/unit",
-    # These long scenarios test the policies, and tests/contract has a failover for each
-    "--ignore-glob=*/test_faults_*.py",
-    "--ignore=tests/integration/client/channel/test_health_aware_live.py",
-)
+WITH_BUNDLED_SERVER = ("tests/contract", "tests/integration/cli", "tests/unit")
+WITH_ETCD = ("tests/integration/client",)
+ETCD_RELEASE = "3.5"
+"""`make releases` leaves this release out, so that one run of the client's tests covers both."""
 NEWEST_PROTOBUF = (
     "tests/contract/test_kv.py",
     "tests/contract/test_watch.py",
@@ -70,12 +66,18 @@ def install_oldest(python, scratch):
     uv("pip", "install", "--python", python, "--constraint", constraints, *packages)
 
 
-def passes(python, paths):
-    command = [python, "-m", "pytest", "--numprocesses=6", "--dist=worksteal"]
+def passes(python, paths, workers, server="ours"):
+    command = [python, "-m", "pytest", f"--numprocesses={workers}", "--dist=worksteal", "-q"]
     # The client's own HTTP/2 transport does not use grpcio, so these runs select grpcio
+    command += [f"--variant={server},sync,grpcio", *paths]
     environment = {**os.environ, "ETCD_PINWHEEL_TRANSPORT": "grpcio"}
-    options = ["-q", "--variant=ours,sync,grpcio", *paths]
-    return subprocess.run([*command, *options], cwd=ROOT, env=environment).returncode == 0
+    if server == "etcd":
+        environment["COMPARE_WITH"] = ETCD_RELEASE
+    done = subprocess.run(
+        command, cwd=ROOT, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+    )
+    print(*paths, done.stdout.decode(errors="replace"), sep="\n", flush=True)
+    return done.returncode == 0
 
 
 def show_versions(title, python):
@@ -91,10 +93,15 @@ def main():
         uv("venv", "--python", sys.executable, scratch / "venv")
         install_oldest(python, scratch)
         show_versions("oldest dependencies", python)
-        results = [passes(python, OLDEST)]
+        with ThreadPoolExecutor() as pool:  # The first run mostly waits, and the second computes
+            runs = [
+                pool.submit(passes, python, WITH_ETCD, workers=5, server="etcd"),
+                pool.submit(passes, python, WITH_BUNDLED_SERVER, workers=3),
+            ]
+        results = [run.result() for run in runs]
         uv("pip", "install", "--python", python, "--upgrade-package=protobuf", "protobuf<8")
         show_versions("oldest grpcio, newest protobuf", python)
-        results.append(passes(python, NEWEST_PROTOBUF))
+        results.append(passes(python, NEWEST_PROTOBUF, workers=3))
     return 0 if all(results) else 1
 
 
