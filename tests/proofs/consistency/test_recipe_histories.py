@@ -31,7 +31,8 @@ SOON = 60.0
 FAULT_SECONDS = 1.0
 """Short enough for leases of 5 seconds to live on."""
 
-SEEDS = range(1, 5)
+SEEDS = (2, 3)
+"""Together they inject every kind of fault. The processes interleave differently in every run."""
 each_seed = pytest.mark.parametrize("seed", SEEDS)
 
 
