@@ -40,7 +40,7 @@ test: $(TEST)/.installed  ## unit and contract tests; needs only Python
 test-all: test integration  ## also real etcds, browsers, frameworks and old releases
 
 integration: $(STAMP) etcds  ## only the part that test-all adds
-	$(PYTEST) --numprocesses 3 -q tests/contract --variant=etcd,grpcio
+	$(PYTEST) -q tests/contract --variant=etcd,grpcio
 	THOROUGH=1 $(PYTEST) tests/integration tests/interop tests/promises tests/project
 
 prove: versions releases proofs soak  ## the long runs: versions, releases, proofs and soak

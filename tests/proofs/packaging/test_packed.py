@@ -17,8 +17,8 @@ from etcd_pinwheel.server_stub.local import LocalMember
 PACKAGE = Path(etcd_pinwheel.__file__).parent
 PROGRAM = Path(__file__).with_name("packed_program.py")
 NOT_NEEDED = """
-    django dns gevent hypothesis IPython ipdb opentelemetry prometheus_client pydantic pygments
-    pytest rich setuptools
+    django dns flask gevent hypothesis IPython ipdb jinja2 numpy opentelemetry prometheus_client
+    psutil pydantic pygments pytest redis requests rich setuptools urllib3 werkzeug
 """
 """What PyInstaller would look through because it is installed here."""
 

@@ -39,9 +39,12 @@ def test_messages_may_exceed_requests_by_the_overhead() -> None:
 
 
 @pytest.mark.scaled
-@pytest.mark.parametrize("request_mib", [1, 63, 64, 65, *scaled([], [1000])])
+@pytest.mark.parametrize("request_mib", [1, 63, 64, 65, *scaled([], [256])])
 def test_every_accepted_request_can_be_sent_to_peers(request_mib: int) -> None:
-    """An entry that cannot be sent would block all entries after it."""
+    """An entry that cannot be sent would block all entries after it.
+
+    From 256 MiB on, the entry's length takes five bytes in protobuf.
+    """
     limits = PeerLimits.for_requests(request_mib * MIB)
     largest = raftpb.Entry(Term=2**64 - 1, Index=2**64 - 1, Data=bytes(request_mib * MIB))
     message = Message(raftpb.MsgApp, 2**64 - 1, 2**64 - 1, 2**64 - 1, entries=[largest])
