@@ -80,7 +80,7 @@ export function Finder({ close, go, at }) {
   const row = (result) =>
     html`<span class=${result.screen === 'keys' ? 'mono' : ''}><${Plain} text=${result.thing} /></span><em>${t(result.screen)}</em>`;
   return html`<${Dialog} close=${close} class="finder" aria-label=${t('find')}>
-    <input type="search" placeholder=${t('find.what')} aria-label=${t('find')} value=${typed} onInput=${type} onKeyDown=${press} spellcheck=${false} autofocus />
+    <input type="search" placeholder=${t('find.what')} aria-label=${t('find')} value=${typed} onInput=${type} onKeyDown=${press} spellcheck=${false} />
     <${Rows} rows=${found} height=${36} selected=${found.length ? chosen : -1} onSelect=${setChosen} label=${t('find.results')} row=${row}
       onOpen=${(i, how) => (how === 'click' || how === 'Enter') && open(i)} />
     <p class="quiet" role="status">${text ? about(shown, isCurrent) : t('find.type')}</p>

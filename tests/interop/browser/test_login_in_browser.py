@@ -58,3 +58,23 @@ def test_each_person_sees_and_changes_what_etcd_allows_them(open_page, served, a
     log_in(page, "root", "secret")
     expect(page.get_by_role("treeitem", name="salaries/")).to_be_visible()
     assert "token" not in page.url
+
+
+def test_the_form_sets_the_focus_before_the_user_can_move_it(open_page, served):
+    """The ``autofocus`` attribute acts a frame later, and Chromium complains if it comes second."""
+    open_page.expects("401 (Unauthorized)")
+    page = open_page(url=served.address)
+    expect(page.get_by_label("Password")).to_be_visible()
+    page.add_init_script("""
+        new MutationObserver((_, observer) => {
+          const password = document.querySelector('[name=password]');
+          if (!password) return;
+          observer.disconnect();
+          window.firstFocus = document.activeElement.getAttribute('name');
+          password.focus();
+        }).observe(document, { childList: true, subtree: true });
+    """)
+    page.reload()
+    expect(page.get_by_label("Password")).to_be_focused()
+    page.evaluate("new Promise(requestAnimationFrame)")
+    assert page.evaluate("window.firstFocus") == "user"
