@@ -13,6 +13,7 @@ from etcd_pinwheel.client.error_handler.classification import AttemptError
 from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.errors import LeaseNotFound
 from etcd_pinwheel.client.interceptors import CallOptions
+from etcd_pinwheel.client.revision_check import forget_store_revision
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
@@ -58,6 +59,9 @@ class Store:
     """Leases that were revoked, or have expired."""
     loop: Any = None
     """What its clients run on."""
+
+    def __post_init__(self) -> None:
+        forget_store_revision()  # as a new Client does, because the revisions start again
 
     def answer(self, request: Message) -> Message:
         """Carry out a request."""
