@@ -7,14 +7,7 @@ import pickle
 import pytest
 
 from etcd_pinwheel import Client, KeyValue, create_revision, mod_revision
-from etcd_pinwheel.client.revision_check import forget_store_revision
 from etcd_pinwheel.protos import mvccpb
-
-
-@pytest.fixture(autouse=True)
-def forget():
-    yield
-    forget_store_revision()
 
 
 def read(modified, store):
