@@ -13,7 +13,7 @@ const pause = (ms) =>
     setTimeout(resolve, ms);
   });
 
-/** Search while somebody wants it: the console lets a search rest that nobody asks for. */
+/** Poll for search results. The server pauses a search that no page is polling. */
 function useSearch(text, at) {
   const [shown, setShown] = useState({ text: '' });
   useEffect(() => {
@@ -50,7 +50,7 @@ export function Finder({ close, go, at }) {
   const shown = useSearch(text, at);
   const isCurrent = shown.text === text;
   const found = shown.view?.found ?? [];
-  const isWaiting = useRef(false); // somebody has pressed Enter before there was an answer
+  const isWaiting = useRef(false); // The user pressed Enter before the results arrived.
   const open = (i) => {
     const result = found[i];
     if (!result) return;
