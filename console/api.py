@@ -22,23 +22,23 @@ from starlette.routing import BaseRoute, Route
 
 from ..client.errors import InvalidArgument
 from ..escaping import escape_line
-from .answers import answering
 from .event_stream import EventStream
 from .fields import Fields, body_of
-from .look import Look, Moment
 from .messages import message, messages
+from .responses import json_handler
 from .screen import Screen, Writer
 from .screens import SCREENS
+from .view_context import Moment, ViewContext
 from .visitor import Visitor
 
-MOST_STREAMS: Final = 200
+MAX_STREAMS: Final = 200
 """How many pages may be open at the same time."""
 _OWN: Final = frozenset({"thing", "at", "time"})
 
 _log: Final = logging.getLogger("etcd_pinwheel.console")
 
 
-class Door(Protocol):
+class Authenticator(Protocol):
     """Knows who asks."""
 
     async def visitor(self, request: Request) -> Visitor:
@@ -55,7 +55,7 @@ class Door(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class ConsoleConfig:
     """What the console says of the cluster, and allows."""
 
     name: str
@@ -73,8 +73,8 @@ class Place:
 class Api:
     """Answers the page."""
 
-    def __init__(self, door: Door, place: Place) -> None:
-        self._door = door
+    def __init__(self, authenticator: Authenticator, place: ConsoleConfig) -> None:
+        self._authenticator = authenticator
         self._place = place
         self._streams = 0
 
@@ -90,27 +90,27 @@ class Api:
             routes.append(Route("/api/{screen}/{name}", self._act, methods=["POST"]))
         return routes
 
-    @answering
+    @json_handler
     async def _console(self, request: Request) -> Mapping[str, Any]:
-        visitor = await self._door.visitor(request)
+        visitor = await self._authenticator.visitor(request)
         return {
             "name": self._place.name,
             "production": self._place.is_production,
             "write": self._place.may_write,
             "user": visitor.etcd.config.username or "",
-            "logged_in": self._door.has_logged_in(visitor),
+            "logged_in": self._authenticator.has_logged_in(visitor),
         }
 
-    @answering
+    @json_handler
     async def _view(self, request: Request) -> Mapping[str, Any]:
-        screen, look = await self._look(request)
-        return await message(look, screen, _thing(request))
+        screen, context = await self._context(request)
+        return await message(context, screen, _thing(request))
 
-    @answering
+    @json_handler
     async def _live(self, request: Request) -> EventStream:
-        visitor, screen = await self._door.visitor(request), _screen(request)
-        if self._streams >= MOST_STREAMS:
-            raise HTTPException(503, f"{MOST_STREAMS} pages are open already")
+        visitor, screen = await self._authenticator.visitor(request), _screen(request)
+        if self._streams >= MAX_STREAMS:
+            raise HTTPException(503, f"{MAX_STREAMS} pages are open already")
         told = messages(visitor, screen, _thing(request), _options(request))
         return EventStream(self._counted(told))
 
@@ -122,36 +122,36 @@ class Api:
         finally:
             self._streams -= 1
 
-    @answering
+    @json_handler
     async def _read(self, request: Request) -> Any:
-        screen, look = await self._look(request)
+        screen, context = await self._context(request)
         read = screen.reads.get(request.path_params["name"])
         if read is None:
             raise HTTPException(404)
-        return await read(look, _thing(request))
+        return await read(context, _thing(request))
 
-    @answering
+    @json_handler
     async def _act(self, request: Request) -> Any:
         screen, name = _screen(request), request.path_params["name"]
         if (preview := screen.previews.get(name)) is not None:
-            _, look = await self._look(request)
-            return await preview(look, Fields(await body_of(request)))
+            _, context = await self._context(request)
+            return await preview(context, Fields(await body_of(request)))
         if (action := screen.actions.get(name)) is None:
             raise HTTPException(404)
-        visitor = await self._door.visitor(request)
-        author = self._door.author(request, visitor)
-        look = visitor.look(Moment(), {})
-        writer = Writer(visitor.etcd, author, self._place.models, self._place.word, look)
+        visitor = await self._authenticator.visitor(request)
+        author = self._authenticator.author(request, visitor)
+        context = visitor.context(Moment(), {})
+        writer = Writer(visitor.etcd, author, self._place.models, self._place.word, context)
         done = await action(writer, Fields(await body_of(request)))
         who = visitor.etcd.config.username or author or "no user"
         about, who = escape_line(done.about), escape_line(who)
         _log.info("%s: %s, by %s, revision %d", name, about, who, done.revision)
         return {"said": done.said, "undo": done.undo, "rest": done.rest}
 
-    async def _look(self, request: Request) -> tuple[Screen, Look]:
-        visitor, query = await self._door.visitor(request), request.query_params
+    async def _context(self, request: Request) -> tuple[Screen, ViewContext]:
+        visitor, query = await self._authenticator.visitor(request), request.query_params
         moment = Moment(_number(query, "at"), _number(query, "time") / 1000)
-        return _screen(request), visitor.look(moment, _options(request))
+        return _screen(request), visitor.context(moment, _options(request))
 
 
 def _screen(request: Request) -> Screen:

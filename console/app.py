@@ -16,12 +16,12 @@ from ..client.aio.client import AsyncClient
 from ..client.errors import InvalidArgument
 from .access.gate import Gate
 from .access.given_clients import ClientOf, GivenClients
-from .api import Api, Place
+from .api import Api, ConsoleConfig
 from .notes import Notes
 from .notes_file import notes_folder
 from .page_files import page_files
 
-MOST_BODY_BYTES: Final = 8 << 20
+MAX_BODY_BYTES: Final = 8 << 20
 
 
 def console(
@@ -48,9 +48,9 @@ def console(
     if not (isinstance(etcd, AsyncClient) or callable(etcd)):
         wanted = "an AsyncClient is needed, or a function that returns one for a request"
         raise InvalidArgument(f"etcd: {wanted}, not {etcd!r}")
-    place = Place(name, production, write, dict(models or {}))
-    door = GivenClients(etcd, author, Notes(notes_folder()), place.models)
-    return application(Api(door, place).routes())
+    place = ConsoleConfig(name, production, write, dict(models or {}))
+    authenticator = GivenClients(etcd, author, Notes(notes_folder()), place.models)
+    return application(Api(authenticator, place).routes())
 
 
 def application(
@@ -71,6 +71,6 @@ def application(
     return Starlette(
         routes=[*routes, Route("/{path:path}", page)],
         middleware=[Middleware(Gate, hosts=hosts)],
-        max_body_size=MOST_BODY_BYTES,
+        max_body_size=MAX_BODY_BYTES,
         **more,
     )

@@ -10,7 +10,7 @@ from typing import Any, Final, TypeAlias
 
 from .values import json_in
 
-MOST_LINES: Final = 2_000
+MAX_LINES: Final = 2_000
 """More lines, besides those that both begin and end with, are not compared one by one."""
 CONTEXT_LINES: Final = 3
 GAP: Final = "⋯"
@@ -70,7 +70,7 @@ def _by_line(before: Sequence[str], after: Sequence[str]) -> Iterator[Line]:
     end = _common(before[begin:][::-1], after[begin:][::-1])
     old, new = before[begin : len(before) - end], after[begin : len(after) - end]
     yield from _signed(" ", before[:begin])
-    if len(old) > MOST_LINES or len(new) > MOST_LINES:
+    if len(old) > MAX_LINES or len(new) > MAX_LINES:
         yield from _signed("-", old)
         yield from _signed("+", new)
     else:

@@ -13,9 +13,9 @@ from ..client.operations.txn import Op, Txn, delete, get, put
 from ..client.results import RangeResult
 from .names import name_of
 
-MOST_OPERATIONS: Final = 100
+MAX_OPERATIONS: Final = 100
 """etcd takes 128 operations in one transaction by default."""
-MOST_BYTES: Final = 1 << 20
+MAX_BYTES: Final = 1 << 20
 """It takes requests of 1.5 MiB."""
 
 
@@ -118,7 +118,7 @@ def _batches(writes: Iterable[Write]) -> Iterator[list[Write]]:
     size = 0
     for each in writes:
         length = len(each.key) + len(each.value or b"")
-        if batch and (len(batch) == MOST_OPERATIONS or size + length > MOST_BYTES):
+        if batch and (len(batch) == MAX_OPERATIONS or size + length > MAX_BYTES):
             yield batch
             batch, size = [], 0
         batch.append(each)

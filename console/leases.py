@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from ..client.errors import EtcdError, InvalidArgument
-from .look import Look
+from .view_context import ViewContext
 
-MOST_LEASES: Final = 36
+MAX_LEASES: Final = 36
 PATIENCE_SECONDS: Final = 2.0
 
 
@@ -26,20 +26,20 @@ def lease_id(name: str) -> int:
         raise InvalidArgument(f"{name!r:.40} is no lease") from None
 
 
-async def times_left(look: Look, thing: str) -> Mapping[str, Sequence[int]]:
+async def times_left(context: ViewContext, thing: str) -> Mapping[str, Sequence[int]]:
     """Return for each of the ``leases`` in the address its seconds: those left, and those granted.
 
     One that has ended, or that nobody answers for in time, is left out.
     """
-    names = look.options.get("leases", "").split(",")[:MOST_LEASES]
+    names = context.options.get("leases", "").split(",")[:MAX_LEASES]
     ids = [lease_id(name) for name in names if name]
-    found = await asyncio.gather(*(_time_left(look, each) for each in ids))
+    found = await asyncio.gather(*(_time_left(context, each) for each in ids))
     return {lease_name(each): left for each, left in zip(ids, found, strict=True) if left}
 
 
-async def _time_left(look: Look, lease: int) -> Sequence[int] | None:
+async def _time_left(context: ViewContext, lease: int) -> Sequence[int] | None:
     try:
-        found = await look.etcd.time_to_live(lease, timeout=PATIENCE_SECONDS)
+        found = await context.etcd.time_to_live(lease, timeout=PATIENCE_SECONDS)
     except EtcdError:
         return None
     return found.ttl, found.granted_ttl

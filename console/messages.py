@@ -7,10 +7,10 @@ import time
 from collections.abc import AsyncIterator, Mapping
 from typing import Any, Final
 
+from .errors import EXPECTED, error_json, error_kind
 from .json_text import as_json
-from .look import Look, Moment
 from .screen import Screen
-from .troubles import EXPECTED, kind_of, trouble_of
+from .view_context import Moment, ViewContext
 from .visitor import Visitor
 
 PAUSE_SECONDS: Final = 0.25
@@ -28,31 +28,31 @@ KEPT: Final = frozenset({"view", "clock"})
 
 
 async def message(
-    look: Look, screen: Screen, thing: str, *, with_notes: bool = True
+    context: ViewContext, screen: Screen, thing: str, *, with_notes: bool = True
 ) -> dict[str, Any]:
     """Return a message: a view, or why there is none or only an old one."""
     told: dict[str, Any] = {"now": round(time.time() * 1000)}
     trouble: Exception | None = None
     try:
-        told["view"] = await screen.view(look, thing)
+        told["view"] = await screen.view(context, thing)
     except EXPECTED as error:
         trouble = error
-    trouble = trouble or next(filter(None, (source.trouble for source in look.needed)), None)
+    trouble = trouble or next(filter(None, (source.trouble for source in context.needed)), None)
     if trouble is not None:
-        told["trouble"] = trouble_of(trouble)
-        if kind_of(trouble) in ("denied", "login"):
+        told["trouble"] = error_json(trouble)
+        if error_kind(trouble) in ("denied", "login"):
             told["view"] = None  # the page keeps the last one otherwise
-        elif since := look.stale_since:
+        elif since := context.stale_since:
             told["since"] = round(since * 1000)
-    present = await look.present_if_known()
+    present = await context.present_if_known()
     if present is not None and (keys := screen.keys):
         told["partly"] = not keys.is_within(present.readable)
-    if present is not None and (latest := look.notes.latest):
+    if present is not None and (latest := context.notes.latest):
         told["clock"] = {"first": present.first_revision, "revision": latest.revision}
         if with_notes:
             told["notes"] = [
                 (each.revision, round(each.seconds * 1000), int(each.is_after_gap))
-                for each in look.notes.shown()
+                for each in context.notes.shown()
             ]
     return told
 
@@ -68,9 +68,9 @@ async def messages(
     kept: dict[str, str] = {}
     notes_told = float("-inf")
     while time.monotonic() < end:
-        look, began = visitor.look(Moment(), options), time.thread_time()
+        context, began = visitor.context(Moment(), options), time.thread_time()
         is_due = time.monotonic() - notes_told >= NOTES_SECONDS
-        told = await message(look, screen, thing, with_notes=is_due)
+        told = await message(context, screen, thing, with_notes=is_due)
         if "notes" in told:
             notes_told = time.monotonic()
         parts = {name: as_json(part) for name, part in told.items()}
@@ -79,5 +79,5 @@ async def messages(
         yield "{" + ",".join(f'"{name}":{part}' for name, part in new.items()) + "}"
         kept |= {name: part for name, part in new.items() if name in KEPT}
         await asyncio.sleep(pause)
-        await look.changed(LONGEST_SECONDS)
+        await context.changed(LONGEST_SECONDS)
     yield as_json({"again": True})

@@ -25,9 +25,9 @@ SLOW_SECONDS: Final = 10.0
 """An answer may be so much older than the last one."""
 GAP_SECONDS: Final = 60.0
 """If there was no note for so long, nobody has looked."""
-MOST_NOTES: Final = 20_000
+MAX_NOTES: Final = 20_000
 """Then they are thinned, in memory and in the file."""
-MOST_ROLE_CHANGES: Final = 500
+MAX_ROLE_CHANGES: Final = 500
 """How many of each member are kept."""
 
 _revision = attrgetter("revision")
@@ -143,7 +143,7 @@ class Notes:
         ):
             notes.pop()
         notes.append(note)
-        if len(notes) > MOST_NOTES:
+        if len(notes) > MAX_NOTES:
             self._notes = thinned(notes, self._clock())
 
     def _change_roles(self, told: NewRoles) -> dict[str, Role]:
@@ -153,7 +153,7 @@ class Notes:
             known = self.roles.setdefault(name, [])
             if not known or known[-1].role != role:
                 known.append(RoleChange(told.seconds, role))
-                del known[:-MOST_ROLE_CHANGES]
+                del known[:-MAX_ROLE_CHANGES]
                 changed[name] = role
         return changed
 
@@ -162,7 +162,7 @@ class Notes:
         if self._file is None:
             return
         self._file.add(line)
-        if self._file.length > MOST_NOTES:
+        if self._file.length > MAX_NOTES:
             self._file.replace(sorted(self._lines(), key=_seconds))
 
     def _lines(self) -> Iterator[Line]:

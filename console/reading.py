@@ -14,10 +14,10 @@ FIRST_KEYS: Final = 10
 """How many keys are read first. After that it is known how large they are."""
 GROWTH: Final = 8
 """By how much a page may have more keys than the one before: the next values may be larger."""
-MOST_KEYS: Final = 1_000
+MAX_KEYS: Final = 1_000
 NAMES: Final = 5_000
 """How many keys are read at once without their values."""
-MOST_TOGETHER: Final = 50
+MAX_TOGETHER: Final = 50
 """How many single keys are read in one call."""
 
 
@@ -39,7 +39,7 @@ async def pages(
         revision = revision or page.revision
         start = page.kvs[-1].key + b"\0"
         mean = sum(len(kv.value) for kv in page) / len(page)
-        size = round(min(max(PAGE_BYTES / max(mean, 1), 1), size * GROWTH, MOST_KEYS))
+        size = round(min(max(PAGE_BYTES / max(mean, 1), 1), size * GROWTH, MAX_KEYS))
 
 
 async def names_in(etcd: Reader, keys: KeyRange, *, revision: int = 0) -> set[bytes]:
@@ -56,7 +56,7 @@ async def each_at(
 ) -> AsyncIterator[tuple[bytes, KeyValue | None]]:
     """Yield keys and what they were, each at a revision of its own; 0: now."""
     keys = list(revisions)
-    for start in range(0, len(keys), MOST_TOGETHER):
-        part = {key: revisions[key] for key in keys[start : start + MOST_TOGETHER]}
+    for start in range(0, len(keys), MAX_TOGETHER):
+        part = {key: revisions[key] for key in keys[start : start + MAX_TOGETHER]}
         for found in (await etcd.get_each(part)).items():
             yield found

@@ -9,15 +9,15 @@ from typing import Any, TypeAlias
 from ..client.aio.client import AsyncClient
 from .fields import Fields
 from .key_range import KeyRange
-from .look import Look
 from .sentences import Sentence
+from .view_context import ViewContext
 
 View: TypeAlias = Mapping[str, Any]
 """What the page shows, as JSON has it. ``title`` has one or two sentences, the state first;
 ``timeline`` is a :class:`.Timeline`. The page's module of the same name knows the rest."""
 
 
-class CannotDo(Exception):
+class ActionRejected(Exception):
     """Something that was not done, and why, in a sentence for people."""
 
     def __init__(self, why: Sentence) -> None:
@@ -26,7 +26,7 @@ class CannotDo(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Done:
+class ActionResult:
     """What an action has done."""
 
     said: Sentence
@@ -52,20 +52,20 @@ class Writer:
     models: Mapping[str, type[Any]]
     word: str
     """What has to be typed before something is deleted; empty: nothing."""
-    look: Look
+    context: ViewContext
     """What this person's pages know of the present, so that an action decides as they have."""
 
 
-Action: TypeAlias = Callable[[Writer, Fields], Awaitable[Done]]
-Read: TypeAlias = Callable[[Look, str], Awaitable[Any]]
-Preview: TypeAlias = Callable[[Look, Fields], Awaitable[Any]]
+Action: TypeAlias = Callable[[Writer, Fields], Awaitable[ActionResult]]
+Read: TypeAlias = Callable[[ViewContext, str], Awaitable[Any]]
+Preview: TypeAlias = Callable[[ViewContext, Fields], Awaitable[Any]]
 
 
 @dataclass(frozen=True, slots=True)
 class Screen:
     """One screen: what it shows, and what can be done there."""
 
-    view: Callable[[Look, str], Awaitable[View]]
+    view: Callable[[ViewContext, str], Awaitable[View]]
     """Given a look and a thing: a member, an application, a key; empty: all of them."""
     reads: Mapping[str, Read] = field(default_factory=dict)
     """What else the page asks for, by its name in the address."""

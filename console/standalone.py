@@ -10,18 +10,18 @@ from typing import Final
 from starlette.applications import Starlette
 
 from .access.sessions import Sessions
-from .api import Api, Place
+from .api import Api, ConsoleConfig
 from .app import application
 
 SWEEP_SECONDS: Final = 60.0
 
 
-def standalone(sessions: Sessions, place: Place, hosts: Collection[str]) -> Starlette:
+def standalone(sessions: Sessions, place: ConsoleConfig, hosts: Collection[str]) -> Starlette:
     """Return the application. ``hosts``: the only names that it answers for."""
 
     @asynccontextmanager
     async def lifespan(app: Starlette) -> AsyncIterator[None]:
-        sessions.noting.offer(sessions.own.sources)
+        sessions.recorder.offer(sessions.own.sources)
         sweeping = asyncio.ensure_future(_sweep(sessions))
         try:
             yield

@@ -12,7 +12,7 @@ from typing import Literal, TypeAlias
 from .sentences import Sentence
 
 Position: TypeAlias = int | Mapping[str, object]
-Look: TypeAlias = Literal["quiet", "live", "warn"]
+Tone: TypeAlias = Literal["quiet", "live", "warn"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +23,7 @@ class Segment:
     end: Position | None = None
     """None: it still does."""
     text: str | Sentence = ""
-    look: Look = "quiet"
+    look: Tone = "quiet"
     ended_badly: bool = False
 
 

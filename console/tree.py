@@ -15,13 +15,13 @@ from .names import folder_name, name_of
 from .reader import Reader
 
 FIRST_ENTRIES: Final = 200
-MOST_ENTRIES: Final = 20_000
+MAX_ENTRIES: Final = 20_000
 """How many entries of a folder are read at once: first few, then more and more."""
 PAGE_KEYS: Final = 100
 """How many keys are read to find the next entries. Then reading jumps over the last folder."""
-MOST_PAGE_KEYS: Final = 5_000
+MAX_PAGE_KEYS: Final = 5_000
 """How many where there are no folders to jump over."""
-MOST_GONE: Final = 100
+MAX_GONE: Final = 100
 """How many deleted entries are shown, the latest ones: a queue may have had any number."""
 
 
@@ -89,7 +89,7 @@ async def level(
                 counts[child] += not is_folder
                 found += [child] if is_folder else []
             folders += found
-            size = PAGE_KEYS if found else min(4 * size, MOST_PAGE_KEYS)
+            size = PAGE_KEYS if found else min(4 * size, MAX_PAGE_KEYS)
         counts.update(await _counts(etcd, folders, part, revision))
     is_last = len(counts) < most
     entries = {child: Entry(_name(folder, child), count) for child, count in counts.items()}
@@ -121,7 +121,7 @@ def _gone(folder: bytes, gone: Mapping[bytes, int]) -> Mapping[bytes, int]:
         child = child_of(folder, key)
         counts[child] += 1
         latest[child] = max(latest.get(child, 0), revision)
-    return {child: counts[child] for child in nlargest(MOST_GONE, latest, key=latest.__getitem__)}
+    return {child: counts[child] for child in nlargest(MAX_GONE, latest, key=latest.__getitem__)}
 
 
 def _is_folder(folder: bytes, child: bytes) -> bool:

@@ -7,13 +7,13 @@ from time import monotonic
 from typing import Any
 
 from ..client.aio.client import AsyncClient
-from .look import Look, Moment
 from .notes import Notes
 from .reader import Reader
-from .sources.source import Sources
+from .sources.source import SourceCache
+from .view_context import Moment, ViewContext
 
 
-class Unknown(Exception):
+class NotAuthenticated(Exception):
     """Nobody knows who asks."""
 
     def __init__(self, needs: str) -> None:
@@ -30,15 +30,15 @@ class Visitor:
 
     def __init__(self, etcd: AsyncClient, notes: Notes, models: Mapping[str, type[Any]]) -> None:
         self.etcd = etcd
-        self.sources = Sources(Reader(etcd), notes)
+        self.sources = SourceCache(Reader(etcd), notes)
         self._models = models
         self.used_at = monotonic()
         """When they have looked last: an open page looks every few seconds."""
 
-    def look(self, moment: Moment, options: Mapping[str, str]) -> Look:
+    def context(self, moment: Moment, options: Mapping[str, str]) -> ViewContext:
         """Return a look at the cluster as it is, or was."""
         self.used_at = monotonic()
-        return Look(self.sources, moment, options, self._models)
+        return ViewContext(self.sources, moment, options, self._models)
 
     async def close(self) -> None:
         """End their client, and what it follows."""

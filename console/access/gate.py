@@ -31,7 +31,7 @@ HEADERS: Final = {
 
 
 @dataclass(frozen=True, slots=True)
-class Refusal:
+class Rejection:
     """Why a request is not served."""
 
     status: int
@@ -40,7 +40,7 @@ class Refusal:
 
 def refusal(
     method: str, headers: Mapping[str, str], hosts: Collection[str] | None
-) -> Refusal | None:
+) -> Rejection | None:
     """Return why a request is refused; None: it is not.
 
     ``hosts``: the names that this console is reached by, without ports; None: any. A name that an
@@ -50,18 +50,18 @@ def refusal(
     name = host_name(host)
     if hosts is not None and name not in hosts:
         text = f"This console does not answer for {name!r}. If it should: --allowed-host {name}"
-        return Refusal(403, text)
+        return Rejection(403, text)
     if method in READING:
         return None
     if method not in WRITING:
-        return Refusal(405, f"{method} is not served")
+        return Rejection(405, f"{method} is not served")
     site = headers.get("sec-fetch-site")
     if site is None:  # older browsers, and programs, which have no other site's page to serve
         origin = headers.get("origin")
         is_own = origin is None or origin.partition("://")[2] == host
     else:
         is_own = site in ("same-origin", "none")
-    return None if is_own else Refusal(403, "The request comes from another site's page")
+    return None if is_own else Rejection(403, "The request comes from another site's page")
 
 
 def host_name(host: str) -> str:

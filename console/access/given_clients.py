@@ -10,13 +10,13 @@ from starlette.requests import Request
 
 from ...client.aio.client import AsyncClient
 from ..notes import Notes
-from ..noting import Noting
+from ..recorder import Recorder
 from ..visitor import Visitor
 
 ClientOf: TypeAlias = Callable[[Request], AsyncClient | Awaitable[AsyncClient]]
 """Says whose client, and so whose rights, a request gets."""
 
-MOST_VISITORS: Final = 1000
+MAX_VISITORS: Final = 1000
 
 
 class GivenClients:
@@ -33,7 +33,7 @@ class GivenClients:
         self._author = author
         self._notes = notes
         self._models = models
-        self._noting = Noting()
+        self._recorder = Recorder()
         self._visitors: dict[AsyncClient, Visitor] = {}
         """By their client, the one who came last at the end."""
 
@@ -45,8 +45,8 @@ class GivenClients:
         found = self._visitors.pop(etcd, None) or Visitor(etcd, self._notes, self._models)
         found.sources.etcd.is_given = True
         self._visitors[etcd] = found
-        self._noting.offer(found.sources)  # a mounted application is not told when it starts
-        if len(self._visitors) > MOST_VISITORS:
+        self._recorder.offer(found.sources)  # a mounted application is not told when it starts
+        if len(self._visitors) > MAX_VISITORS:
             oldest = next(iter(self._visitors))
             await self._visitors.pop(oldest).sources.close()
         return found

@@ -23,14 +23,14 @@ from starlette.routing import BaseRoute, Route
 from ...client.aio.client import AsyncClient
 from ...client.config import Config
 from ...client.errors import PermissionDenied, Unauthenticated
-from ..answers import answering
 from ..fields import Fields, body_of
 from ..notes import Notes
-from ..noting import Noting
-from ..visitor import Unknown, Visitor
+from ..recorder import Recorder
+from ..responses import json_handler
+from ..visitor import NotAuthenticated, Visitor
 
-MOST_SESSIONS: Final = 100
-MOST_LOGINS: Final = 4
+MAX_SESSIONS: Final = 100
+MAX_LOGINS: Final = 4
 """How many passwords are tried at the same time: others wait, and so does who guesses them."""
 IDLE_SECONDS: Final = 12 * 3600.0
 """After so long without a page somebody has to log in again."""
@@ -63,12 +63,12 @@ class Sessions:
         self._models = models
         self._cookie = f"pinwheel-{port}"  # all ports of a host share their cookies
         self._is_shared = is_shared
-        self._logins = asyncio.Semaphore(MOST_LOGINS)
+        self._logins = asyncio.Semaphore(MAX_LOGINS)
         self._visitors: dict[str, Visitor] = {}
         """By the cookie of their browser."""
         self.own = self._visitor(config)
         """The one who has started the console. Nobody else gets their client."""
-        self.noting = Noting()
+        self.recorder = Recorder()
 
     def routes(self) -> list[BaseRoute]:
         return [
@@ -83,8 +83,8 @@ class Sessions:
             await self._end(name)
             name = ""
         if not name:
-            raise Unknown("login" if self._is_shared else "enter")
-        self.noting.offer(self._visitors[name].sources)  # the console's own may have no user
+            raise NotAuthenticated("login" if self._is_shared else "enter")
+        self.recorder.offer(self._visitors[name].sources)  # the console's own may have no user
         return self._visitors[name]
 
     def author(self, request: Request, visitor: Visitor) -> str | None:
@@ -100,7 +100,7 @@ class Sessions:
 
     async def close(self) -> None:
         """End all sessions, and their clients."""
-        self.noting.stop()
+        self.recorder.stop()
         for name in list(self._visitors):
             await self._end(name)
         await self.own.close()
@@ -113,7 +113,7 @@ class Sessions:
             return PlainTextResponse(text, 403)
         return await self._begin(HTMLResponse(ENTERED), self.own)
 
-    @answering
+    @json_handler
     async def _log_in(self, request: Request) -> Response:
         """Give a person a client of their own, if etcd knows them."""
         if not self._is_shared:
@@ -127,7 +127,7 @@ class Sessions:
     async def _known(self, user: str, password: str) -> Visitor:
         """Return somebody whom etcd knows. Raises Unknown, Unauthenticated and other CallErrors."""
         if not user or not password or not await asks_for_users(self._config):
-            raise Unknown("login")
+            raise NotAuthenticated("login")
         visitor = self._visitor(as_user(self._config, user, password))
         try:
             with suppress(PermissionDenied):  # of this key; but the password is right
@@ -137,7 +137,7 @@ class Sessions:
             raise
         return visitor
 
-    @answering
+    @json_handler
     async def _log_out(self, request: Request) -> Response:
         await self.visitor(request)
         await self._end(self._name(request))
@@ -157,7 +157,7 @@ class Sessions:
 
     async def _begin(self, answer: Response, visitor: Visitor) -> Response:
         """Begin a session, and end the one that was used longest ago if there are too many."""
-        while len(self._visitors) >= MOST_SESSIONS:
+        while len(self._visitors) >= MAX_SESSIONS:
             await self._end(min(self._visitors, key=lambda name: self._visitors[name].used_at))
         name = secrets.token_urlsafe(32)
         self._visitors[name] = visitor

@@ -10,7 +10,6 @@ from time import time
 from typing import Final
 
 from ..key_range import ALL_KEYS
-from ..look import Look
 from ..names import folder_name, name_of
 from ..notes import Notes
 from ..screen import Screen, View
@@ -18,13 +17,14 @@ from ..sentences import Sentence, at, say
 from ..sources.bursts import Burst, What
 from ..sources.recent import STRETCH_REVISIONS, Before, Recent
 from ..timeline import Lane, Mark, Timeline
+from ..view_context import ViewContext
 
-MOST_LINES: Final = 200
-MOST_RANGES: Final = 20
+MAX_LINES: Final = 200
+MAX_RANGES: Final = 20
 """Of how many ranges, with rights of their own, the changes are followed."""
-MOST_MARKS: Final = 300
-MOST_STEADY: Final = 8
-MOST_LANES: Final = 5
+MAX_MARKS: Final = 300
+MAX_STEADY: Final = 8
+MAX_LANES: Final = 5
 """The line of time has room for so many names."""
 HOUR_SECONDS: Final = 3600.0
 FIRST_CHANGE: Final = 2
@@ -71,25 +71,28 @@ class Line:
         return self.folder[: self.folder.find("/", 1) + 1]
 
 
-async def view(look: Look, thing: str) -> View:
+async def view(context: ViewContext, thing: str) -> View:
     """Show the latest changes until the moment that is looked at."""
-    present, followed = await look.present(), await _followed(look)
+    present, followed = await context.present(), await _followed(context)
     bursts = [each.bursts() for each in followed]
-    lines = lines_of(chain.from_iterable(bursts), look.options.get("in", ""), look.revision)
+    lines = lines_of(chain.from_iterable(bursts), context.options.get("in", ""), context.revision)
     steady = sorted(chain.from_iterable(each.steady() for each in bursts), key=lambda s: s.name)
-    since, until = max(each.versions.since for each in followed), look.revision or present.revision
-    seconds = look.seconds if look.revision else time()
-    span = known_span(look.notes, since, seconds)
+    since, until = (
+        max(each.versions.since for each in followed),
+        context.revision or present.revision,
+    )
+    seconds = context.seconds if context.revision else time()
+    span = known_span(context.notes, since, seconds)
     lately = len(lines)
     if seconds is not None and span is not None:
         lately = sum(1 for line in lines if (line.seconds or 0.0) >= seconds - span)
     return {
         "title": [
-            _headline(lately, span, since, until, look.revision),
+            _headline(lately, span, since, until, context.revision),
             *([say("changes.without")] if steady else []),
         ],
-        "scope": [look.options.get("in", ""), look.revision],
-        "lines": lines[:MOST_LINES],
+        "scope": [context.options.get("in", ""), context.revision],
+        "lines": lines[:MAX_LINES],
         "lately": lately,
         "count": len(lines),
         "since": say("changes.looked", at(since))
@@ -97,15 +100,15 @@ async def view(look: Look, thing: str) -> View:
         else [],
         "steady": [
             {"name": _name(each.name), "rate": float(f"{each.a_minute:.1g}")}
-            for each in steady[:MOST_STEADY]
+            for each in steady[:MAX_STEADY]
         ],
         "timeline": _timeline(lines, [each.progress for each in followed]),
     }
 
 
-async def timeline_of_changes(look: Look) -> Timeline:
+async def timeline_of_changes(context: ViewContext) -> Timeline:
     """Return the line of time of this screen, for another one."""
-    followed = await _followed(look)
+    followed = await _followed(context)
     lines = lines_of(chain.from_iterable(each.bursts() for each in followed))
     return _timeline(lines, [each.progress for each in followed])
 
@@ -119,15 +122,15 @@ def _headline(count: int, span: float | None, since: int, until: int, revision: 
     return say("changes.lately", count, round(span), revision)
 
 
-async def _followed(look: Look) -> Sequence[Recent]:
+async def _followed(context: ViewContext) -> Sequence[Recent]:
     """Return the latest changes, or those before a moment that is further back than they are."""
-    present = await look.present()
-    ranges = present.readable[:MOST_RANGES]
-    latest = [await look.use(Recent, each) for each in ranges]
-    if not look.revision or all(look.revision > each.versions.since for each in latest):
+    present = await context.present()
+    ranges = present.readable[:MAX_RANGES]
+    latest = [await context.use(Recent, each) for each in ranges]
+    if not context.revision or all(context.revision > each.versions.since for each in latest):
         return latest
-    stretch = look.revision // STRETCH_REVISIONS
-    return [await look.use(Before, each, stretch) for each in ranges]
+    stretch = context.revision // STRETCH_REVISIONS
+    return [await context.use(Before, each, stretch) for each in ranges]
 
 
 def lines_of(bursts: Iterable[Burst], wanted: str = "", revision: int = 0) -> list[Line]:
@@ -160,14 +163,14 @@ def known_span(notes: Notes, since: int, seconds: float | None) -> float | None:
 def _timeline(lines: Sequence[Line], progress: Iterable[float | None]) -> Timeline:
     """Return a lane for each of the outermost folders that change most."""
     tops = Counter(line.top for line in lines if line.top)
-    names = sorted(name for name, _ in tops.most_common(MOST_LANES))
+    names = sorted(name for name, _ in tops.most_common(MAX_LANES))
     return Timeline(
         lanes=[
             Lane(name, dots=[line.revision for line in lines if line.top == name]) for name in names
         ],
         marks=[
             Mark(line.revision, say("changes.mark", line.folder + line.name, *line.happened))
-            for line in lines[:MOST_MARKS]
+            for line in lines[:MAX_MARKS]
         ],
         progress=max((each for each in progress if each is not None), default=None),
     )

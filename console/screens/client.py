@@ -9,16 +9,15 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from ...client.channel.endpoint_view import EndpointView
-from ..look import Look
 from ..screen import Screen, View
 from ..sentences import Sentence, Value, say, when
 from ..sources.endpoints import Endpoints, Since, State, state_of
-from ..timeline import Lane, Segment, Timeline
-from ..timeline import Look as Colour
+from ..timeline import Lane, Segment, Timeline, Tone
+from ..view_context import ViewContext
 
 BALANCERS: Final = frozenset({"health_aware", "pinned_multi", "pinned_single", "round_robin"})
 GET_CALLS: Final = frozenset({"pinned", "serves"})
-COLOURS: Final[Mapping[State, Colour]] = {
+COLOURS: Final[Mapping[State, Tone]] = {
     "pinned": "live",
     "serves": "live",
     "ejected": "warn",
@@ -37,16 +36,16 @@ REASONS: Final = (
 """What the balancers say, and the page's sentence for it."""
 
 
-async def view(look: Look, thing: str) -> View:
+async def view(context: ViewContext, thing: str) -> View:
     """Show the endpoints as they are now: a client keeps no history."""
-    await look.present_if_known()  # the client's first call connects it
-    endpoints = await look.use(Endpoints)
-    balancer = look.etcd.balancer
+    await context.present_if_known()  # the client's first call connects it
+    endpoints = await context.use(Endpoints)
+    balancer = context.etcd.balancer
     known = balancer if balancer in BALANCERS else "other"
     return {
         "title": [
             headline(map(state_of, endpoints.views.values())),
-            say("client.given" if look.etcd.is_given else "client.own"),
+            say("client.given" if context.etcd.is_given else "client.own"),
         ],
         "balancer": say(f"client.{known}", balancer),
         "endpoints": [_row(each) for each in endpoints.views.values()],

@@ -7,27 +7,27 @@ from typing import Final
 
 from ...client.errors import EtcdError
 from ...client.operations.members import Member
-from ..look import SHORT_SECONDS, Look
 from ..screen import Screen, View
 from ..sources.members import Members
 from ..sources.search import Search
 from ..sources.titles import Titles
+from ..view_context import SHORT_SECONDS, ViewContext
 
-MOST_OF_A_KIND: Final = 20
+MAX_OF_A_KIND: Final = 20
 PATIENCE_SECONDS: Final = 0.3
 """Most searches are done by then, and so answered at once."""
 
 
-async def view(look: Look, thing: str) -> View:
+async def view(context: ViewContext, thing: str) -> View:
     """Show what was found so far of a text, and how much was looked through."""
     text = thing.strip()
     if not text:
         return {"found": [], "looked": 0, "count": 0, "done": True, "full": False}
-    present = await look.present()
+    present = await context.present()
     readable = tuple(present.readable)
-    names = await look.use(Titles, readable, look.revision)
-    members = [each.name for each in await _members(look) if each.name]
-    search = await look.use(Search, text, readable, look.revision)
+    names = await context.use(Titles, readable, context.revision)
+    members = [each.name for each in await _members(context) if each.name]
+    search = await context.use(Search, text, readable, context.revision)
     await search.results(PATIENCE_SECONDS)
     found = named(text, {**names.names, "overview": members})
     return {
@@ -39,10 +39,10 @@ async def view(look: Look, thing: str) -> View:
     }
 
 
-async def _members(look: Look) -> Sequence[Member]:
+async def _members(context: ViewContext) -> Sequence[Member]:
     """Return the members, unless that takes long."""
     try:
-        return (await look.use(Members, patience_seconds=SHORT_SECONDS)).members
+        return (await context.use(Members, timeout_seconds=SHORT_SECONDS)).members
     except (EtcdError, TimeoutError):
         return ()
 
@@ -60,7 +60,7 @@ def named(text: str, names: Mapping[str, Iterable[str]]) -> list[View]:
     shown: list[View] = []
     for _, _, name, screen in sorted(found):
         counts[screen] += 1
-        if counts[screen] <= MOST_OF_A_KIND:
+        if counts[screen] <= MAX_OF_A_KIND:
             shown.append({"screen": screen, "thing": name})
     return shown
 

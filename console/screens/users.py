@@ -10,16 +10,16 @@ from typing import Final, Literal, TypeAlias
 from ...client.keys import FROM_KEY
 from ...client.operations.auth import Permission
 from ..key_range import ALL_KEYS, KeyRange, merged
-from ..look import Look
 from ..names import BadName, folder_name, key_of, name_of
 from ..screen import Screen, View
 from ..sentences import Sentence, say
 from ..sources.present import range_of
 from ..sources.users import Rights, Users
 from ..timeline import Timeline
+from ..view_context import ViewContext
 
-MOST_LISTED: Final = 200
-MOST_RANGES: Final = 20
+MAX_LISTED: Final = 200
+MAX_RANGES: Final = 20
 ROOT: Final = "root"
 """The role that may do everything."""
 
@@ -76,23 +76,23 @@ def share(keys: KeyRange, ranges: Iterable[KeyRange]) -> Share:
     return "all" if parts == [keys] else "part"
 
 
-async def view(look: Look, thing: str) -> View:
+async def view(context: ViewContext, thing: str) -> View:
     """Show users and roles, and who may do something with a key."""
-    rights = (await look.use(Users)).rights
-    wanted = look.options.get("key", "")
+    rights = (await context.use(Users)).rights
+    wanted = context.options.get("key", "")
     return {
-        "title": _title(rights, look.etcd.username or ""),
+        "title": _title(rights, context.etcd.username or ""),
         "enabled": rights.is_enabled,
         "answer": _answer(wanted, rights) if wanted else None,
         "users": [
             {"name": name, "roles": roles}
-            for name, roles in list(rights.users.items())[:MOST_LISTED]
+            for name, roles in list(rights.users.items())[:MAX_LISTED]
         ],
         "roles": [
             {"name": name, "may": _may(name, permissions), "count": len(permissions)}
-            for name, permissions in list(rights.roles.items())[:MOST_LISTED]
+            for name, permissions in list(rights.roles.items())[:MAX_LISTED]
         ],
-        "cut": rights.is_cut or max(len(rights.users), len(rights.roles)) > MOST_LISTED,
+        "cut": rights.is_cut or max(len(rights.users), len(rights.roles)) > MAX_LISTED,
         "timeline": Timeline(empty=say("users.no-history")),
     }
 
@@ -120,14 +120,14 @@ def _answer(wanted: str, rights: Rights) -> View:
     if rights.is_enabled and rights.is_own:
         name = "users.you-may" if access else "users.you-may-not"
     lead = say(name, readers, writers, len(access))
-    return {"lead": lead, "access": access[:MOST_LISTED], "count": len(access)}
+    return {"lead": lead, "access": access[:MAX_LISTED], "count": len(access)}
 
 
 def _may(role: str, permissions: Sequence[Permission]) -> list[View]:
     """Return the keys that a role is for, as people write them."""
     if role == ROOT:
         return [{"kind": "all", "name": "", "end": "", "read": True, "write": True}]
-    return [_described(each) for each in permissions[:MOST_RANGES]]
+    return [_described(each) for each in permissions[:MAX_RANGES]]
 
 
 def _described(permission: Permission) -> View:

@@ -19,12 +19,12 @@ from ..reading import pages
 from .source import Source, together
 
 ALL_SETTINGS: Final = KeyRange.prefix(f"{ROOT}/".encode())
-MOST_LAYERS: Final = 1_000
+MAX_LAYERS: Final = 1_000
 """How many applications and environments are looked for."""
 
 
 @dataclass(frozen=True, slots=True)
-class InForce:
+class Active:
     """Which releases are in force, as far as that can be read."""
 
     pointer: Pointer = field(default_factory=Pointer)
@@ -36,7 +36,7 @@ class SettingsKeys:
     """What the keys under ``settings/`` say, apart from the releases themselves. No I/O."""
 
     def __init__(self) -> None:
-        self.layers: dict[Layer, InForce] = {}
+        self.layers: dict[Layer, Active] = {}
         self.reports: dict[bytes, SettingsUser] = {}
         """What each running instance has said last, by its key."""
 
@@ -45,7 +45,7 @@ class SettingsKeys:
         layer = layer_of(kv.key)
         if layer is None:
             return
-        self.layers.setdefault(layer, InForce())
+        self.layers.setdefault(layer, Active())
         if kv.key == layer.pointer.encode():
             self.layers[layer] = _in_force(kv.value)
         elif kv.key.startswith(layer.instances.encode()):
@@ -57,7 +57,7 @@ class SettingsKeys:
         self.reports.pop(key, None)
         layer = layer_of(key)
         if layer is not None and key == layer.pointer.encode():
-            self.layers[layer] = InForce()
+            self.layers[layer] = Active()
 
     def users(self) -> Mapping[Layer, Sequence[SettingsUser]]:
         """Return the running instances that use the settings of each application.
@@ -95,11 +95,11 @@ def _layer_named(name: str) -> Layer | None:
     return Layer(app, env) if slash else None
 
 
-def _in_force(value: bytes) -> InForce:
+def _in_force(value: bytes) -> Active:
     try:
-        return InForce(Pointer.from_json(value))
+        return Active(Pointer.from_json(value))
     except SettingsError as error:
-        return InForce(trouble=str(error))
+        return Active(trouble=str(error))
 
 
 async def read_settings_keys(
@@ -112,7 +112,7 @@ async def read_settings_keys(
     found = SettingsKeys()
     for part in parts:
         position, looks = part.start, 0
-        while position < part.end and looks < MOST_LAYERS:
+        while position < part.end and looks < MAX_LAYERS:
             looks += 1
             page = await etcd.range(position, part.end, limit=1, keys_only=True, revision=revision)
             revision = revision or page.revision
@@ -129,7 +129,7 @@ async def _read_layer(
     layer = layer_of(key)
     if layer is None:
         return _after_foreign(key)
-    found.layers.setdefault(layer, InForce())
+    found.layers.setdefault(layer, Active())
     before_releases = KeyRange(layer.prefix.encode(), layer.releases.encode()).part(part)
     if before_releases is not None:
         async for page in pages(etcd, before_releases, revision=revision):
@@ -177,7 +177,7 @@ class Applications(Source):
         """Forget applications that have nothing left."""
         for layer in layers:
             prefix = layer.prefix.encode()
-            if self.keys.layers.get(layer) == InForce() and not await self.etcd.count(
+            if self.keys.layers.get(layer) == Active() and not await self.etcd.count(
                 prefix, prefix_end(prefix)
             ):
                 del self.keys.layers[layer]

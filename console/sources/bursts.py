@@ -18,8 +18,8 @@ GAP_SECONDS: Final = 2.0
 """Changes so close to each other belong together."""
 GAP_REVISIONS: Final = 100
 """The same, where nobody knows the times."""
-MOST_BURSTS: Final = 1_000
-MOST_KEYS: Final = 1_000
+MAX_BURSTS: Final = 1_000
+MAX_KEYS: Final = 1_000
 """Of how many keys a burst knows the names."""
 
 STEADY_SECONDS: Final = 60.0
@@ -74,7 +74,7 @@ class Burst:
     def add(self, key: bytes, point: Point, count: int = 1) -> None:
         self.start, self.end = _first(self.start, point), _last(self.end, point)
         self.count += count
-        if key in self.latest or len(self.latest) < MOST_KEYS:
+        if key in self.latest or len(self.latest) < MAX_KEYS:
             self.counts[key] += count
             self.latest[key] = _last(point, self.latest.get(key, point))
 
@@ -186,7 +186,7 @@ class Bursts:
         for place, bursts in list(self._bursts.items()):
             if bursts and is_steady(bursts, now):
                 self._set_aside(place, bursts)
-        for burst in list(self)[MOST_BURSTS:]:
+        for burst in list(self)[MAX_BURSTS:]:
             self._remove(burst)
         self._bursts = {place: bursts for place, bursts in self._bursts.items() if bursts}
 

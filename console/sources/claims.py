@@ -14,8 +14,8 @@ from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
-from .past import Past
-from .queues import MOST_NAMED, Claim, by_lock, claim_of, in_rank, is_claim, lease_in
+from .past import HistorySource
+from .queues import MAX_NAMED, Claim, by_lock, claim_of, in_rank, is_claim, lease_in
 from .source import together
 from .versions import Versions
 
@@ -29,12 +29,12 @@ KEPT_OF_LOCK: Final = 100
 """How many former claims of a lock are kept, at least."""
 KEPT_CLAIMS: Final = 5_000
 """How many former claims of all locks are kept, at least."""
-MOST_UNSURE: Final = 50
+MAX_UNSURE: Final = 50
 """Keys may be named like claims, and have no lease. So many of them, the latest, are read."""
 CALLS_AT_ONCE: Final = 20
 
 
-class Claims(Past):
+class Claims(HistorySource):
     """The claims of all locks. Any key may be one, so the names of all are looked through.
 
     That is done again when something has changed, but the longer it takes, the less often. The
@@ -107,7 +107,7 @@ class Claims(Past):
             self.count = max(self.count, self.looked_through)
             if not self.has_looked:
                 self.changed()
-        newest = sorted(unsure, key=lambda key: unsure[key].create_revision)[-MOST_UNSURE:]
+        newest = sorted(unsure, key=lambda key: unsure[key].create_revision)[-MAX_UNSURE:]
         foremost = _foremost(found)
         self._whole = await self._read([*foremost, *newest], found | unsure)
         for key in foremost:
@@ -159,7 +159,7 @@ class Claims(Past):
 def _foremost(found: Mapping[bytes, KeyValue]) -> Sequence[bytes]:
     """Return the keys of the claims that people see."""
     claims = filter(None, map(claim_of, found.values()))
-    return [each.key for queue in in_rank(by_lock(claims)) for each in queue[:MOST_NAMED]]
+    return [each.key for queue in in_rank(by_lock(claims)) for each in queue[:MAX_NAMED]]
 
 
 class FormerClaims:

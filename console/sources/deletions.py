@@ -8,12 +8,12 @@ from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
-from .past import Past, earlier_changes
+from .past import HistorySource, earlier_changes
 from .source import Source
 from .versions import Version
 
 
-class Deletions(Past):
+class Deletions(HistorySource):
     """The deletions of keys, as far back as the history goes.
 
     Keys with a lease are left out: they vanish by themselves, and whoever needs them writes them

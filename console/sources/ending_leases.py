@@ -14,7 +14,7 @@ from ..notes import Notes
 from ..reader import Reader
 from .source import Source
 
-MOST_LEASES: Final = 24
+MAX_LEASES: Final = 24
 """How many are asked for each time: etcd needs a call for each."""
 INTERVAL_SECONDS: Final = 3.0
 PATIENCE_SECONDS: Final = 2.0
@@ -73,7 +73,7 @@ class EndingLeases(Source):
             ids = [each for each in self.ids if each not in self._renewed]
             known = {each.id: each for each in self.leases}
             ending = [each.id for each in self.leases if each.is_ending]
-            wanted = list(dict.fromkeys([*ending[: MOST_LEASES // 2], *ids]))[:MOST_LEASES]
+            wanted = list(dict.fromkeys([*ending[: MAX_LEASES // 2], *ids]))[:MAX_LEASES]
             found = await asyncio.gather(*(self._ask(each, known.get(each)) for each in wanted))
             self.leases = sorted(filter(None, found), key=_order)
             self.changed()

@@ -17,7 +17,7 @@ from .source import Source
 INTERVAL_SECONDS: Final = 1.0
 FIRST_SECONDS: Final = 0.05
 """How often to look while the client has not made its first call."""
-MOST_STATES: Final = 100
+MAX_STATES: Final = 100
 
 State: TypeAlias = Literal["pinned", "serves", "reserve", "ejected", "connecting", "failing"]
 
@@ -65,6 +65,6 @@ class Endpoints(Source):
             await asyncio.sleep(INTERVAL_SECONDS if views else FIRST_SECONDS)
 
     def _note(self, url: str, state: State, reason: str) -> None:
-        states = self.states.setdefault(url, deque(maxlen=MOST_STATES))
+        states = self.states.setdefault(url, deque(maxlen=MAX_STATES))
         if not states or states[-1].state != state:
             states.append(Since(time.time(), state, reason))

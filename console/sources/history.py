@@ -9,17 +9,17 @@ from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
 from ..reading import pages
-from .past import Past
+from .past import HistorySource
 from .versions import Version, Versions
 
-MOST_KEYS: Final = 2_000
+MAX_KEYS: Final = 2_000
 """How many keys have a history together. Of larger folders only that of single keys is read."""
-MOST_BYTES: Final = 64 << 20
+MAX_BYTES: Final = 64 << 20
 """How large their values may be together."""
 COUNT_SECONDS: Final = 5.0
 
 
-class History(Past):
+class History(HistorySource):
     """All versions of some keys, those that have not changed for long included."""
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange) -> None:
@@ -33,8 +33,8 @@ class History(Past):
         while True:
             self.versions = Versions()
             self.count = await self.etcd.count(self.keys.start, self.keys.end)
-            if self.count > MOST_KEYS:
-                await self._follow_count(until=MOST_KEYS)
+            if self.count > MAX_KEYS:
+                await self._follow_count(until=MAX_KEYS)
             elif revision := await self._read_present():
                 self.is_too_large = False
                 return await self.follow_from(revision)
@@ -49,7 +49,7 @@ class History(Past):
             for kv in page:
                 size += len(kv.value)
                 self.versions.add(kv.key, Version.of(kv))
-            if size > MOST_BYTES and page.more:
+            if size > MAX_BYTES and page.more:
                 return 0
         return revision
 

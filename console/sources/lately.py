@@ -10,17 +10,17 @@ from ...client.recipes.discovery.layouts import OwnLayout
 from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from .deletions import Deletions
-from .past import Past
+from .past import HistorySource
 
-MOST_REVISIONS: Final = 100_000
+MAX_REVISIONS: Final = 100_000
 SERVICES: Final = KeyRange.prefix(f"{OwnLayout().root}/".encode())
 
 
-class Releases(Past):
+class Releases(HistorySource):
     """The pointers to releases of settings, each time that they have moved."""
 
     filters = (WatchFilter.NODELETE,)
-    most_revisions = MOST_REVISIONS
+    most_revisions = MAX_REVISIONS
 
     def take(self, events: Iterable[WatchEvent]) -> None:
         super().take(event for event in events if layer_of(event.key) is not None)
@@ -35,14 +35,14 @@ def layer_of(key: bytes) -> Layer | None:
     return layer if layer.pointer.encode() == key else None
 
 
-class Departures(Past):
+class Departures(HistorySource):
     """The instances of services that have gone."""
 
     filters = (WatchFilter.NOPUT,)
-    most_revisions = MOST_REVISIONS
+    most_revisions = MAX_REVISIONS
 
 
 class LatestDeletions(Deletions):
     """Those of all keys: for these etcd takes a second for each ten thousand revisions."""
 
-    most_revisions = MOST_REVISIONS
+    most_revisions = MAX_REVISIONS

@@ -92,7 +92,7 @@ async def _until_caught_up(watch: AsyncWatch, *, is_exact: bool) -> AsyncIterato
                 await watch.request_progress()
 
 
-class Past(Source):
+class HistorySource(Source):
     """Follows the changes of some keys, and reads the earlier ones in parts, the latest first.
 
     So a history of a million revisions shows its end at once. It is never read whole: reading ends

@@ -27,11 +27,11 @@ _NO_LOCKS: Final = re.compile(
 )
 _REGISTRATION: Final = b'{"Op":'
 """What the value of an instance begins with, whatever its service's keys begin with."""
-MOST_LOCKS: Final = 50
+MAX_LOCKS: Final = 50
 """How many locks are shown."""
-MOST_NAMED: Final = 4
+MAX_NAMED: Final = 4
 """How many of those who hold a lock, or wait for it, are named."""
-MOST_LETTERS: Final = 80
+MAX_LETTERS: Final = 80
 _ONCE: Final = ".once/turn"
 """What the name of work ends with that is done once in a period."""
 
@@ -54,7 +54,7 @@ class Claim:
     @property
     def who(self) -> str:
         """What to call it: what it says, or else its lease. etcdctl's locks say nothing."""
-        return short(self.value, MOST_LETTERS) if self.value else f"{self.lease:x}"
+        return short(self.value, MAX_LETTERS) if self.value else f"{self.lease:x}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +108,7 @@ def by_lock(claims: Iterable[Claim]) -> Mapping[str, list[Claim]]:
 
 def in_rank(queues: Mapping[str, Sequence[Claim]]) -> Sequence[Sequence[Claim]]:
     """Return the queues that people want to see most: the longest ones, then the oldest."""
-    return sorted(queues.values(), key=lambda queue: (-len(queue), queue[0].joined))[:MOST_LOCKS]
+    return sorted(queues.values(), key=lambda queue: (-len(queue), queue[0].joined))[:MAX_LOCKS]
 
 
 def turns(claims: Iterable[Claim]) -> list[Turn]:

@@ -11,12 +11,12 @@ from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
 from .bursts import Bursts, Point, What
-from .past import Past
+from .past import HistorySource
 
 STRETCH_REVISIONS: Final = 1_000
 
 
-class Recent(Past):
+class Recent(HistorySource):
     """The latest changes, without their values, and those to come."""
 
     needs_previous = False

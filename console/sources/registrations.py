@@ -13,17 +13,17 @@ from ..notes import Notes
 from ..reader import Reader
 from ..reading import pages
 from .lives import Registry
-from .past import Past
+from .past import HistorySource
 from .source import Source
 
 OWN: Final = "own"
 OTHERS: Final = ("kratos", "skydns", "traefik")
 """go-zero's keys begin with nothing in particular, so nobody can look for them."""
-MOST_REGISTRATIONS: Final = 30_000
+MAX_REGISTRATIONS: Final = 30_000
 LOOK_SECONDS: Final = 10.0
 
 
-class Registrations(Past):
+class Registrations(HistorySource):
     """All registrations in one format, and their history."""
 
     def __init__(self, etcd: Reader, notes: Notes, format_name: str, keys: KeyRange) -> None:
@@ -36,11 +36,11 @@ class Registrations(Past):
 
     async def follow(self) -> None:
         registry, revision = Registry(self._format_name), 0
-        async for page in pages(self.etcd, self.keys, limit=MOST_REGISTRATIONS):
+        async for page in pages(self.etcd, self.keys, limit=MAX_REGISTRATIONS):
             revision = revision or page.revision
             for kv in page:
                 registry.add_kv(kv)
-            self.is_cut = registry.count >= MOST_REGISTRATIONS and page.more
+            self.is_cut = registry.count >= MAX_REGISTRATIONS and page.more
             await asyncio.sleep(0)  # others have to be served, too
         self.versions = self.registry = registry
         await self.follow_from(revision)

@@ -16,8 +16,8 @@ from ..notes import Notes
 from ..reader import Reader
 from .source import Source, together
 
-MOST_LISTED: Final = 200
-MOST_BYTES: Final = 64 << 20
+MAX_LISTED: Final = 200
+MAX_BYTES: Final = 64 << 20
 """How much is read to list them: their values are in the way."""
 FIRST_BYTES: Final = 8 << 20
 """After so much pages are told what there is so far."""
@@ -108,8 +108,8 @@ class Releases(Source):
     async def _read_earlier(self, last: int) -> None:
         """Read the releases in parts, the latest first, until there are enough."""
         size = read = 0
-        while last > 0 and len(self._listed) < MOST_LISTED and read < MOST_BYTES:
-            count = max(1, min(PART_BYTES // size, MOST_LISTED)) if size else FIRST_COUNT
+        while last > 0 and len(self._listed) < MAX_LISTED and read < MAX_BYTES:
+            count = max(1, min(PART_BYTES // size, MAX_LISTED)) if size else FIRST_COUNT
             first = max(1, last - count + 1)
             end = self._layer.release(last).encode() + b"\0"
             page = await self.etcd.range(self._layer.release(first).encode(), end)

@@ -17,7 +17,7 @@ from .source import Source
 
 PAGE_KEYS: Final = 5_000
 FIRST_KEYS: Final = 100
-MOST_FOUND: Final = 200
+MAX_FOUND: Final = 200
 UNSEEN_SECONDS: Final = 1.5
 """A search that nobody has looked at for so long waits until somebody does again."""
 FRESH_SECONDS: Final = 5.0
@@ -47,12 +47,12 @@ class Search(Source):
     @property
     def found(self) -> Sequence[str]:
         """The keys, and the folders that have the text in their own names."""
-        return list(self._found)[:MOST_FOUND]
+        return list(self._found)[:MAX_FOUND]
 
     @property
     def is_full(self) -> bool:
         """Whether it has ended because there is so much."""
-        return len(self._found) >= MOST_FOUND
+        return len(self._found) >= MAX_FOUND
 
     async def results(self, within_seconds: float) -> None:
         """Wait until it is done, or for so long. It goes on only while somebody asks for them."""

@@ -52,10 +52,10 @@ class Source:
         self._has_answered = True
         self._tell()
 
-    async def known(self, patience_seconds: float) -> None:
+    async def known(self, timeout_seconds: float) -> None:
         """Wait until something is known. Raises why nothing is."""
         if not self.changes:
-            await self.next_change(patience_seconds)
+            await self.next_change(timeout_seconds)
         if not self._has_answered and not self.is_dropped:
             raise self.trouble or TimeoutError("etcd has not answered yet")
 
@@ -66,7 +66,7 @@ class Source:
         """Wait for the next change, or for so long."""
         await any_change([self], within_seconds)
 
-    async def keep_following(self) -> None:
+    async def run_forever(self) -> None:
         """Follow it for as long as it takes."""
         while True:
             try:
@@ -106,7 +106,7 @@ async def any_change(sources: Collection[Source], within_seconds: float) -> None
             source.waiting.discard(news)
 
 
-class Sources:
+class SourceCache:
     """All that the pages of one person follow."""
 
     def __init__(self, etcd: Reader, notes: Notes) -> None:
@@ -122,7 +122,7 @@ class Sources:
         if name not in self._sources:
             source = kind(self.etcd, self.notes, *about)
             source.drop_keys = self._drop_keys
-            self._sources[name] = source, _begin(source.keep_following())
+            self._sources[name] = source, _begin(source.run_forever())
         self._used_at[name] = monotonic()
         if self._sweeping is None:
             self._sweep_later()

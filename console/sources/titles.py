@@ -15,7 +15,7 @@ from ..reader import Reader
 from .source import Source
 
 INTERVAL_SECONDS: Final = 10.0
-MOST_NAMES: Final = 300
+MAX_NAMES: Final = 300
 """Each costs a short read."""
 
 
@@ -65,7 +65,7 @@ class Titles(Source):
         found: list[str] = []
         for part in self._parts(folder):
             position = part.start
-            while position in part and len(found) < MOST_NAMES:
+            while position in part and len(found) < MAX_NAMES:
                 page = await self.etcd.range(
                     position, part.end, limit=1, keys_only=True, revision=self._revision
                 )

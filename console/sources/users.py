@@ -14,7 +14,7 @@ from ..reader import Reader
 from .source import Source
 
 INTERVAL_SECONDS: Final = 5.0
-MOST_NAMES: Final = 500
+MAX_NAMES: Final = 500
 """Of so many users and roles each is asked for, one call each."""
 AT_ONCE: Final = 8
 
@@ -85,7 +85,7 @@ class Users(Source):
             is_own=is_own,
             users=await _each(users, self.etcd.roles_of),
             roles=await _each(roles, self.etcd.permissions_of),
-            is_cut=max(len(users), len(roles)) > MOST_NAMES,
+            is_cut=max(len(users), len(roles)) > MAX_NAMES,
         )
 
 
@@ -102,6 +102,6 @@ async def _each(names: Iterable[str], ask: Callable[[str], Awaitable[T]]) -> Map
             except Refused:
                 pass
 
-    wanted = sorted(names)[:MOST_NAMES]
+    wanted = sorted(names)[:MAX_NAMES]
     await asyncio.gather(*map(about, wanted))
     return {name: found[name] for name in wanted if name in found}

@@ -133,7 +133,7 @@ def _check_installed(*modules: str) -> None:
 def _serve_cluster(session: Session, options: Options) -> None:
     """Serve the console for the cluster that the connection flags select."""
     from ....console.access.sessions import asks_for_users
-    from ....console.api import Place
+    from ....console.api import ConsoleConfig
     from ....console.notes import Notes
     from ....console.notes_file import notes_folder
     from .server import Certificate, Server, listen
@@ -154,7 +154,7 @@ def _serve_cluster(session: Session, options: Options) -> None:
     hosts = options.allowed_host
     if options.listen and options.listen not in WILDCARD_ADDRESSES:
         hosts = (*hosts, f"[{options.listen}]" if ":" in options.listen else options.listen)
-    place = Place(options.name or "etcd", options.production, options.write, {})
+    place = ConsoleConfig(options.name or "etcd", options.production, options.write, {})
     listener = listen(options.listen or LOOPBACK, options.port)
     notes = Notes(notes_folder())
     server = Server(
@@ -172,7 +172,7 @@ def _serve_demo(out: Output, options: Options) -> None:
     """Start a local cluster with the sample shop, and serve the console for it."""
     from ....client.config import Config
     from ....client.endpoints import Endpoint
-    from ....console.api import Place
+    from ....console.api import ConsoleConfig
     from ....console.notes import Notes
     from ....server_stub.local.cluster import LocalCluster
     from .server import Server, listen
@@ -180,7 +180,7 @@ def _serve_demo(out: Output, options: Options) -> None:
     from .shop.models import MODELS
     from .shop.shop import Shop
 
-    place = Place(options.name or "shop", options.production, may_write=True, models=MODELS)
+    place = ConsoleConfig(options.name or "shop", options.production, may_write=True, models=MODELS)
     listener = listen(LOOPBACK, options.port)
     try:
         with (

@@ -16,7 +16,7 @@ import uvicorn
 from ....client.config import Config
 from ....console.access.gate import LOCAL_HOSTS
 from ....console.access.sessions import Sessions
-from ....console.api import Place
+from ....console.api import ConsoleConfig
 from ....console.notes import Notes
 from ....console.standalone import standalone
 from ....pem_files import Pem, PemError, load_key_pair
@@ -80,7 +80,7 @@ class Server(uvicorn.Server):
 
     def __init__(
         self,
-        place: Place,
+        place: ConsoleConfig,
         config: Config,
         notes: Notes,
         *,

@@ -11,7 +11,7 @@ import { Review, usePreview } from './settings/review.js';
 import { Settings, useRows } from './settings/rows.js';
 
 const MANY = 20;
-const MOST_LISTED = 200;
+const MAX_LISTED = 200;
 
 export function Screen({ view, ...tools }) {
   if (!view.apps.length)
@@ -36,13 +36,13 @@ function Applications({ apps, thing, at }) {
       html`<input type="search" class="narrow-down" placeholder=${filter} aria-label=${filter} value=${text}
       onInput=${(event) => setText(event.target.value)} />`
     }
-    <ul class="things" ref=${list}>${found.slice(0, MOST_LISTED).map(
+    <ul class="things" ref=${list}>${found.slice(0, MAX_LISTED).map(
       (each) => html`<li key=${each.thing}>
       <a href=${href('settings', each.thing, at)} aria-current=${each.thing === thing ? 'true' : undefined}>
         <b><${Plain} text=${each.app} />${each.env && html` <span>${t('settings.env', each.env)}</span>`}</b><small>${stateOf(each)}</small>
         <${Band} groups=${each.band.map(([release, count]) => ({ release, count, names: [] }))} thin /></a></li>`,
     )}</ul>
-    ${found.length > MOST_LISTED && html`<p class="quiet">${t('settings.listed', MOST_LISTED, found.length)}</p>`}</aside>`;
+    ${found.length > MAX_LISTED && html`<p class="quiet">${t('settings.listed', MAX_LISTED, found.length)}</p>`}</aside>`;
 }
 
 /** Say who could not use the release in force, and why. */

@@ -12,11 +12,11 @@ from ...guarded import Write, write
 from ...key_range import KeyRange
 from ...names import key_of, name_of
 from ...reading import each_at, names_in, pages
-from ...screen import CannotDo, Done, Writer
+from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...sources.deletions import Deleted
 from ...values import is_kubernetes, text_in, with_line_ends_of
-from .outcome import MOST_NAMES, Outcome, about, undo_of
+from .outcome import MAX_NAMES, Outcome, about, undo_of
 
 PART_KEYS: Final = 5_000
 PART_BYTES: Final = 64 << 20
@@ -25,19 +25,19 @@ READ_SECONDS: Final = 300.0
 """How long it may take to find what was deleted, a million revisions ago, too."""
 
 
-async def save(writer: Writer, fields: Fields) -> Done:
+async def save(writer: Writer, fields: Fields) -> ActionResult:
     """Write a new ``value`` of a key ``name``.
 
     ``known``: the revision that has made the value that the person has seen; 0: there was none.
     """
     name, known, text = fields.text("name"), fields.number("known"), fields.text("value")
     if not name or name.endswith("/"):
-        raise CannotDo(say("keys.needs-name"))
+        raise ActionRejected(say("keys.needs-name"))
     key = key_of(name)
     found = await writer.etcd.range(key)
     before = own(found[0]) if found else None
     if (before.mod_revision if before else 0) != known:
-        raise CannotDo(say("keys.changed-meanwhile" if known else "keys.exists", name))
+        raise ActionRejected(say("keys.changed-meanwhile" if known else "keys.exists", name))
     if before is not None:
         text = with_line_ends_of(text_in(before.value) or "", text)
     written = await write(writer.etcd, [Write(key, _encoded(text), known)])
@@ -45,18 +45,18 @@ async def save(writer: Writer, fields: Fields) -> Done:
     return Outcome.of(written, found.revision, fields).done("keys.did-save", name, undo)
 
 
-async def delete(writer: Writer, fields: Fields) -> Done:
+async def delete(writer: Writer, fields: Fields) -> ActionResult:
     """Delete a key ``name``, or a ``folder``, but nothing that has changed since ``known``.
 
     ``word``: what has to be typed in production. A large folder is deleted in parts.
     """
     if writer.word and fields.text("word", "") != writer.word:
-        raise CannotDo(say("keys.word", writer.word))
+        raise ActionRejected(say("keys.word", writer.word))
     known, folder = fields.number("known"), fields.text("folder", "")
     name = folder or fields.text("name")
     keys = KeyRange.prefix(key_of(folder)) if folder else KeyRange.one(key_of(name))
     seen, left, writes = 0, 0, []
-    async for page in pages(writer.look.etcd, _rest_of(keys, fields)):
+    async for page in pages(writer.context.etcd, _rest_of(keys, fields)):
         seen = seen or page.revision
         writes += [Write(own(kv).key, None, min(kv.mod_revision, known)) for kv in page]
         left = page.count - len(page)
@@ -78,13 +78,13 @@ def _rest_of(keys: KeyRange, fields: Fields) -> KeyRange:
     return KeyRange(max(key_of(fields.text("begin", "")), keys.start), keys.end)
 
 
-async def restore(writer: Writer, fields: Fields) -> Done:
+async def restore(writer: Writer, fields: Fields) -> ActionResult:
     """Make keys ``names`` what they were ``at`` a revision, unless they changed after ``known``.
 
     Those that did not exist are deleted.
     """
-    at, known, reader = fields.number("at"), fields.number("known"), writer.look.etcd
-    keys = [key_of(str(name)) for name in fields.list("names")[:MOST_NAMES]]
+    at, known, reader = fields.number("at"), fields.number("known"), writer.context.etcd
+    keys = [key_of(str(name)) for name in fields.list("names")[:MAX_NAMES]]
     seen = (await reader.range(keys[0], keys_only=True)).revision if keys else 0
     now = dict([each async for each in each_at(reader, dict.fromkeys(keys, 0))])
     writes = [
@@ -120,13 +120,13 @@ async def _if_alive(etcd: AsyncClient, lease_id: int) -> int:
     return lease_id
 
 
-async def bring_back(writer: Writer, fields: Fields) -> Done:
+async def bring_back(writer: Writer, fields: Fields) -> ActionResult:
     """Write again what a ``folder`` has lost, without what had a lease.
 
     Either what was deleted ``since`` a revision, as it was last; or what existed ``at`` one, as it
     was then. Much of it is brought back in parts.
     """
-    folder, reader = fields.text("folder"), writer.look.etcd
+    folder, reader = fields.text("folder"), writer.context.etcd
     whole = KeyRange.prefix(key_of(folder))
     keys = _rest_of(whole, fields)
     seen = (await reader.range(keys.start, keys.end, limit=1, keys_only=True)).revision
@@ -135,7 +135,7 @@ async def bring_back(writer: Writer, fields: Fields) -> Done:
         until = fields.number("seen", 0) or seen  # that of the first part, so that all share it
         if max(since - 1, until) > seen:  # the watch would wait for that revision
             raise InvalidArgument(f"since and seen must not be after the current revision, {seen}")
-        found = await writer.look.use(Deleted, whole, since, until, patience_seconds=READ_SECONDS)
+        found = await writer.context.use(Deleted, whole, since, until, timeout_seconds=READ_SECONDS)
         former = {key: revision for key, revision in found.last_seen.items() if key in keys}
     else:
         former = dict.fromkeys(await names_in(reader, keys, revision=at), at)
@@ -161,7 +161,7 @@ async def bring_back(writer: Writer, fields: Fields) -> Done:
 def own(kv: KeyValue) -> KeyValue:
     """Return a key that people may write. Raises CannotDo if it belongs to Kubernetes."""
     if is_kubernetes(kv.key, kv.value):
-        raise CannotDo(say("keys.kubernetes", name_of(kv.key)))
+        raise ActionRejected(say("keys.kubernetes", name_of(kv.key)))
     return kv
 
 

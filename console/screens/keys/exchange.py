@@ -24,27 +24,27 @@ from starlette.responses import Response, StreamingResponse
 from ...fields import Fields
 from ...guarded import Write, write
 from ...key_range import KeyRange
-from ...look import Look
 from ...names import key_of, name_of
 from ...reader import Reader
 from ...reading import each_at, pages
-from ...screen import CannotDo, Done, Writer
+from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...values import is_kubernetes, short, text_in
+from ...view_context import ViewContext
 from .actions import own
 from .outcome import Outcome, about, undo_of
 
-MOST_ROWS: Final = 200
+MAX_ROWS: Final = 200
 _NO_FILE_NAME: Final = re.compile(r"[^A-Za-z0-9._-]+")
 
 Text: TypeAlias = str | Mapping[str, str]
 
 
-async def export(look: Look, thing: str) -> Response:
+async def export(context: ViewContext, thing: str) -> Response:
     """Return a folder as a file, as of one revision, however large it is."""
     keys = KeyRange.prefix(key_of(thing))
-    first = await look.etcd.range(keys.start, keys.end, limit=1, revision=look.revision)
-    lines = _lines(look.etcd, keys, thing, look.revision or first.revision)
+    first = await context.etcd.range(keys.start, keys.end, limit=1, revision=context.revision)
+    lines = _lines(context.etcd, keys, thing, context.revision or first.revision)
     name = _NO_FILE_NAME.sub("-", thing).strip("-.") or "keys"
     headers = {"content-disposition": f'attachment; filename="{name}.json"'}
     return StreamingResponse(lines, headers=headers, media_type="application/json")
@@ -78,11 +78,11 @@ def keys_in(file: str) -> dict[bytes, bytes]:
         try:
             key, value = _meant(entry["key"]), _meant(entry["value"])
         except (ValueError, LookupError, TypeError):
-            raise CannotDo(say("keys.file-entry", number)) from None
+            raise ActionRejected(say("keys.file-entry", number)) from None
         if is_kubernetes(key, value):
-            raise CannotDo(say("keys.kubernetes", name_of(key)))
+            raise ActionRejected(say("keys.kubernetes", name_of(key)))
         if found.setdefault(key, value) != value:
-            raise CannotDo(say("keys.file-twice", name_of(key)))
+            raise ActionRejected(say("keys.file-twice", name_of(key)))
     return found
 
 
@@ -90,13 +90,13 @@ def _entries(file: str) -> list[Any]:
     try:
         entries = json.loads(b64decode(file))["keys"]
     except UnicodeDecodeError:
-        raise CannotDo(say("keys.file-encoding")) from None
+        raise ActionRejected(say("keys.file-encoding")) from None
     except json.JSONDecodeError as error:
-        raise CannotDo(say("keys.file-json", error.lineno, error.colno)) from None
+        raise ActionRejected(say("keys.file-json", error.lineno, error.colno)) from None
     except (ValueError, LookupError, TypeError, RecursionError):
         entries = None
     if not isinstance(entries, list):
-        raise CannotDo(say("keys.no-export"))
+        raise ActionRejected(say("keys.no-export"))
     return entries
 
 
@@ -106,24 +106,24 @@ def _meant(written: Any) -> bytes:
     return b64decode(written["base64"], validate=True)
 
 
-async def preview_import(look: Look, fields: Fields) -> Mapping[str, Any]:
+async def preview_import(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
     """Say what a ``file`` would change."""
     wanted = keys_in(fields.text("file"))
-    known = await _revision(look.etcd, wanted)
+    known = await _revision(context.etcd, wanted)
     counts: Counter[str] = Counter(new=0, changed=0, same=0)
     rows: list[tuple[str, str | None, str]] = []
-    async for key, now in each_at(look.etcd, dict.fromkeys(wanted, 0)):
+    async for key, now in each_at(context.etcd, dict.fromkeys(wanted, 0)):
         kind = "new" if now is None else "same" if now.value == wanted[key] else "changed"
         counts[kind] += 1
-        if kind != "same" and len(rows) < MOST_ROWS:
+        if kind != "same" and len(rows) < MAX_ROWS:
             rows.append((name_of(key), short(now.value) if now else None, short(wanted[key])))
     return {**counts, "rows": rows, "known": known}
 
 
-async def import_(writer: Writer, fields: Fields) -> Done:
+async def import_(writer: Writer, fields: Fields) -> ActionResult:
     """Write the keys of a ``file``, unless they have changed since the revision ``known``."""
     wanted, known = keys_in(fields.text("file")), fields.number("known")
-    reader = writer.look.etcd
+    reader = writer.context.etcd
     seen = await _revision(reader, wanted)
     writes = []
     async for key, now in each_at(reader, dict.fromkeys(wanted, 0)):
@@ -139,5 +139,5 @@ async def import_(writer: Writer, fields: Fields) -> Done:
 async def _revision(etcd: Reader, keys: Mapping[bytes, bytes]) -> int:
     """Return the present revision. Only some keys may be readable, so one of these is asked for."""
     if not keys:
-        raise CannotDo(say("keys.no-export"))
+        raise ActionRejected(say("keys.no-export"))
     return (await etcd.range(next(iter(keys)), keys_only=True)).revision

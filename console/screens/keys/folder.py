@@ -8,7 +8,6 @@ from itertools import islice
 from typing import Any, Final, TypeAlias
 
 from ...key_range import KeyRange
-from ...look import Look
 from ...names import folder_name, name_of
 from ...reading import PAGE_BYTES, pages
 from ...screen import View
@@ -19,14 +18,15 @@ from ...sources.names import Names
 from ...sources.versions import Versions
 from ...timeline import Lane, Mark, Timeline
 from ...values import short
+from ...view_context import ViewContext
 from .lanes import change, segments
 
-MOST_LISTED: Final = 200
+MAX_LISTED: Final = 200
 """How many keys are listed with their values; the tree has all of them."""
-MOST_NAMES: Final = 300_000
+MAX_NAMES: Final = 300_000
 """In larger folders nobody looks for what is missing."""
-MOST_LANES: Final = 36
-MOST_MARKS: Final = 300
+MAX_LANES: Final = 36
+MAX_MARKS: Final = 300
 WAVE_REVISIONS: Final = 1_000
 WAVE_SECONDS: Final = 60.0
 """Deletions so close to each other belong together: one command may take many transactions."""
@@ -34,49 +34,49 @@ WAVE_SECONDS: Final = 60.0
 TimeOf: TypeAlias = Callable[[int], float | None]
 
 
-async def folder_view(look: Look, folder: bytes) -> View:
+async def folder_view(context: ViewContext, folder: bytes) -> View:
     """Show the keys of a folder, and those that can be brought back."""
-    keys, present = KeyRange.prefix(folder), await look.present()
+    keys, present = KeyRange.prefix(folder), await context.present()
     readable = [each for each in present.readable if each.part(keys)] or [keys]
     told: dict[str, Any] = {"kind": "folder", "name": folder_name(folder), "may": []}
     if len(readable) > 1:
-        return told | await _parts_view(look, [each.part(keys) or keys for each in readable])
+        return told | await _parts_view(context, [each.part(keys) or keys for each in readable])
     part = readable[0].part(keys) or keys
-    history = await look.use(History, part)
+    history = await context.use(History, part)
     if part.is_within(present.writable):
         told["may"] = ["write"]
-    count, rows = await _listed(look, part, history)
+    count, rows = await _listed(context, part, history)
     told |= {"count": count, "keys": rows, "timeline": _timeline(history, folder)}
     told["lead"] = say("keys.large" if history.is_too_large else "keys.count", count)
-    if history.is_too_large and history.count > MOST_NAMES:
+    if history.is_too_large and history.count > MAX_NAMES:
         return told
-    deletions = await look.use(Deletions, part)
-    if look.moment.is_now:
-        gone = await _not_living(look, deletions.within(part), part, history)
-        return told | _lately_deleted(gone, history.versions, count, look.notes.time_of)
-    gone = await _not_living(look, deletions.after(look.revision, part), part, history)
-    return told | _deleted_since(gone, look.revision, count)
+    deletions = await context.use(Deletions, part)
+    if context.moment.is_now:
+        gone = await _not_living(context, deletions.within(part), part, history)
+        return told | _lately_deleted(gone, history.versions, count, context.notes.time_of)
+    gone = await _not_living(context, deletions.after(context.revision, part), part, history)
+    return told | _deleted_since(gone, context.revision, count)
 
 
-async def _parts_view(look: Look, parts: Sequence[KeyRange]) -> dict[str, Any]:
+async def _parts_view(context: ViewContext, parts: Sequence[KeyRange]) -> dict[str, Any]:
     """Show a folder of which its user may read only some parts."""
     count = 0
     for each in parts:
-        count += await look.etcd.count(each.start, each.end, revision=look.revision)
+        count += await context.etcd.count(each.start, each.end, revision=context.revision)
     timeline = Timeline(empty=say("keys.choose-one"))
     return {"count": count, "keys": [], "lead": say("keys.in-parts", count), "timeline": timeline}
 
 
 async def _listed(
-    look: Look, keys: KeyRange, history: History
+    context: ViewContext, keys: KeyRange, history: History
 ) -> tuple[int, Sequence[tuple[str, str]]]:
     """Return how many keys there are, and the first ones with their values."""
-    if look.moment.is_now and not history.is_too_large:
+    if context.moment.is_now and not history.is_too_large:
         living = history.versions.living()
-        first = islice(living.items(), MOST_LISTED)
+        first = islice(living.items(), MAX_LISTED)
         return len(living), [(name_of(key), short(each.value or b"")) for key, each in first]
     rows, size, count = [], 0, 0
-    async for page in pages(look.etcd, keys, revision=look.revision, limit=MOST_LISTED):
+    async for page in pages(context.etcd, keys, revision=context.revision, limit=MAX_LISTED):
         count = count or page.count
         rows += [(name_of(kv.key), short(kv.value)) for kv in page]
         size += sum(len(kv.value) for kv in page)
@@ -86,13 +86,13 @@ async def _listed(
 
 
 async def _not_living(
-    look: Look, deleted: Mapping[bytes, int], keys: KeyRange, history: History
+    context: ViewContext, deleted: Mapping[bytes, int], keys: KeyRange, history: History
 ) -> Mapping[bytes, int]:
     """Return those keys that do not exist again."""
     living: Collection[bytes] = ()
     if deleted:
         is_known = not history.is_too_large
-        living = history.versions.living() if is_known else (await look.use(Names, keys)).names
+        living = history.versions.living() if is_known else (await context.use(Names, keys)).names
     return {key: revision for key, revision in deleted.items() if key not in living}
 
 
@@ -104,7 +104,7 @@ def _lately_deleted(
     if not wave:
         return {}
     since, until = min(wave.values()), max(wave.values())
-    former = ((key, versions.at(key, wave[key] - 1)) for key in islice(sorted(wave), MOST_LISTED))
+    former = ((key, versions.at(key, wave[key] - 1)) for key in islice(sorted(wave), MAX_LISTED))
     name = "keys.some-deleted" if count else "keys.folder-deleted"
     return {
         "missing": len(wave),
@@ -158,11 +158,11 @@ def _timeline(history: History, folder: bytes) -> Timeline:
     return Timeline(
         lanes=[
             Lane(segments=segments(history.versions.of(key), f"{name_of(key[len(folder) :])}  "))
-            for key in islice(history.versions, MOST_LANES)
+            for key in islice(history.versions, MAX_LANES)
         ],
         marks=[
             Mark(revision, say(f"{what}-many", count) if count > 1 else say(str(what)))
-            for (revision, what), count in changes.most_common(MOST_MARKS)
+            for (revision, what), count in changes.most_common(MAX_MARKS)
         ],
         label=say("keys.each-key"),
         since=history.versions.since,

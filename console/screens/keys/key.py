@@ -9,7 +9,6 @@ from typing import Any, Final
 from ...comparison import Line, around_changes, compare
 from ...fields import Fields
 from ...key_range import KeyRange
-from ...look import Look
 from ...names import key_of, name_of
 from ...screen import View
 from ...sentences import Sentence, at, say
@@ -18,9 +17,10 @@ from ...sources.versions import Version, Versions
 from ...sources.whole_value import WholeValue
 from ...timeline import Lane, Mark, Timeline
 from ...values import is_kubernetes, shown_value
-from .lanes import MOST_SEGMENTS, change, segments
+from ...view_context import ViewContext
+from .lanes import MAX_SEGMENTS, change, segments
 
-MOST_LINES: Final = 200
+MAX_LINES: Final = 200
 """How much of a difference is shown while somebody types."""
 
 
@@ -41,23 +41,23 @@ class Neighbours:
         return cls(shown, before[-1] if before else None, after[-1] if after else shown, len(after))
 
 
-async def key_view(look: Look, key: bytes) -> View:
+async def key_view(context: ViewContext, key: bytes) -> View:
     """Show a key as it is, or was."""
-    history = await look.use(History, KeyRange.one(key))
+    history = await context.use(History, KeyRange.one(key))
     versions = history.versions.of(key)
-    present = await look.present()
+    present = await context.present()
     is_writable = any(key in each for each in present.writable)
     told: dict[str, Any] = {
         "kind": "key",
         "name": name_of(key),
         "timeline": _timeline(history, versions),
     }
-    shown = await _shown(look, key, history.versions)
+    shown = await _shown(context, key, history.versions)
     if shown is None:
-        may = ["create"] if is_writable and look.moment.is_now else []
+        may = ["create"] if is_writable and context.moment.is_now else []
         return told | _nothing(history, versions) | {"may": may}
     around = Neighbours.of(shown, versions)
-    value = await _value(look, key, shown)
+    value = await _value(context, key, shown)
     told |= {
         "lead": _lead(
             around, len(versions) if history.versions.since <= present.first_revision else 0
@@ -65,18 +65,20 @@ async def key_view(look: Look, key: bytes) -> View:
         "revision": shown.revision,
         "value": None if value is None else shown_value(value),
         "compare": {"before": around.before is not None, "now": around.newer > 0},
-        "may": _may(around, key, value, is_now=look.moment.is_now) if is_writable else [],
+        "may": _may(around, key, value, is_now=context.moment.is_now) if is_writable else [],
     }
-    if wanted := look.options.get("with"):
-        told["lines"] = await _compared(look, key, wanted, around, value, history.versions)
+    if wanted := context.options.get("with"):
+        told["lines"] = await _compared(context, key, wanted, around, value, history.versions)
     return told
 
 
-async def _shown(look: Look, key: bytes, versions: Versions) -> Version | None:
+async def _shown(context: ViewContext, key: bytes, versions: Versions) -> Version | None:
     """Return what the key is, or was; None: nothing."""
-    found = versions.at(key, look.revision)
-    if found is None and look.revision and look.revision < versions.since:
-        kv = await look.etcd.get(key, revision=look.revision)  # before what is known of its history
+    found = versions.at(key, context.revision)
+    if found is None and context.revision and context.revision < versions.since:
+        kv = await context.etcd.get(
+            key, revision=context.revision
+        )  # before what is known of its history
         return Version.of(kv) if kv else None
     return found
 
@@ -113,17 +115,17 @@ def _may(around: Neighbours, key: bytes, value: bytes | None, *, is_now: bool) -
     return [name for name, is_allowed in allowed.items() if is_allowed]
 
 
-async def _value(look: Look, key: bytes, version: Version) -> bytes | None:
+async def _value(context: ViewContext, key: bytes, version: Version) -> bytes | None:
     """Return the whole value of a version; None: the key was deleted."""
     if version.value is None or version.size <= len(version.value):
         return version.value
-    present = await look.present()
+    present = await context.present()
     revision = max(version.revision, present.first_revision)
-    return (await look.use(WholeValue, key, revision)).value
+    return (await context.use(WholeValue, key, revision)).value
 
 
 async def _compared(
-    look: Look,
+    context: ViewContext,
     key: bytes,
     wanted: str,
     around: Neighbours,
@@ -137,7 +139,7 @@ async def _compared(
         other = versions.at(key, int(wanted))
     else:
         other = around.newest
-    other_value = await _value(look, key, other) if other else None
+    other_value = await _value(context, key, other) if other else None
     is_later = other is not None and other.revision > around.shown.revision
     old, new = (value, other_value) if is_later else (other_value, value)
     return around_changes(compare(_text(old), _text(new)))
@@ -147,13 +149,13 @@ def _text(value: bytes | None) -> str:
     return "" if value is None else shown_value(value).text
 
 
-async def difference(look: Look, fields: Fields) -> Sequence[Line]:
+async def difference(context: ViewContext, fields: Fields) -> Sequence[Line]:
     """Return what somebody has changed so far in a text: from ``before`` to ``after``."""
     lines = compare(fields.text("before"), fields.text("after"))
-    return [(sign, line) for sign, line in lines if sign != " "][:MOST_LINES]
+    return [(sign, line) for sign, line in lines if sign != " "][:MAX_LINES]
 
 
-async def new_name(look: Look, fields: Fields) -> View:
+async def new_name(context: ViewContext, fields: Fields) -> View:
     """Return the name of the key that somebody has ``typed`` in a ``folder``, and if it exists.
 
     What they have added means what it says: nobody knows that a backslash is written as two.
@@ -161,13 +163,13 @@ async def new_name(look: Look, fields: Fields) -> View:
     folder, typed = fields.text("folder"), fields.text("typed")
     kept = folder if typed.startswith(folder) else ""
     key = key_of(kept + typed.removeprefix(kept).replace("\\", "\\\\"))
-    return {"name": name_of(key), "exists": await look.etcd.count(key) > 0}
+    return {"name": name_of(key), "exists": await context.etcd.count(key) > 0}
 
 
 def _timeline(history: History, versions: Sequence[Version]) -> Timeline:
     return Timeline(
         lanes=[Lane(segments=segments(versions))],
-        marks=[Mark(each.revision, change(each)) for each in versions[-MOST_SEGMENTS:]],
+        marks=[Mark(each.revision, change(each)) for each in versions[-MAX_SEGMENTS:]],
         label=say("keys.each-value"),
         since=history.versions.since,
         progress=history.progress,

@@ -10,13 +10,13 @@ from ...sources.versions import Version
 from ...timeline import Segment
 from ...values import short
 
-MOST_SEGMENTS: Final = 300
+MAX_SEGMENTS: Final = 300
 """Of more only the latest ones are shown: the line could not tell the others apart."""
 
 
 def segments(versions: Sequence[Version], label: str = "") -> list[Segment]:
     """Return each value for as long as it held. ``label``: what stands before it."""
-    latest = versions[-MOST_SEGMENTS:]
+    latest = versions[-MAX_SEGMENTS:]
     ends = [*(each.revision for each in latest[1:]), None]  # the last one still holds
     return [
         Segment(each.revision, end, f"{label}{short(each.value)}")

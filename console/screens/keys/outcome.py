@@ -6,16 +6,16 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from ...errors import error_json
 from ...fields import Fields
 from ...guarded import Written
 from ...names import common_folder, folder_name, name_of
-from ...screen import CannotDo, Done
+from ...screen import ActionRejected, ActionResult
 from ...sentences import say
-from ...troubles import trouble_of
 
-MOST_NAMES: Final = 1_000
+MAX_NAMES: Final = 1_000
 """Of how many keys an action remembers the names, so that each can be undone."""
-MOST_SKIPPED: Final = 5
+MAX_SKIPPED: Final = 5
 """How many keys are named that somebody has changed meanwhile."""
 
 
@@ -39,22 +39,26 @@ class Outcome:
             fields.number("done", 0) + written.count,
             fields.number("seen", 0) or seen,
             written.revision,
-            [*map(str, fields.list("skipped", [])), *written.skipped][:MOST_SKIPPED],
-            trouble_of(written.trouble)["text"] if written.trouble else "",
+            [*map(str, fields.list("skipped", [])), *written.skipped][:MAX_SKIPPED],
+            error_json(written.trouble)["text"] if written.trouble else "",
         )
 
-    def part(self, what: str, left: int, folder: str, fields: Mapping[str, Any]) -> Done:
+    def part(self, what: str, left: int, folder: str, fields: Mapping[str, Any]) -> ActionResult:
         """Say how far it is. ``left``: how many keys are still to do; ``fields``: for those."""
         told = {"done": self.count, "seen": self.seen, "skipped": self.skipped}
         said = say(what, self.count, self.count + left)
-        return Done(said, folder, revision=self.revision, rest={"folder": folder, **fields, **told})
+        return ActionResult(
+            said, folder, revision=self.revision, rest={"folder": folder, **fields, **told}
+        )
 
-    def done(self, what: str, name: str, undo: tuple[str, Mapping[str, Any]] | None) -> Done:
+    def done(
+        self, what: str, name: str, undo: tuple[str, Mapping[str, Any]] | None
+    ) -> ActionResult:
         """Say what was done to a key or a folder. Raises CannotDo if that is nothing."""
         if not self.count:
-            raise CannotDo(say("keys.changed-meanwhile", *self.skipped[:1]))
+            raise ActionRejected(say("keys.changed-meanwhile", *self.skipped[:1]))
         said = say(what, self.count, name, self.skipped, self.trouble)
-        return Done(said, name, undo, self.revision)
+        return ActionResult(said, name, undo, self.revision)
 
 
 def about(keys: Sequence[bytes]) -> str:
@@ -67,6 +71,6 @@ def undo_of(
 ) -> tuple[str, Mapping[str, Any]] | None:
     """Return how to make keys what they were when they were ``seen``; None: they are too many."""
     names = [name for name in map(name_of, keys) if name not in written.skipped]
-    if len(names) > MOST_NAMES:
+    if len(names) > MAX_NAMES:
         return None
     return "restore", {"names": names, "at": seen, "known": written.revision}

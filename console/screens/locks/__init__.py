@@ -7,54 +7,54 @@ from typing import Any, Final
 
 from ...key_range import ALL_KEYS
 from ...leases import lease_name, times_left
-from ...look import Look
 from ...names import name_of
 from ...screen import Screen, View
 from ...sentences import Sentence, say, when
 from ...sources.claims import Claims
 from ...sources.ending_leases import EndingLeases
-from ...sources.queues import MOST_NAMED, Turn, in_rank, title_of, turns
+from ...sources.queues import MAX_NAMED, Turn, in_rank, title_of, turns
+from ...view_context import ViewContext
 from .ending import end_lease, keys_of_lease
 from .lanes import timeline
 
-MOST_RANGES: Final = 20
+MAX_RANGES: Final = 20
 """Of somebody who may read only some keys, so many ranges are looked through."""
-MOST_KEYS: Final = 3
+MAX_KEYS: Final = 3
 """How many keys of each lease are named."""
 
 
-async def view(look: Look, thing: str) -> View:
+async def view(context: ViewContext, thing: str) -> View:
     """Show the locks that are held. ``thing``: the one whose history is shown; empty: all."""
-    present = await look.present()
-    sources = [await look.use(Claims, each) for each in present.readable[:MOST_RANGES]]
+    present = await context.present()
+    sources = [await context.use(Claims, each) for each in present.readable[:MAX_RANGES]]
     known = {lock: turns(claims) for each in sources for lock, claims in each.locks().items()}
     there = {
         lock: claims
         for lock, all_turns in known.items()
-        if (claims := [turn.claim for turn in all_turns if turn.is_there(look.revision)])
+        if (claims := [turn.claim for turn in all_turns if turn.is_there(context.revision)])
     }
     shown = sorted(claims[0].lock for claims in in_rank(there))
     told: dict[str, Any] = {
-        "title": _title(known, look, sources),
-        "locks": [_row(lock, known[lock], look.revision) for lock in shown],
+        "title": _title(known, context, sources),
+        "locks": [_row(lock, known[lock], context.revision) for lock in shown],
         "count": len(there),
         "timeline": timeline({thing: known[thing]} if thing in known else known, shown, sources),
     }
-    if look.moment.is_now and all(each.has_looked for each in sources):
+    if context.moment.is_now and all(each.has_looked for each in sources):
         renewed = frozenset().union(*(each.renewed for each in sources))
-        told["leases"] = await _leases(look, renewed)
+        told["leases"] = await _leases(context, renewed)
     return told
 
 
 def _title(
-    known: Mapping[str, Sequence[Turn]], look: Look, sources: Sequence[Claims]
+    known: Mapping[str, Sequence[Turn]], context: ViewContext, sources: Sequence[Claims]
 ) -> Sequence[Sentence]:
-    if look.moment.is_now and not all(each.has_looked for each in sources):
+    if context.moment.is_now and not all(each.has_looked for each in sources):
         looked = sum(each.looked_through for each in sources)
         count = sum(each.count for each in sources)
         return [say("locks.looking"), say("locks.looked", looked, count)]
-    state, waiting = title(known.values(), look.revision)
-    return [state, say("locks.old", when(look.stale_since)) if look.stale_since else waiting]
+    state, waiting = title(known.values(), context.revision)
+    return [state, say("locks.old", when(context.stale_since)) if context.stale_since else waiting]
 
 
 def title(locks: Iterable[Sequence[Turn]], revision: int) -> Sequence[Sentence]:
@@ -76,29 +76,29 @@ def _row(lock: str, all_turns: Sequence[Turn], revision: int) -> Mapping[str, An
         "folder": folder,
         "name": name,
         "is_once": is_once,
-        "holders": [turn.claim.who for turn in holding[:MOST_NAMED]],
-        "more_holders": max(len(holding) - MOST_NAMED, 0),
+        "holders": [turn.claim.who for turn in holding[:MAX_NAMED]],
+        "more_holders": max(len(holding) - MAX_NAMED, 0),
         "since": holding[0].begin if holding else None,
         "lease": lease_name(holding[0].claim.lease) if holding else "",
-        "next": [claim.who for claim in waiting[: MOST_NAMED - 1]],
-        "more_next": max(len(waiting) - MOST_NAMED + 1, 0),
+        "next": [claim.who for claim in waiting[: MAX_NAMED - 1]],
+        "more_next": max(len(waiting) - MAX_NAMED + 1, 0),
     }
 
 
-async def _leases(look: Look, renewed: Collection[int]) -> Mapping[str, Any] | None:
+async def _leases(context: ViewContext, renewed: Collection[int]) -> Mapping[str, Any] | None:
     """Return some leases, those that end first at the top; None: this person may not see them.
 
     ``renewed``: those of locks and services, which are shown elsewhere.
     """
-    source = await look.use(EndingLeases)
+    source = await context.use(EndingLeases)
     source.leave_out(renewed)
     if not source.may_list:
         return None
     rows = [
         {
             "lease": lease_name(each.id),
-            "keys": [name_of(key) for key in each.keys[:MOST_KEYS]],
-            "more": max(len(each.keys) - MOST_KEYS, 0),
+            "keys": [name_of(key) for key in each.keys[:MAX_KEYS]],
+            "more": max(len(each.keys) - MAX_KEYS, 0),
             "is_ending": each.is_ending,
         }
         for each in source.leases

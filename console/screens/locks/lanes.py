@@ -8,13 +8,13 @@ from typing import Final
 
 from ...sentences import say
 from ...sources.claims import Claims
-from ...sources.queues import MOST_NAMED, Turn, title_of
+from ...sources.queues import MAX_NAMED, Turn, title_of
 from ...timeline import Lane, Mark, Segment, Timeline
 
-MOST_LANES: Final = 12
-MOST_SEGMENTS: Final = 100
+MAX_LANES: Final = 12
+MAX_SEGMENTS: Final = 100
 """Of each lock; the latest ones."""
-MOST_MARKS: Final = 300
+MAX_MARKS: Final = 300
 
 
 def timeline(
@@ -22,20 +22,20 @@ def timeline(
 ) -> Timeline:
     """Return a lane for each lock: first for those that are listed, then for those held last."""
     held = {
-        lock: found[-MOST_SEGMENTS:]
+        lock: found[-MAX_SEGMENTS:]
         for lock, all_turns in known.items()
         if (found := [turn for turn in all_turns if turn.begin < math.inf])
     }
     latest = sorted(held, key=lambda lock: held[lock][-1].begin, reverse=True)
     order = [lock for lock in dict.fromkeys([*shown, *latest]) if lock in held]
-    locks = order[:MOST_LANES]
+    locks = order[:MAX_LANES]
     latest_turns = [(turn, lock) for lock in locks for turn in held[lock]]
     latest_turns.sort(key=lambda each: each[0].begin, reverse=True)
     return Timeline(
         lanes=[Lane(title_of(lock)[1], _segments(held[lock])) for lock in locks],
         marks=[
             Mark(int(turn.begin), say("locks.mark-got", turn.claim.who, title_of(lock)[1]))
-            for turn, lock in latest_turns[:MOST_MARKS]
+            for turn, lock in latest_turns[:MAX_MARKS]
         ],
         label=say("locks.lanes", len(locks), len(order)),
         since=max((each.versions.since for each in sources), default=0),
@@ -60,4 +60,4 @@ def _segments(held: Iterable[Turn]) -> list[Segment]:
 
 
 def _names(names: Sequence[str]) -> str:
-    return ", ".join([*names[:MOST_NAMED], *(["…"] if len(names) > MOST_NAMED else [])])
+    return ", ".join([*names[:MAX_NAMED], *(["…"] if len(names) > MAX_NAMED else [])])

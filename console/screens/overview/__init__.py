@@ -10,13 +10,13 @@ from typing import Any, Final
 
 from ....client.doctor.observations import Observations
 from ....client.operations.maintenance import Status
-from ...look import Look
 from ...notes import Notes
 from ...screen import Screen, View
 from ...sentences import Sentence, say, when
 from ...sources.examination import Examination
 from ...sources.members import Members
 from ...standing import Standing, standings_at
+from ...view_context import ViewContext
 from . import actions
 from .findings import for_page, observed
 from .headline import Store, headline
@@ -29,15 +29,15 @@ RATE_SECONDS: Final = 10.0
 """Over how long changes are counted: a number that changes all the time cannot be read."""
 
 
-async def view(look: Look, thing: str) -> View:
+async def view(context: ViewContext, thing: str) -> View:
     """Show the members, and what happens if those that ``thing`` names, with commas, stop."""
-    present = await look.present_if_known()
-    source = await look.use(Members)
-    if look.moment.is_now:
+    present = await context.present_if_known()
+    source = await context.use(Members)
+    if context.moment.is_now:
         members = source.standings
-        told = _worth_a_look(source, await look.use_if_known(Examination))
+        told = _worth_a_look(source, await context.use_if_known(Examination))
     else:
-        members = _then(look, source.standings)
+        members = _then(context, source.standings)
         told = {"title": _title_then(members)}
     wanted = thing.split(",")
     stopped = [each.name for each in members if each.name in wanted]
@@ -45,10 +45,10 @@ async def view(look: Look, thing: str) -> View:
         "picture": picture(members, stopped),
         "stopped": stopped,
         "then": _then_said(members, stopped),
-        "ifs": [(each.name, _look(each), consequence(members, [each.name])) for each in members],
-        "rate": _rate(look.notes, look.seconds or time.time()),
-        "lately": await lately(look, present.readable if present else ()),
-        "timeline": timeline(look.notes, {each.name for each in source.standings}),
+        "ifs": [(each.name, _context(each), consequence(members, [each.name])) for each in members],
+        "rate": _rate(context.notes, context.seconds or time.time()),
+        "lately": await lately(context, present.readable if present else ()),
+        "timeline": timeline(context.notes, {each.name for each in source.standings}),
     }
 
 
@@ -76,9 +76,9 @@ def _store(statuses: Collection[Status]) -> Store:
     return Store(bytes=largest, quota_bytes=min(quotas, default=0))
 
 
-def _then(look: Look, present: Sequence[Standing]) -> Sequence[Standing]:
+def _then(context: ViewContext, present: Sequence[Standing]) -> Sequence[Standing]:
     """Return how the members were; if nobody has noted it, only which there are now."""
-    noted = standings_at(look.notes, look.seconds) if look.seconds else ()
+    noted = standings_at(context.notes, context.seconds) if context.seconds else ()
     return noted or [Standing(each.name, None, each.is_learner) for each in present]
 
 
@@ -88,7 +88,7 @@ def _title_then(members: Sequence[Standing]) -> Sequence[Sentence]:
     return headline(members, Store(), {})
 
 
-def _look(member: Standing) -> str:
+def _context(member: Standing) -> str:
     return "gone" if not member.is_up else "late" if member.is_late else ""
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from ....client.operations.members import Member
 from ...fields import Fields
-from ...screen import CannotDo, Done, Writer
+from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...standing import Standing, names_of
 
@@ -20,7 +20,7 @@ def possible(members: Sequence[Standing]) -> Iterator[tuple[str, str]]:
             yield "promote", each.name
 
 
-async def lead(writer: Writer, fields: Fields) -> Done:
+async def lead(writer: Writer, fields: Fields) -> ActionResult:
     """Let another ``member`` lead."""
     name = fields.text("member")
     members = await writer.etcd.members.list()
@@ -29,14 +29,14 @@ async def lead(writer: Writer, fields: Fields) -> Done:
     await writer.etcd.maintenance.move_leader(target)
     names = names_of(members)
     undo = ("lead", {"member": names[leader]}) if leader in names and leader != target.id else None
-    return Done(say("overview.did-lead", name), f"member {name}", undo)
+    return ActionResult(say("overview.did-lead", name), f"member {name}", undo)
 
 
-async def promote(writer: Writer, fields: Fields) -> Done:
+async def promote(writer: Writer, fields: Fields) -> ActionResult:
     """Let a learner vote."""
     name = fields.text("member")
     await writer.etcd.members.promote(_find(await writer.etcd.members.list(), name))
-    return Done(say("overview.did-promote", name), f"member {name}")
+    return ActionResult(say("overview.did-promote", name), f"member {name}")
 
 
 def _find(members: Sequence[Member], name: str) -> Member:
@@ -44,5 +44,5 @@ def _find(members: Sequence[Member], name: str) -> Member:
     names = names_of(members)
     found = next((each for each in members if names[each.id] == name), None)
     if found is None:
-        raise CannotDo(say("overview.no-member", name))
+        raise ActionRejected(say("overview.no-member", name))
     return found

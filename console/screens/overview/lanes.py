@@ -9,12 +9,12 @@ from typing import Final
 from ...notes import Notes, RoleChange
 from ...notes_file import Role
 from ...sentences import say, when
-from ...timeline import Lane, Look, Mark, Segment, Timeline
+from ...timeline import Lane, Mark, Segment, Timeline, Tone
 
-MOST_LANES: Final = 9
-MOST_CHANGES: Final = 200
+MAX_LANES: Final = 9
+MAX_CHANGES: Final = 200
 """Of more only the latest ones of each member are shown."""
-LOOKS: Final[Mapping[Role, Look]] = {
+TONES: Final[Mapping[Role, Tone]] = {
     "leads": "live",
     "behind": "warn",
     "cut-off": "warn",
@@ -24,8 +24,8 @@ LOOKS: Final[Mapping[Role, Look]] = {
 
 def timeline(notes: Notes, present: Collection[str]) -> Timeline:
     """Return a lane for each member; the ``present`` ones come first, by their names."""
-    names = sorted(notes.roles, key=lambda name: (name not in present, name))[:MOST_LANES]
-    changes = {name: notes.roles[name][-MOST_CHANGES:] for name in names}
+    names = sorted(notes.roles, key=lambda name: (name not in present, name))[:MAX_LANES]
+    changes = {name: notes.roles[name][-MAX_CHANGES:] for name in names}
     return Timeline(
         lanes=[Lane(name, list(_segments(each))) for name, each in changes.items()],
         marks=list(chain.from_iterable(_marks(name, each) for name, each in changes.items())),
@@ -38,8 +38,8 @@ def _segments(changes: Sequence[RoleChange]) -> Iterator[Segment]:
     for change, end in zip(changes, ends, strict=True):
         if change.role not in ("removed", "unseen"):
             text = "" if change.role == "follows" else say(f"overview.role-{change.role}")
-            look: Look = LOOKS.get(change.role, "quiet")
-            yield Segment(when(change.seconds), end, text, look)
+            tone: Tone = TONES.get(change.role, "quiet")
+            yield Segment(when(change.seconds), end, text, tone)
 
 
 def _marks(name: str, changes: Sequence[RoleChange]) -> Iterator[Mark]:

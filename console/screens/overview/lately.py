@@ -13,15 +13,15 @@ from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Pointer
 from ....client.recipes.discovery.layouts import OwnLayout
 from ...key_range import ALL_KEYS, KeyRange
-from ...look import Look
 from ...names import common_folder, folder_name
 from ...notes import Notes
 from ...sentences import Sentence, say, when
 from ...sources.applications import ALL_SETTINGS
 from ...sources.lately import SERVICES, Departures, LatestDeletions, Releases, layer_of
-from ...sources.past import Past
+from ...sources.past import HistorySource
 from ...sources.versions import Versions
 from ...timeline import Position
+from ...view_context import ViewContext
 
 T = TypeVar("T")
 
@@ -30,7 +30,7 @@ LOOKED_THROUGH: Final = 2_000
 """How many of the latest deletions are looked through for folders."""
 WAVE_REVISIONS: Final = 10
 """Changes so close to each other belong together."""
-MOST_RANGES: Final = 5
+MAX_RANGES: Final = 5
 """Of the ranges that a user may read, how many are followed."""
 
 
@@ -47,16 +47,25 @@ class Event:
     thing: str = ""
 
 
-async def lately(look: Look, readable: Sequence[KeyRange]) -> Sequence[Event]:
+async def lately(context: ViewContext, readable: Sequence[KeyRange]) -> Sequence[Event]:
     """Return the latest events until the moment that is looked at, the last one first."""
-    notes = look.notes
+    notes = context.notes
     found = chain(
-        *(releases(each, notes) for each in await _known(look, Releases, readable, ALL_SETTINGS)),
-        *(departures(each, notes) for each in await _known(look, Departures, readable, SERVICES)),
-        *(deleted_folders(each, notes) for each in await _known(look, LatestDeletions, readable)),
+        *(
+            releases(each, notes)
+            for each in await _known(context, Releases, readable, ALL_SETTINGS)
+        ),
+        *(
+            departures(each, notes)
+            for each in await _known(context, Departures, readable, SERVICES)
+        ),
+        *(
+            deleted_folders(each, notes)
+            for each in await _known(context, LatestDeletions, readable)
+        ),
         new_leaders(notes),
     )
-    return latest(found, look.revision, None if look.moment.is_now else look.seconds)
+    return latest(found, context.revision, None if context.moment.is_now else context.seconds)
 
 
 def latest(events: Iterable[Event], revision: int, seconds: float | None) -> Sequence[Event]:
@@ -78,11 +87,14 @@ def _is_until(event: Event, seconds: float | None) -> bool:
 
 
 async def _known(
-    look: Look, kind: type[Past], readable: Sequence[KeyRange], keys: KeyRange = ALL_KEYS
+    context: ViewContext,
+    kind: type[HistorySource],
+    readable: Sequence[KeyRange],
+    keys: KeyRange = ALL_KEYS,
 ) -> Sequence[Versions]:
     """Return what is known by now of those of some keys that may be read."""
     parts = [part for each in readable if (part := each.part(keys))]
-    found = [await look.use_if_known(kind, each) for each in parts[:MOST_RANGES]]
+    found = [await context.use_if_known(kind, each) for each in parts[:MAX_RANGES]]
     return [each.versions for each in found if each is not None]
 
 

@@ -7,34 +7,34 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from ...leases import times_left
-from ...look import Look
 from ...screen import Screen, View
 from ...sentences import say, when
 from ...sources.lately import SERVICES
 from ...sources.lives import KnownInstance
 from ...sources.registrations import Formats, Registrations
 from ...timeline import Timeline
+from ...view_context import ViewContext
 from .lanes import timeline
 from .rows import gone, rows
 from .states import Seen, State, dots, seen_at, title
 
-MOST_SERVICES: Final = 500
+MAX_SERVICES: Final = 500
 ROWS: Final = 200
 """How many instances are listed, unless the page asks for ``all``."""
-MOST_ROWS: Final = 2_000
+MAX_ROWS: Final = 2_000
 LABEL: Final = "label."
 """What an option begins with that chooses instances by a label."""
 
 
-async def view(look: Look, thing: str) -> View:
+async def view(context: ViewContext, thing: str) -> View:
     """Show all services, and the instances of one: the named, or else the most notable one."""
-    present = await look.present()
-    formats = await look.use(Formats, tuple(present.readable))
-    sources = [await look.use(Registrations, *each) for each in formats.used]
-    now = time.time() if look.moment.is_now else look.seconds
+    present = await context.present()
+    formats = await context.use(Formats, tuple(present.readable))
+    sources = [await context.use(Registrations, *each) for each in formats.used]
+    now = time.time() if context.moment.is_now else context.seconds
     names = sorted({name for each in sources for name in each.registry.services})
     found = {
-        name: seen_at(_instances(sources, name), look.revision, now, look.notes.time_of)
+        name: seen_at(_instances(sources, name), context.revision, now, context.notes.time_of)
         for name in names
     }
     known = {name: seen for name, seen in found.items() if seen}
@@ -42,18 +42,18 @@ async def view(look: Look, thing: str) -> View:
     name = thing or next((each["name"] for each in sorted(listed, key=_by_trouble)), "")
     told: dict[str, Any] = {
         "name": name,
-        "services": listed[:MOST_SERVICES],
-        "more": max(len(listed) - MOST_SERVICES, 0),
+        "services": listed[:MAX_SERVICES],
+        "more": max(len(listed) - MAX_SERVICES, 0),
         "is_cut": any(each.is_cut for each in sources),
     }
     if not name:
         is_read = all(each.progress is None for each in sources)
         lead = say("services.none" if is_read else "services.none-now")
         return told | {"title": [lead], "timeline": Timeline()}
-    told |= _instances_shown(found.get(name, []), look)
+    told |= _instances_shown(found.get(name, []), context)
     told["title"] = title(name, found.get(name, []))
-    if look.stale_since:
-        told["title"][1:] = [say("services.old", when(look.stale_since))]
+    if context.stale_since:
+        told["title"][1:] = [say("services.old", when(context.stale_since))]
     concerned = [each for each in sources if name in each.registry.services]
     return told | {"timeline": timeline(_instances(sources, name), concerned or sources)}
 
@@ -73,16 +73,16 @@ def _by_trouble(summary: Mapping[str, Any]) -> tuple[bool, bool, str]:
     return not summary["silent"], not summary["vanished"], summary["name"]
 
 
-def _instances_shown(seen: Sequence[Seen], look: Look) -> Mapping[str, Any]:
+def _instances_shown(seen: Sequence[Seen], context: ViewContext) -> Mapping[str, Any]:
     """Return the instances with the labels that the page's address has, and those that were."""
     wanted = {
         name.removeprefix(LABEL): value
-        for name, value in look.options.items()
+        for name, value in context.options.items()
         if name.startswith(LABEL) and value
     }
-    most = MOST_ROWS if look.options.get("all") else ROWS
-    there = rows(seen, look.revision, look.notes.time_of, wanted, most)
-    return {**there, **gone(seen, look.revision)}
+    most = MAX_ROWS if context.options.get("all") else ROWS
+    there = rows(seen, context.revision, context.notes.time_of, wanted, most)
+    return {**there, **gone(seen, context.revision)}
 
 
 SCREEN: Final = Screen(view, reads={"left": times_left}, keys=SERVICES)

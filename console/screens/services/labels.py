@@ -10,8 +10,8 @@ from typing import Final
 
 from ....client.recipes.discovery.catalog import VERSION, Registration
 
-MOST_COLUMNS: Final = 3
-MOST_CHOICES: Final = 30
+MAX_COLUMNS: Final = 3
+MAX_CHOICES: Final = 30
 """A label with more values is no filter."""
 
 
@@ -43,10 +43,10 @@ def columns(labels: Iterable[Mapping[str, str]]) -> list[Column]:
         return -found.total() if not is_each_its_own else 0, len(found), name
 
     shown = sorted(
-        sorted(values, key=worth)[:MOST_COLUMNS], key=lambda name: (name == VERSION, name)
+        sorted(values, key=worth)[:MAX_COLUMNS], key=lambda name: (name == VERSION, name)
     )
     return [
-        Column(name, sorted(values[name]) if len(values[name]) <= MOST_CHOICES else [])
+        Column(name, sorted(values[name]) if len(values[name]) <= MAX_CHOICES else [])
         for name in shown
     ]
 

@@ -7,28 +7,28 @@ from typing import Final
 
 from ...sentences import say
 from ...sources.lives import KnownInstance, Life
-from ...sources.past import Past
+from ...sources.past import HistorySource
 from ...timeline import Lane, Mark, Segment, Timeline
 
-MOST_LANES: Final = 36
-MOST_SEGMENTS: Final = 100
+MAX_LANES: Final = 36
+MAX_SEGMENTS: Final = 100
 """Of each instance; the latest ones."""
-MOST_MARKS: Final = 300
+MAX_MARKS: Final = 300
 
 
-def timeline(instances: Sequence[KnownInstance], sources: Iterable[Past]) -> Timeline:
+def timeline(instances: Sequence[KnownInstance], sources: Iterable[HistorySource]) -> Timeline:
     """Return a lane for each instance. ``sources``: what their history was read from.
 
     Of many instances those that came or went last have one.
     """
-    latest = sorted(instances, key=_last_change, reverse=True)[:MOST_LANES]
+    latest = sorted(instances, key=_last_change, reverse=True)[:MAX_LANES]
     chosen = {each.id for each in latest}
     marks = [mark for each in instances for mark in _marks(each)]
     marks.sort(key=lambda mark: _revision(mark), reverse=True)
     sources = list(sources)
     return Timeline(
         lanes=[_lane(each) for each in instances if each.id in chosen],
-        marks=marks[:MOST_MARKS],
+        marks=marks[:MAX_MARKS],
         label=say("services.lanes", len(chosen), len(instances)),
         since=max((each.versions.since for each in sources), default=0),
         progress=next((each.progress for each in sources if each.progress is not None), None),
@@ -41,7 +41,7 @@ def _last_change(instance: KnownInstance) -> int:
 
 
 def _lane(instance: KnownInstance) -> Lane:
-    return Lane(instance.id, [_segment(life) for life in instance.lives[-MOST_SEGMENTS:]])
+    return Lane(instance.id, [_segment(life) for life in instance.lives[-MAX_SEGMENTS:]])
 
 
 def _segment(life: Life) -> Segment:
@@ -50,7 +50,7 @@ def _segment(life: Life) -> Segment:
 
 
 def _marks(instance: KnownInstance) -> Iterable[Mark]:
-    for life in instance.lives[-MOST_SEGMENTS:]:
+    for life in instance.lives[-MAX_SEGMENTS:]:
         yield Mark(life.came, say("services.mark-came", instance.id))
         if life.gone:
             yield Mark(life.gone, say(f"services.mark-{life.how}", instance.id))

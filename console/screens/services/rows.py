@@ -10,7 +10,7 @@ from ...leases import lease_name
 from .labels import columns, fits, labels_of
 from .states import GRACE_SECONDS, Seen, TimeOf, in_order
 
-MOST_GONE: Final = 20
+MAX_GONE: Final = 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +77,7 @@ def gone(seen: Iterable[Seen], revision: int) -> Mapping[str, Any]:
     """Return those that were there, the last one first."""
     found = [each for each in seen if not each.is_there]
     found.sort(key=lambda each: each.life.gone, reverse=True)
-    shown: Sequence[Seen] = found[:MOST_GONE]
+    shown: Sequence[Seen] = found[:MAX_GONE]
     return {
         "gone_count": len(found),
         "gone": [

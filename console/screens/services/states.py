@@ -18,7 +18,7 @@ GRACE_SECONDS: Final = 30.0
 """What callers do unless they say otherwise: see ``services()`` of the client."""
 RECENT_SECONDS: Final = 3600.0
 """For so long it is notable that an instance has vanished."""
-MOST_DOTS: Final = 20
+MAX_DOTS: Final = 20
 
 State: TypeAlias = Literal["here", "silent"] | End
 TimeOf: TypeAlias = Callable[[int], float | None]
@@ -91,12 +91,12 @@ def dots(states: Sequence[State]) -> list[tuple[State, int]]:
 
     Dots of the same kind next to each other are given as their number.
     """
-    if len(states) > MOST_DOTS:
+    if len(states) > MAX_DOTS:
         counts = Counter(states)
         shown: dict[State, int] = {
-            state: max(1, n * MOST_DOTS // len(states)) for state, n in counts.items()
+            state: max(1, n * MAX_DOTS // len(states)) for state, n in counts.items()
         }
-        shown[counts.most_common(1)[0][0]] += MOST_DOTS - sum(shown.values())
+        shown[counts.most_common(1)[0][0]] += MAX_DOTS - sum(shown.values())
         return list(shown.items())
     return [(state, len(list(same))) for state, same in groupby(states)]
 

@@ -11,12 +11,11 @@ from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Canary, Layer, Pointer
 from ....client.recipes.configuration.values import DEFAULT_ENV
 from ...key_range import KeyRange
-from ...look import Look
 from ...screen import Screen, View
 from ...sentences import say
 from ...sources.applications import (
     ALL_SETTINGS,
-    InForce,
+    Active,
     SettingsKeys,
     read_settings_keys,
     readable_settings,
@@ -24,6 +23,7 @@ from ...sources.applications import (
 from ...sources.history import History
 from ...sources.releases import Listed, Releases
 from ...timeline import Timeline
+from ...view_context import ViewContext
 from . import actions
 from .described import description_of
 from .instances import Users, groups, thin_band, title, tried_by, troubles
@@ -32,14 +32,14 @@ from .merging import applications, layer_named
 from .preview import preview
 from .rows import Change, changes, rows
 
-MOST_LISTED: Final = 50
+MAX_LISTED: Final = 50
 """How many releases are listed."""
-MOST_AT_ONCE: Final = 50
+MAX_AT_ONCE: Final = 50
 """Of more applications only the chosen one is read at a moment of the past: a hand that moves along
 the line asks many times a second."""
-MOST_FOLDERS: Final = 8
+MAX_FOLDERS: Final = 8
 """From how many applications and environments the line of time takes instances."""
-MOST_CHANGES: Final = 3
+MAX_CHANGES: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,48 +57,48 @@ class Tried:
     """How many others there are."""
 
 
-async def view(look: Look, thing: str) -> View:
+async def view(context: ViewContext, thing: str) -> View:
     """Show an application in an environment, and list all others."""
-    now = await applications(look)
-    layers = _sorted({*now.layers, *_with_models(look, now)})
+    now = await applications(context)
+    layers = _sorted({*now.layers, *_with_models(context, now)})
     if not layers:
         return {"title": [say("settings.none")], "apps": [], "timeline": Timeline()}
     layer = _chosen(thing, layers)
-    then = now if look.moment.is_now else await _then(look, now, layer)
-    users, in_force = then.users(), then.layers.get(layer, InForce())
+    then = now if context.moment.is_now else await _then(context, now, layer)
+    users, in_force = then.users(), then.layers.get(layer, Active())
     pointer = in_force.pointer
     here = users.get(layer, ())
     environments = Counter(each.app for each in layers)
     env = layer.env if environments[layer.app] > 1 else ""
-    releases = await look.use(Releases, layer)
-    listed = _listed(releases, look.revision)
-    present = await look.present()
+    releases = await context.use(Releases, layer)
+    listed = _listed(releases, context.revision)
+    present = await context.present()
     return {
         "title": title(layer, env, in_force, here),
         "thing": str(layer),
         "apps": [_application(each, environments, then, users) for each in layers],
         "release": pointer.release,
-        "present": now.layers.get(layer, InForce()).pointer.release,
+        "present": now.layers.get(layer, Active()).pointer.release,
         "trouble": in_force.trouble,
         "count": len(here),
         "groups": groups(here, layer, pointer),
         "trials": [
-            await _tried(look, releases, layer, pointer, each, here)
+            await _tried(context, releases, layer, pointer, each, here)
             for each in reversed(pointer.trials)
         ],
         "troubles": troubles(here, layer),
-        "releases": listed[:MOST_LISTED],
-        "earlier": listed[MOST_LISTED].number if len(listed) > MOST_LISTED else 0,
-        "checked": description_of(look.models.get(layer.app)) is not None,
+        "releases": listed[:MAX_LISTED],
+        "earlier": listed[MAX_LISTED].number if len(listed) > MAX_LISTED else 0,
+        "checked": description_of(context.models.get(layer.app)) is not None,
         "may_write": KeyRange.prefix(layer.prefix.encode()).is_within(present.writable),
-        "timeline": await _timeline(look, now, layer, listed, pointer),
+        "timeline": await _timeline(context, now, layer, listed, pointer),
     }
 
 
-def _with_models(look: Look, keys: SettingsKeys) -> Sequence[Layer]:
+def _with_models(context: ViewContext, keys: SettingsKeys) -> Sequence[Layer]:
     """Return the applications that have a model, but no settings yet."""
     known = {layer.app for layer in keys.layers}
-    return [Layer(app, DEFAULT_ENV) for app in look.models if app not in known]
+    return [Layer(app, DEFAULT_ENV) for app in context.models if app not in known]
 
 
 def _sorted(layers: set[Layer]) -> Sequence[Layer]:
@@ -113,14 +113,14 @@ def _chosen(thing: str, layers: Sequence[Layer]) -> Layer:
     return next(found, None) or layer_named(f"{thing}/{DEFAULT_ENV}")
 
 
-async def _then(look: Look, now: SettingsKeys, layer: Layer) -> SettingsKeys:
+async def _then(context: ViewContext, now: SettingsKeys, layer: Layer) -> SettingsKeys:
     """Return what the keys said at the moment that is looked at."""
-    present = await look.present()
+    present = await context.present()
     readable = readable_settings(present.readable)
-    if len(now.layers) > MOST_AT_ONCE:
+    if len(now.layers) > MAX_AT_ONCE:
         own = KeyRange.prefix(layer.prefix.encode())
         readable = [part for each in readable if (part := each.part(own)) is not None]
-    return (await read_settings_keys(look.etcd, readable, look.revision))[0]
+    return (await read_settings_keys(context.etcd, readable, context.revision))[0]
 
 
 def _application(
@@ -130,7 +130,7 @@ def _application(
     users: Mapping[Layer, Users],
 ) -> Mapping[str, Any]:
     """Return what the list of applications shows of one."""
-    in_force = keys.layers.get(layer, InForce())
+    in_force = keys.layers.get(layer, Active())
     return {
         "thing": str(layer),
         "app": layer.app,
@@ -148,27 +148,36 @@ def _listed(releases: Releases, revision: int) -> Sequence[Listed]:
 
 
 async def _tried(
-    look: Look, releases: Releases, layer: Layer, pointer: Pointer, trial: Canary, users: Users
+    context: ViewContext,
+    releases: Releases,
+    layer: Layer,
+    pointer: Pointer,
+    trial: Canary,
+    users: Users,
 ) -> Tried:
-    description = description_of(look.models.get(layer.app))
+    description = description_of(context.models.get(layer.app))
     try:
         before = (await releases.get(pointer.release)).values if pointer.release else {}
         differ = changes(before, (await releases.get(trial.release)).values, description)
     except SettingsError:
         differ = ()
     count = tried_by(trial, users, layer)
-    first, more = differ[:MOST_CHANGES], len(differ[MOST_CHANGES:])
+    first, more = differ[:MAX_CHANGES], len(differ[MAX_CHANGES:])
     return Tried(trial.release, trial.labels, trial.percent, count, first, more)
 
 
 async def _timeline(
-    look: Look, keys: SettingsKeys, layer: Layer, releases: Sequence[Listed], pointer: Pointer
+    context: ViewContext,
+    keys: SettingsKeys,
+    layer: Layer,
+    releases: Sequence[Listed],
+    pointer: Pointer,
 ) -> Timeline:
     """Return a band for each instance, and a mark for each release."""
     folders = dict.fromkeys([layer, *keys.folders_of(layer)])
     histories = [
-        await look.use(History, KeyRange.prefix(folder.instances.encode()))
-        for folder in list(folders)[:MOST_FOLDERS]
+        await context.use(History, KeyRange.prefix(folder.instances.encode()))
+        for folder in list(folders)[:MAX_FOLDERS]
     ]
     progress = [each.progress for each in histories if each.progress is not None]
     shown, count = (

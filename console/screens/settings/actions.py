@@ -10,9 +10,9 @@ from ....client.aio.recipes.releases import AsyncReleases
 from ....client.errors import InvalidArgument, SettingsError
 from ....client.recipes.configuration.release import Canary, Layer
 from ...fields import Fields
-from ...screen import CannotDo, Done, Writer
+from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import Sentence, say
-from ...sources.applications import InForce, SettingsKeys
+from ...sources.applications import Active, SettingsKeys
 from .instances import inherits_of, percent_for, tried_by
 from .merging import applications, layer_named
 from .preview import read_changes
@@ -25,7 +25,7 @@ class _Target:
     def __init__(self, writer: Writer, layer: Layer, keys: SettingsKeys) -> None:
         self.writer = writer
         self.layer = layer
-        self.pointer = keys.layers.get(layer, InForce()).pointer
+        self.pointer = keys.layers.get(layer, Active()).pointer
         self.users = keys.users().get(layer, ())
         self.releases = writer.etcd.releases(
             layer.app,
@@ -36,16 +36,16 @@ class _Target:
 
     @classmethod
     async def of(cls, writer: Writer, fields: Fields) -> _Target:
-        return cls(writer, layer_named(fields.text("thing")), await applications(writer.look))
+        return cls(writer, layer_named(fields.text("thing")), await applications(writer.context))
 
     async def done(
         self, said: Sentence, release: int, undo: tuple[str, Mapping[str, Any]] | None
-    ) -> Done:
+    ) -> ActionResult:
         pointer = await self.writer.etcd.range(self.layer.pointer, keys_only=True)
         revision = pointer[0].mod_revision if pointer.kvs else 0
         if undo is not None:
             undo = undo[0], {"thing": str(self.layer), **undo[1]}
-        return Done(said, f"settings {self.layer}, release {release}", undo, revision)
+        return ActionResult(said, f"settings {self.layer}, release {release}", undo, revision)
 
     def back(self, to: int, base: int) -> tuple[str, Mapping[str, Any]] | None:
         """Return how to undo that the release ``base`` has replaced another, and ended trials."""
@@ -58,30 +58,30 @@ class _Target:
         await self.releases.widen_trial(number, labels=labels, percent=_percent(trial))
         return number
 
-    async def refused(self, error: SettingsError, based_on: int) -> CannotDo:
+    async def refused(self, error: SettingsError, based_on: int) -> ActionRejected:
         """Return why nothing was published, for people."""
         with suppress(SettingsError):
             current = await self.releases.current()
             if current is not None and current.number != based_on:
-                return CannotDo(say("settings.newer", current.number, current.author))
-        return CannotDo(say("settings.refused", str(error)))
+                return ActionRejected(say("settings.newer", current.number, current.author))
+        return ActionRejected(say("settings.refused", str(error)))
 
     async def trial(self, release: int) -> Canary:
         """Return the trial of a release. Raises CannotDo if somebody has ended it."""
         for trial in await self.releases.trials():
             if trial.release == release:
                 return trial
-        raise CannotDo(say("settings.trial-over", release))
+        raise ActionRejected(say("settings.trial-over", release))
 
 
-async def publish(writer: Writer, fields: Fields) -> Done:
+async def publish(writer: Writer, fields: Fields) -> ActionResult:
     """Publish ``changes``, made from the release ``base``, for all.
 
     ``comment``: the reason. ``count``: how many instances are to try it first; 0: it is for all.
     """
     base, comment, count = fields.number("base"), fields.text("comment"), fields.number("count", 0)
     if not comment.strip():
-        raise CannotDo(say("settings.say-why"))
+        raise ActionRejected(say("settings.say-why"))
     target = await _Target.of(writer, fields)
     values = await _changed(target.releases, base, fields)
     about: dict[str, Any] = {"author": writer.author, "comment": comment.strip(), "based_on": base}
@@ -100,7 +100,7 @@ async def _changed(releases: AsyncReleases, base: int, fields: Fields) -> Mappin
     """Return the values to publish. Raises CannotDo for what is no value."""
     new, misfits = read_changes(fields.mapping("changes"))
     if misfits:
-        raise CannotDo(misfits[0].text)
+        raise ActionRejected(misfits[0].text)
     before: Mapping[str, Any] = {}
     with suppress(SettingsError):  # what cannot be read can only be replaced
         before = (await releases.get(base)).values if base else {}
@@ -109,7 +109,7 @@ async def _changed(releases: AsyncReleases, base: int, fields: Fields) -> Mappin
 
 async def _try(
     target: _Target, values: Mapping[str, Any], count: int, about: Mapping[str, Any]
-) -> Done:
+) -> ActionResult:
     """Publish values for some instances. Which ones follows from the number of the release."""
     expected = target.pointer.latest + 1
     percent = percent_for(expected, target.users, count)
@@ -122,7 +122,7 @@ async def _try(
     return await target.done(said, number, ("end", {"release": number}))
 
 
-async def back(writer: Writer, fields: Fields) -> Done:
+async def back(writer: Writer, fields: Fields) -> ActionResult:
     """Publish the values of the release ``to`` again, unless others than ``base`` are in force.
 
     ``trials``: those that ``base`` has ended, and that go on now.
@@ -139,7 +139,7 @@ async def back(writer: Writer, fields: Fields) -> Done:
     return await target.done(say("settings.did-back", release.number, to), release.number, undo)
 
 
-async def widen(writer: Writer, fields: Fields) -> Done:
+async def widen(writer: Writer, fields: Fields) -> ActionResult:
     """Have ``count`` instances try a release, or ``percent`` of those with its labels."""
     number, count = fields.number("release"), fields.number("count", 0)
     target = await _Target.of(writer, fields)
@@ -161,7 +161,7 @@ def _percent(fields: Fields) -> float:
         raise InvalidArgument(f"percent: a number is needed, not {written!r:.40}") from None
 
 
-async def end(writer: Writer, fields: Fields) -> Done:
+async def end(writer: Writer, fields: Fields) -> ActionResult:
     """End the trial of a ``release``: its instances go back to the one for all."""
     number = fields.number("release")
     target = await _Target.of(writer, fields)
@@ -175,7 +175,7 @@ def _trial_fields(trial: Canary) -> Mapping[str, Any]:
     return {"release": trial.release, "labels": dict(trial.labels), "percent": str(trial.percent)}
 
 
-async def again(writer: Writer, fields: Fields) -> Done:
+async def again(writer: Writer, fields: Fields) -> ActionResult:
     """Go on with a trial that was ended."""
     target = await _Target.of(writer, fields)
     number = await target.resume(fields)
@@ -183,7 +183,7 @@ async def again(writer: Writer, fields: Fields) -> Done:
     return await target.done(said, number, ("end", {"release": number}))
 
 
-async def promote(writer: Writer, fields: Fields) -> Done:
+async def promote(writer: Writer, fields: Fields) -> ActionResult:
     """Put a ``release`` on trial in force for all, in place of the release ``base``."""
     number, base = fields.number("release"), fields.number("base")
     target = await _Target.of(writer, fields)

@@ -12,7 +12,7 @@ from ....client.recipes.configuration.values import below, is_reference
 from ...sentences import Sentence, say
 from .typed import ABSENT, kind_of, leaves, names_in
 
-MOST_PROBLEMS: Final = 100
+MAX_PROBLEMS: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +62,7 @@ def refusals(
         found = [
             Remark(_row_of(each["loc"], rows), _reason(each)) for each in _errors(model, everything)
         ]
-        return found[:MOST_PROBLEMS] or [Remark("", say("settings.model-says", str(error)))]
+        return found[:MAX_PROBLEMS] or [Remark("", say("settings.model-says", str(error)))]
     return []
 
 

@@ -21,7 +21,7 @@ LONGEST_LABEL: Final = 60
 """A longer description stands below the label."""
 DEEPEST: Final = 8
 """Models may contain themselves."""
-MOST_CHOICES: Final = 200
+MAX_CHOICES: Final = 200
 
 Schema: TypeAlias = Mapping[str, Any]
 
@@ -93,7 +93,7 @@ class Description:
             label = title
         elif said and len(said) <= LONGEST_LABEL and "\n" not in said:
             label, said = said.removesuffix("."), ""
-        choices = resolved.get("enum", ())[:MOST_CHOICES]
+        choices = resolved.get("enum", ())[:MAX_CHOICES]
         return Described(
             label,
             said,

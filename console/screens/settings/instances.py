@@ -10,12 +10,12 @@ from typing import Final
 
 from ....client.recipes.configuration.release import Canary, Layer, Pointer, SettingsUser
 from ...sentences import Sentence, say
-from ...sources.applications import InForce
+from ...sources.applications import Active
 
-MOST_NAMED: Final = 60
+MAX_NAMED: Final = 60
 """Of more instances the band shows only how many there are."""
-MOST_TROUBLES: Final = 5
-MOST_NAMES: Final = 3
+MAX_TROUBLES: Final = 5
+MAX_NAMES: Final = 3
 
 Users = Sequence[SettingsUser]
 
@@ -42,7 +42,7 @@ def groups(users: Users, layer: Layer, pointer: Pointer) -> list[Group]:
     found = []
     for release, some in groupby(sorted(users, key=place), lambda user: release_of(user, layer)):
         names = [user.instance for user in some]
-        found.append(Group(release, len(names), names if len(users) <= MOST_NAMED else ()))
+        found.append(Group(release, len(names), names if len(users) <= MAX_NAMED else ()))
     return found
 
 
@@ -87,7 +87,7 @@ def inherits_of(users: Users, app: str) -> tuple[str, ...]:
     return tuple(name for name in found if name != app)
 
 
-def title(layer: Layer, env: str, in_force: InForce, users: Users) -> list[Sentence]:
+def title(layer: Layer, env: str, in_force: Active, users: Users) -> list[Sentence]:
     """Say which release is in force, and then what is notable. ``env``: empty: the only one."""
     count, pointer = len(users), in_force.pointer
     if in_force.trouble:
@@ -121,8 +121,8 @@ def troubles(users: Users, layer: Layer) -> list[Sentence]:
             found.setdefault((what, user.trouble), []).append(user.instance)
     sorted_by_size = sorted(found.items(), key=lambda item: -len(item[1]))
     return [
-        say(f"settings.{what}", names[:MOST_NAMES], len(names), why)
-        for (what, why), names in sorted_by_size[:MOST_TROUBLES]
+        say(f"settings.{what}", names[:MAX_NAMES], len(names), why)
+        for (what, why), names in sorted_by_size[:MAX_TROUBLES]
     ]
 
 

@@ -15,9 +15,9 @@ from ...sources.versions import Versions
 from ...timeline import Mark, Run
 from .instances import release_of
 
-MOST_BANDS: Final = 36
+MAX_BANDS: Final = 36
 """Of more instances some are shown: the line has no room for all."""
-MOST_RUNS: Final = 200
+MAX_RUNS: Final = 200
 
 
 def bands(histories: Iterable[Versions], layer: Layer) -> list[list[Run]]:
@@ -33,8 +33,8 @@ def bands(histories: Iterable[Versions], layer: Layer) -> list[list[Run]]:
     found = [runs for runs in found if any(run.release is not None for run in runs)]
     found.sort(key=lambda runs: -(runs[-1].release or 0))
     living = [runs for runs in found if runs[-1].release is not None]
-    shown = found if len(found) <= MOST_BANDS else living or found
-    step = max(1, math.ceil(len(shown) / MOST_BANDS))
+    shown = found if len(found) <= MAX_BANDS else living or found
+    step = max(1, math.ceil(len(shown) / MAX_BANDS))
     return shown[::step]
 
 
@@ -68,7 +68,7 @@ def _runs(changes: Iterable[tuple[int, bytes, int | None]]) -> list[Run]:
         now = next(reversed(alive.values()), None)
         if not runs or runs[-1].release != now:
             runs.append(Run(revision, now))
-    return runs[-MOST_RUNS:]
+    return runs[-MAX_RUNS:]
 
 
 def marks(releases: Collection[Listed], pointer: Pointer) -> Sequence[Mark]:

@@ -9,9 +9,9 @@ from typing import Any
 from ....client.errors import InvalidArgument, SettingsError
 from ....client.recipes.configuration.release import Layer, layers
 from ....client.recipes.configuration.values import DEFAULT_ENV, merged
-from ...look import Look
-from ...sources.applications import Applications, InForce, SettingsKeys
+from ...sources.applications import Active, Applications, SettingsKeys
 from ...sources.releases import Releases
+from ...view_context import ViewContext
 from .instances import inherits_of
 
 
@@ -21,34 +21,34 @@ def layer_named(thing: str) -> Layer:
     return layers(app, env, ())[-1]
 
 
-async def applications(look: Look) -> SettingsKeys:
+async def applications(context: ViewContext) -> SettingsKeys:
     """Return what the keys of all applications say now."""
-    present = await look.present()
-    return (await look.use(Applications, tuple(present.readable))).keys
+    present = await context.present()
+    return (await context.use(Applications, tuple(present.readable))).keys
 
 
-async def values_of(look: Look, layer: Layer, number: int) -> Mapping[str, Any]:
+async def values_of(context: ViewContext, layer: Layer, number: int) -> Mapping[str, Any]:
     """Return the values of a release; 0: none. Raises SettingsError if it cannot be read."""
     if not number:
         return {}
-    return (await (await look.use(Releases, layer)).get(number)).values
+    return (await (await context.use(Releases, layer)).get(number)).values
 
 
-async def replaceable(look: Look, layer: Layer, number: int) -> Mapping[str, Any]:
+async def replaceable(context: ViewContext, layer: Layer, number: int) -> Mapping[str, Any]:
     """Return the same; of a release that cannot be read nothing, so that it can be replaced."""
     try:
-        return await values_of(look, layer, number)
+        return await values_of(context, layer, number)
     except SettingsError:
         return {}
 
 
-async def inherited(look: Look, keys: SettingsKeys, layer: Layer) -> Mapping[str, Any]:
+async def inherited(context: ViewContext, keys: SettingsKeys, layer: Layer) -> Mapping[str, Any]:
     """Return the values that hold where the application's own release says nothing."""
-    return merged(await _parts(look, keys, layer, layer, None))
+    return merged(await _parts(context, keys, layer, layer, None))
 
 
 async def everything(
-    look: Look, keys: SettingsKeys, layer: Layer, own: Mapping[str, Any]
+    context: ViewContext, keys: SettingsKeys, layer: Layer, own: Mapping[str, Any]
 ) -> Sequence[Mapping[str, Any]]:
     """Return all that instances would get if these were the application's own values.
 
@@ -58,11 +58,15 @@ async def everything(
     if layer.env == DEFAULT_ENV:
         others = (each.env for each in keys.layers if each.app == layer.app)
         envs = [env for env in others if env != DEFAULT_ENV] or envs
-    return [merged(await _parts(look, keys, Layer(layer.app, env), layer, own)) for env in envs]
+    return [merged(await _parts(context, keys, Layer(layer.app, env), layer, own)) for env in envs]
 
 
 async def _parts(
-    look: Look, keys: SettingsKeys, target: Layer, own: Layer, values: Mapping[str, Any] | None
+    context: ViewContext,
+    keys: SettingsKeys,
+    target: Layer,
+    own: Layer,
+    values: Mapping[str, Any] | None,
 ) -> list[Mapping[str, Any]]:
     """Return what the settings of ``target`` are merged from, with other ``values`` of ``own``."""
     inherits = inherits_of(keys.users().get(own, ()), own.app)
@@ -71,7 +75,7 @@ async def _parts(
         if each == own:
             found += [] if values is None else [values]
             continue
-        in_force = keys.layers.get(each, InForce())
+        in_force = keys.layers.get(each, Active())
         with suppress(SettingsError, InvalidArgument):
-            found.append(await values_of(look, each, in_force.pointer.release))
+            found.append(await values_of(context, each, in_force.pointer.release))
     return found

@@ -8,17 +8,17 @@ from typing import Any, Final
 from ....client.errors import SettingsError
 from ....nesting import MAX_DEPTH, TooDeep, check_depth
 from ...fields import Fields
-from ...look import Look
 from ...sentences import say
-from ...sources.applications import InForce, SettingsKeys
+from ...sources.applications import Active, SettingsKeys
 from ...sources.releases import Releases
+from ...view_context import ViewContext
 from .checks import Remark, all_remarks
 from .described import description_of
 from .merging import applications, everything, layer_named, replaceable
 from .rows import changes
-from .typed import ABSENT, Misfit, changed, names_in, typed
+from .typed import ABSENT, InvalidValue, changed, names_in, typed
 
-MOST_CHANGES: Final = 100
+MAX_CHANGES: Final = 100
 """How many changes are listed; their number is told, too."""
 
 
@@ -36,58 +36,58 @@ def read_changes(sent: Mapping[str, object]) -> tuple[dict[str, Any], list[Remar
             values[path] = value
         except TooDeep:
             misfits.append(Remark(path, say("settings.too-deep", MAX_DEPTH)))
-        except Misfit as misfit:
+        except InvalidValue as misfit:
             misfits.append(Remark(path, misfit.why))
     return values, misfits
 
 
-async def preview(look: Look, fields: Fields) -> Mapping[str, Any]:
+async def preview(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
     """Return what publishing these changes would do. Nothing is written.
 
     ``base``: the release that they were made from. If another one is in force by now, its own
     changes are told, too.
     """
     layer, base = layer_named(fields.text("thing")), fields.number("base")
-    model = look.models.get(layer.app)
+    model = context.models.get(layer.app)
     description = description_of(model)
-    keys = await applications(look)
-    before = await replaceable(look, layer, base)
+    keys = await applications(context)
+    before = await replaceable(context, layer, base)
     new, remarks = read_changes(fields.mapping("changes"))
     after = changed(before, new)
-    all_values = await everything(look, keys, layer, after)
+    all_values = await everything(context, keys, layer, after)
     remarks += all_remarks(before, after, model, all_values)
     differ = changes(before, after, description)
     labels = {remark.path: description.of(remark.path).label for remark in remarks if description}
     return {
-        "changes": differ[:MOST_CHANGES],
+        "changes": differ[:MAX_CHANGES],
         "count": len(differ),
         "remarks": remarks,
         "labels": labels,
         "stops": sum(remark.stops for remark in remarks),
-        "newer": await _newer(look, keys, fields, new),
+        "newer": await _newer(context, keys, fields, new),
     }
 
 
 async def _newer(
-    look: Look, keys: SettingsKeys, fields: Fields, new: Mapping[str, Any]
+    context: ViewContext, keys: SettingsKeys, fields: Fields, new: Mapping[str, Any]
 ) -> Mapping[str, Any] | None:
     """Return the release that has come into force meanwhile, and what it has changed."""
     layer, base = layer_named(fields.text("thing")), fields.number("base")
-    number = keys.layers.get(layer, InForce()).pointer.release
+    number = keys.layers.get(layer, Active()).pointer.release
     if number == base:
         return None
-    releases = await look.use(Releases, layer)
+    releases = await context.use(Releases, layer)
     try:
         release = await releases.get(number) if number else None
     except SettingsError as error:
         return {"release": number, "author": "", "trouble": str(error), "changes": [], "both": []}
-    description = description_of(look.models.get(layer.app))
-    before = await replaceable(look, layer, base)
+    description = description_of(context.models.get(layer.app))
+    before = await replaceable(context, layer, base)
     theirs = changes(before, release.values if release else {}, description)
     return {
         "release": number,
         "author": release.author if release else "",
         "trouble": "",
-        "changes": theirs[:MOST_CHANGES],
+        "changes": theirs[:MAX_CHANGES],
         "both": [each.path for each in theirs if each.path in new],
     }

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from ....client.errors import InvalidArgument, SettingsError
 from ....client.recipes.configuration.values import differences
-from ...look import Look
+from ...view_context import ViewContext
 from .described import NOTHING, Described, Description, description_of
 from .merging import applications, inherited, layer_named, replaceable, values_of
 from .typed import ABSENT, Typed, leaves
@@ -43,23 +43,27 @@ class Change:
     after: Typed | None
 
 
-async def rows(look: Look, thing: str) -> Mapping[str, Any]:
+async def rows(context: ViewContext, thing: str) -> Mapping[str, Any]:
     """Read the settings of the ``release``, and what they are in the one that is given as ``with``.
 
     They are not in the view, as they may be long, and never change.
     """
     layer = layer_named(thing)
-    description = description_of(look.models.get(layer.app))
+    description = description_of(context.models.get(layer.app))
     try:
-        release, other = (int(look.options.get(name) or 0) for name in ("release", "with"))
+        release, other = (int(context.options.get(name) or 0) for name in ("release", "with"))
     except ValueError:
         raise InvalidArgument("release and with must be release numbers") from None
     try:
-        values = await values_of(look, layer, release)
-        before = await replaceable(look, layer, other) if other else {}
+        values = await values_of(context, layer, release)
+        before = await replaceable(context, layer, other) if other else {}
     except SettingsError as error:
         return {"rows": [], "trouble": str(error)}
-    below = await inherited(look, await applications(look), layer) if look.moment.is_now else {}
+    below = (
+        await inherited(context, await applications(context), layer)
+        if context.moment.is_now
+        else {}
+    )
     return {"rows": rows_of(values, before, below, description), "trouble": ""}
 
 

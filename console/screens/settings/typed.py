@@ -28,7 +28,7 @@ _FRACTION: Final = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?")
 _QUOTED: Final = json.JSONDecoder()
 
 
-class Misfit(ValueError):
+class InvalidValue(ValueError):
     """A text that is no value of its kind."""
 
     def __init__(self, why: Sentence) -> None:
@@ -77,9 +77,9 @@ class Typed:
         try:
             return parse_json(self.text, parse_constant=_no_constant)
         except TooDeep:
-            raise Misfit(say("settings.too-deep", MAX_DEPTH)) from None
+            raise InvalidValue(say("settings.too-deep", MAX_DEPTH)) from None
         except ValueError:
-            raise Misfit(say("settings.no-json")) from None
+            raise InvalidValue(say("settings.no-json")) from None
 
 
 def _is_line(value: object) -> bool:
@@ -90,7 +90,7 @@ def _number(text: str) -> int | float:
     if _WHOLE.fullmatch(text):
         return int(text)
     if not _FRACTION.fullmatch(text) or abs(float(text)) == float("inf"):
-        raise Misfit(say("settings.no-number"))
+        raise InvalidValue(say("settings.no-number"))
     return float(text)
 
 
@@ -113,7 +113,7 @@ def typed(fields: object) -> Typed | None:
     match fields:
         case [str(kind), str(text)] if kind in KINDS:
             return Typed(cast("Kind", kind), text)
-    raise Misfit(say("settings.no-json"))
+    raise InvalidValue(say("settings.no-json"))
 
 
 def leaves(values: Mapping[str, Any]) -> dict[str, Any]:
@@ -133,7 +133,7 @@ def _names(path: str) -> Iterator[str]:
             try:
                 name, position = _QUOTED.raw_decode(path, position)
             except ValueError:
-                raise Misfit(say("settings.no-path", path)) from None
+                raise InvalidValue(say("settings.no-path", path)) from None
         else:
             end = path.find(".", position)
             name, position = (path[position:], len(path)) if end < 0 else (path[position:end], end)
@@ -141,7 +141,7 @@ def _names(path: str) -> Iterator[str]:
         if position == len(path):
             return
         if path[position] != ".":
-            raise Misfit(say("settings.no-path", path))
+            raise InvalidValue(say("settings.no-path", path))
         position += 1
 
 

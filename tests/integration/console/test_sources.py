@@ -12,7 +12,7 @@ from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.reader import Reader
 from etcd_pinwheel.console.sources.deletions import Deletions
 from etcd_pinwheel.console.sources.history import History
-from etcd_pinwheel.console.sources.source import Source, Sources, together
+from etcd_pinwheel.console.sources.source import Source, SourceCache, together
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.real_etcds import release
 
@@ -102,7 +102,7 @@ class Endless(Source):
 
 async def test_what_is_awaited_is_not_idle_and_everything_else_ends(monkeypatch):
     monkeypatch.setattr("etcd_pinwheel.console.sources.source.IDLE_SECONDS", 0.01)
-    sources = Sources(None, Notes())
+    sources = SourceCache(None, Notes())
     sources.use(Slow)
     await sources.close()
     slow = sources.use(Slow)

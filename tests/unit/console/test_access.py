@@ -7,8 +7,8 @@ import pytest
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.console.access.gate import HEADERS, LOCAL_HOSTS
 from etcd_pinwheel.console.access.sessions import Sessions
-from etcd_pinwheel.console.api import Place
-from etcd_pinwheel.console.app import MOST_BODY_BYTES
+from etcd_pinwheel.console.api import ConsoleConfig
+from etcd_pinwheel.console.app import MAX_BODY_BYTES
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.standalone import standalone
 from tests.support.console.asgi_browser import Browser
@@ -47,7 +47,7 @@ class Console:
 
     def __init__(self, *, write=False, **options):
         self.sessions = Sessions(NOWHERE, Notes(), {}, port=2378, **options)
-        place = Place("shop", False, write, {})
+        place = ConsoleConfig("shop", False, write, {})
         self.app = standalone(self.sessions, place, LOCAL_HOSTS | {"shop.example"})
 
     def stranger(self):
@@ -170,7 +170,7 @@ async def test_every_answer_protects_the_page(browsers):
 
 
 async def test_a_body_that_is_too_large(browsers):
-    fields = {"name": "a", "known": 0, "value": "a" * MOST_BODY_BYTES}
+    fields = {"name": "a", "known": 0, "value": "a" * MAX_BODY_BYTES}
     assert (await browsers[2].ask("POST", "/api/keys/save", fields)).status == 413
 
 

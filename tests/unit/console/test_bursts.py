@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcd_pinwheel.console.sources.bursts import MOST_BURSTS, Bursts, Point, folder_of
+from etcd_pinwheel.console.sources.bursts import MAX_BURSTS, Bursts, Point, folder_of
 
 CREATED, CHANGED, DELETED = "created", "changed", "deleted"
 
@@ -139,10 +139,10 @@ def test_a_long_import_is_a_line_once_it_is_over():
 
 def test_only_the_latest_are_kept():
     clock = Clock()
-    for n in range(MOST_BURSTS + 10):
+    for n in range(MAX_BURSTS + 10):
         clock.change(b"%d/key" % n, after=1000)
     lines = clock.lines()
-    assert len(lines) == MOST_BURSTS
+    assert len(lines) == MAX_BURSTS
     assert lines[-1][0] == b"10/"
 
 

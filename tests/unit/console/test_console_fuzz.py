@@ -13,7 +13,7 @@ from etcd_pinwheel.console.json_text import as_json
 from etcd_pinwheel.console.names import BadName, key_of, name_of
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.notes_file import NewRoles, Note, NotesFile
-from etcd_pinwheel.console.screen import CannotDo
+from etcd_pinwheel.console.screen import ActionRejected
 from etcd_pinwheel.console.screens.keys.exchange import _written, keys_in
 from etcd_pinwheel.console.screens.services.states import in_order
 from etcd_pinwheel.console.values import KUBERNETES, is_kubernetes, short, shown_value
@@ -40,7 +40,7 @@ def preview(value):
 
 
 def read_import(content):
-    with suppress(CannotDo):
+    with suppress(ActionRejected):
         keys_in(b64encode(content).decode())
 
 

@@ -11,7 +11,7 @@ from etcd_pinwheel.console.key_range import ALL_KEYS, KeyRange
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.screens.find import named
 from etcd_pinwheel.console.sources import search, titles
-from etcd_pinwheel.console.sources.search import MOST_FOUND, Search, entry_with
+from etcd_pinwheel.console.sources.search import MAX_FOUND, Search, entry_with
 from etcd_pinwheel.console.sources.titles import Titles
 
 
@@ -100,7 +100,7 @@ def test_a_search_goes_on_only_while_somebody_looks(monkeypatch):
 
 
 def test_a_search_that_finds_very_much_ends():
-    keys = Keys(b"key%04d" % n for n in range(MOST_FOUND + 50))
+    keys = Keys(b"key%04d" % n for n in range(MAX_FOUND + 50))
 
     async def looked():
         found = Search(keys, Notes(), "key", (ALL_KEYS,), 5)
@@ -109,7 +109,7 @@ def test_a_search_that_finds_very_much_ends():
         task.cancel()
         return found.is_full, len(found.found)
 
-    assert asyncio.run(looked()) == (True, MOST_FOUND)
+    assert asyncio.run(looked()) == (True, MAX_FOUND)
 
 
 def test_names_are_read_without_all_their_keys():

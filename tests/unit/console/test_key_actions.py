@@ -11,10 +11,10 @@ import pytest
 from etcd_pinwheel.client.aio.client import AsyncClient
 from etcd_pinwheel.console import guarded
 from etcd_pinwheel.console.fields import Fields
-from etcd_pinwheel.console.look import Moment
 from etcd_pinwheel.console.notes import Notes
-from etcd_pinwheel.console.screen import CannotDo, Writer
+from etcd_pinwheel.console.screen import ActionRejected, Writer
 from etcd_pinwheel.console.screens.keys import SCREEN, actions
+from etcd_pinwheel.console.view_context import Moment
 from etcd_pinwheel.console.visitor import Visitor
 
 CONFIG_MAP = b"k8s\0\n\x0f\n\x02v1\x12\tConfigMap\x12\0"
@@ -26,7 +26,7 @@ class Person:
     def __init__(self, etcd, word=""):
         self.etcd = etcd
         self.visitor = Visitor(etcd, Notes(), {})
-        self._writer = Writer(etcd, None, {}, word, self.visitor.look(Moment(), {}))
+        self._writer = Writer(etcd, None, {}, word, self.visitor.context(Moment(), {}))
         self.told = []
         """How far a long action was, each time that it told."""
 
@@ -43,7 +43,7 @@ class Person:
         return await self.do(name, **json.loads(json.dumps(fields)))
 
     async def preview(self, name, **fields):
-        return await SCREEN.previews[name](self.visitor.look(Moment(), {}), Fields(fields))
+        return await SCREEN.previews[name](self.visitor.context(Moment(), {}), Fields(fields))
 
     async def all(self, folder):
         return {kv.key.decode(): kv.text for kv in await self.etcd.get_prefix(folder)}
@@ -66,7 +66,7 @@ async def test_a_value_is_saved_and_undone(person):
 
 async def test_a_key_is_created_only_if_there_is_none(person):
     done = await person.do("save", name="create/a", value="", known=0)
-    with pytest.raises(CannotDo, match="exists"):
+    with pytest.raises(ActionRejected, match="exists"):
         await person.do("save", name="create/a", value="2", known=0)
     await person.undo(done)
     assert await person.etcd.get("create/a") is None
@@ -74,7 +74,7 @@ async def test_a_key_is_created_only_if_there_is_none(person):
 
 @pytest.mark.parametrize("name", ["", "folder/"])
 async def test_a_key_needs_a_name(person, name):
-    with pytest.raises(CannotDo, match="needs-name"):
+    with pytest.raises(ActionRejected, match="needs-name"):
         await person.do("save", name=name, value="", known=0)
 
 
@@ -82,15 +82,15 @@ async def test_a_key_needs_a_name(person, name):
 async def test_a_newer_value_is_never_overwritten(person, is_deleted):
     seen = await person.etcd.put("newer/a", "1")
     await (person.etcd.delete("newer/a") if is_deleted else person.etcd.put("newer/a", "2"))
-    with pytest.raises(CannotDo, match="changed-meanwhile"):
+    with pytest.raises(ActionRejected, match="changed-meanwhile"):
         await person.do("save", name="newer/a", value="3", known=seen.revision)
     if is_deleted:
         await person.etcd.put("newer/a", "4")
         again = {"names": ["newer/a"], "at": seen.revision - 1, "known": seen.revision}
-        with pytest.raises(CannotDo, match="changed-meanwhile"):
+        with pytest.raises(ActionRejected, match="changed-meanwhile"):
             await person.do("restore", **again)
     else:
-        with pytest.raises(CannotDo, match="changed-meanwhile"):
+        with pytest.raises(ActionRejected, match="changed-meanwhile"):
             await person.do("delete", name="newer/a", known=seen.revision)
     assert (await person.etcd.get("newer/a")).text == ("4" if is_deleted else "2")
 
@@ -112,10 +112,10 @@ async def test_keys_of_kubernetes_are_left_alone(person):
         "delete": {"folder": "k8s/"},
         "restore": {"names": ["k8s/a"], "at": seen.revision - 1},
     }.items():
-        with pytest.raises(CannotDo, match="kubernetes"):
+        with pytest.raises(ActionRejected, match="kubernetes"):
             await person.do(name, **fields, known=seen.revision)
     await person.etcd.delete("k8s/a")
-    with pytest.raises(CannotDo, match="kubernetes"):
+    with pytest.raises(ActionRejected, match="kubernetes"):
         await person.do("bring-back", folder="k8s/", at=seen.revision)
 
 
@@ -123,7 +123,7 @@ async def test_in_production_a_word_is_needed(person):
     seen = await person.etcd.put("word/a", "1")
     careful = Person(person.etcd, word="shop")
     for typed in ({}, {"word": "Shop"}):
-        with pytest.raises(CannotDo, match="word"):
+        with pytest.raises(ActionRejected, match="word"):
             await careful.do("delete", name="word/a", known=seen.revision, **typed)
     await careful.do("delete", name="word/a", known=seen.revision, word="shop")
     assert await person.etcd.get("word/a") is None
@@ -186,7 +186,7 @@ def as_file(content, encoding="utf-8"):
 
 
 async def exported(person, folder):
-    answer = await SCREEN.reads["export"](person.visitor.look(Moment(), {}), folder)
+    answer = await SCREEN.reads["export"](person.visitor.context(Moment(), {}), folder)
     return "".join([part async for part in answer.body_iterator]), answer.headers
 
 
@@ -250,7 +250,7 @@ async def test_a_file_may_be_saved_by_any_editor(person, save):
     ],
 )
 async def test_any_other_file_is_refused_with_the_reason(person, content, why):
-    with pytest.raises(CannotDo) as refused:
+    with pytest.raises(ActionRejected) as refused:
         await person.preview("import-preview", file=b64encode(content).decode())
     assert refused.value.why == [f"keys.{why[0]}", *why[1:]]
 

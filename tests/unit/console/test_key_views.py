@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from etcd_pinwheel.client.aio.client import AsyncClient
-from etcd_pinwheel.console.look import Moment
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.screens.keys import SCREEN
 from etcd_pinwheel.console.sources import history
+from etcd_pinwheel.console.view_context import Moment
 from etcd_pinwheel.console.visitor import Visitor
 
 
@@ -20,25 +20,25 @@ class Looker:
         self._visitor = Visitor(etcd, Notes(), {})
         self.close = self._visitor.close
 
-    def look(self, at=0, **options):
-        return self._visitor.look(Moment(at), options)
+    def context(self, at=0, **options):
+        return self._visitor.context(Moment(at), options)
 
     async def sees(self, thing, at=0, **options):
         """Return a view, once its history was read."""
         while True:
-            look = self.look(at, **options)
-            view = await SCREEN.view(look, thing)
-            if all(getattr(each, "progress", None) is None for each in look.needed):
+            context = self.context(at, **options)
+            view = await SCREEN.view(context, thing)
+            if all(getattr(each, "progress", None) is None for each in context.needed):
                 return view
-            await look.changed(10)
+            await context.changed(10)
 
     async def tree(self, folder="", at=0):
         while True:
-            look = self.look(at)
-            level = await SCREEN.reads["level"](look, folder)
+            context = self.context(at)
+            level = await SCREEN.reads["level"](context, folder)
             if not level["reading"]:
                 return [(each.name, each.count, each.is_gone) for each in level["entries"]]
-            await look.changed(10)
+            await context.changed(10)
 
 
 @pytest.fixture
@@ -87,14 +87,14 @@ async def test_a_large_value_is_read_whole_once(looker):
     await looker.etcd.put("whole/a", value[:-3] + "END")
     view = await looker.sees("whole/a")
     assert (view["value"].size, view["value"].is_cut) == (len(value), True)
-    answer = await SCREEN.reads["value"](looker.look(), "whole/a")
+    answer = await SCREEN.reads["value"](looker.context(), "whole/a")
     assert answer.body.decode().endswith("END")
 
 
 @pytest.mark.parametrize("most", [2_000, 3])
 async def test_what_a_folder_has_lost_is_counted(looker, monkeypatch, most):
     """In a large folder, too, of which only the number of keys is followed."""
-    monkeypatch.setattr(history, "MOST_KEYS", most)
+    monkeypatch.setattr(history, "MAX_KEYS", most)
     folder = f"lost-{most}/"
     for n in range(8):
         before = await looker.etcd.put(f"{folder}{n}", str(n))

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from etcd_pinwheel.console.notes import MOST_NOTES, Notes
+from etcd_pinwheel.console.notes import MAX_NOTES, Notes
 from etcd_pinwheel.console.thinning import ERROR_SECONDS, ERROR_SHARE
 
 CLUSTER = 0xC1
@@ -140,7 +140,7 @@ def test_without_a_place_to_write_the_console_goes_on(clock, tmp_path, caplog):
 def test_the_page_gets_few_notes_that_tell_the_same_times(clock, busy_share):
     """``busy_share``: of the ten seconds between two notes, in how many something is written."""
     random, revision, steps = Random(busy_share), 1, []
-    for n in range(MOST_NOTES // 2):
+    for n in range(MAX_NOTES // 2):
         revision += random.randrange(1, 1000) if random.random() < busy_share else 0
         steps.append((3600 if n == 5000 else 10, revision := revision + (n == 5000)))
     notes = noted(clock, *steps)
@@ -156,7 +156,7 @@ def test_the_page_gets_few_notes_that_tell_the_same_times(clock, busy_share):
 
 
 def test_the_file_stays_small_while_the_console_runs(clock, tmp_path, monkeypatch):
-    monkeypatch.setattr("etcd_pinwheel.console.notes.MOST_NOTES", 500)
+    monkeypatch.setattr("etcd_pinwheel.console.notes.MAX_NOTES", 500)
     noted(clock, folder=tmp_path).note_roles({"alder": "leads"})
     began = clock.now
     noted(clock, *[(10, 7 * n) for n in range(1, 2001)], folder=tmp_path)

@@ -11,7 +11,7 @@ from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.console.access import sessions
 from etcd_pinwheel.console.access.gate import LOCAL_HOSTS
 from etcd_pinwheel.console.access.sessions import Sessions, asks_for_users
-from etcd_pinwheel.console.api import Place
+from etcd_pinwheel.console.api import ConsoleConfig
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.standalone import standalone
 from etcd_pinwheel.server_stub.local.cluster import LocalCluster
@@ -41,13 +41,13 @@ async def doors():
     """Return a function that makes the console of a cluster."""
     made = []
 
-    def door(config, **options):
+    def authenticator(config, **options):
         made.append(Sessions(config, Notes(), {}, port=2378, **options))
-        place = Place("shop", False, True, {})
+        place = ConsoleConfig("shop", False, True, {})
         app = standalone(made[-1], place, LOCAL_HOSTS)
         return made[-1], lambda: Browser(app)
 
-    yield door
+    yield authenticator
     for each in made:
         await each.close()
 
@@ -141,7 +141,7 @@ async def test_a_session_ends_though_its_browser_never_comes_back(doors, guarded
 
 
 async def test_there_are_not_too_many_sessions(doors, guarded, monkeypatch):
-    monkeypatch.setattr(sessions, "MOST_SESSIONS", 3)
+    monkeypatch.setattr(sessions, "MAX_SESSIONS", 3)
     known, browser = doors(guarded)
     people = [browser() for _ in range(5)]
     for each in people:

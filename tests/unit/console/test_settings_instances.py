@@ -16,9 +16,9 @@ from etcd_pinwheel.console.screens.settings.instances import (
     tried_by,
     troubles,
 )
-from etcd_pinwheel.console.screens.settings.lanes import MOST_BANDS, bands
+from etcd_pinwheel.console.screens.settings.lanes import MAX_BANDS, bands
 from etcd_pinwheel.console.sentences import say
-from etcd_pinwheel.console.sources.applications import InForce, SettingsKeys
+from etcd_pinwheel.console.sources.applications import Active, SettingsKeys
 from etcd_pinwheel.console.sources.versions import Version, Versions
 
 SHOP = Layer("shop", "prod")
@@ -66,11 +66,11 @@ def test_instances_with_the_same_name_try_a_release_together():
     ],
 )
 def test_the_title_says_what_is_notable(users, pointer, second):
-    assert title(SHOP, "", InForce(pointer), users) == [say("settings.uses", "shop", "", 2), second]
+    assert title(SHOP, "", Active(pointer), users) == [say("settings.uses", "shop", "", 2), second]
 
 
 def test_without_a_release_the_title_says_what_instances_use():
-    first, second = title(SHOP, "prod", InForce(), [user("a", base=3), user("b")])
+    first, second = title(SHOP, "prod", Active(), [user("a", base=3), user("b")])
     assert first == say("settings.no-release", "shop", "prod")
     assert second == say("settings.without", 2, 1)
 
@@ -132,4 +132,4 @@ def test_an_instance_has_one_band_though_it_restarts():
 
 def test_of_many_instances_some_have_bands():
     changes = [(n + 1, str(n).encode(), f"i{n}", 1) for n in range(1000)]
-    assert MOST_BANDS / 2 < len(bands(history(*changes), SHOP)) <= MOST_BANDS
+    assert MAX_BANDS / 2 < len(bands(history(*changes), SHOP)) <= MAX_BANDS

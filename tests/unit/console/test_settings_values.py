@@ -12,7 +12,13 @@ from etcd_pinwheel.console.screens.settings.checks import Remark, all_remarks
 from etcd_pinwheel.console.screens.settings.described import Described, description_of
 from etcd_pinwheel.console.screens.settings.preview import read_changes
 from etcd_pinwheel.console.screens.settings.rows import changes, rows_of
-from etcd_pinwheel.console.screens.settings.typed import ABSENT, Misfit, Typed, changed, names_in
+from etcd_pinwheel.console.screens.settings.typed import (
+    ABSENT,
+    InvalidValue,
+    Typed,
+    changed,
+    names_in,
+)
 from etcd_pinwheel.console.sentences import say
 
 VALUES = [
@@ -64,7 +70,7 @@ def test_numbers_may_be_written_as_people_do(text, value):
     ],
 )
 def test_a_text_that_is_no_value_is_refused(kind, text):
-    with pytest.raises(Misfit):
+    with pytest.raises(InvalidValue):
         Typed(kind, text).value()
 
 
@@ -78,7 +84,7 @@ def test_a_path_names_a_setting(path, names):
 
 @pytest.mark.parametrize("path", ['"a', '"a"b', 'a."b'])
 def test_what_is_no_path_is_refused(path):
-    with pytest.raises(Misfit):
+    with pytest.raises(InvalidValue):
         names_in(path)
 
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel.console.key_range import ALL_KEYS, KeyRange
 from etcd_pinwheel.console.names import key_of
-from etcd_pinwheel.console.tree import MOST_GONE, PAGE_KEYS, child_of, level
+from etcd_pinwheel.console.tree import MAX_GONE, PAGE_KEYS, child_of, level
 from tests.support.console.keys_in_memory import KeysInMemory
 
 
@@ -93,7 +93,7 @@ async def test_deleted_entries_are_among_the_others_unless_they_exist_again():
 async def test_of_many_deleted_entries_the_latest_are_shown():
     gone = {f"jobs/{n:05}".encode(): n for n in range(10_000)}
     found = await whole_level(KeysInMemory([]), b"jobs/", gone=gone)
-    assert [name for name, _, _ in found] == [f"jobs/{n:05}" for n in range(10_000)][-MOST_GONE:]
+    assert [name for name, _, _ in found] == [f"jobs/{n:05}" for n in range(10_000)][-MAX_GONE:]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import { draftOf, keepDraft } from '../../drafts.js';
 import { Dialog, Plain, explain, perform } from '../../parts.js';
 import { number, size, t } from '../../text/text.js';
 
-const MOST_BYTES = 5 << 20; // as Base64 a request has a third more, and may have 8 MB
+const MAX_BYTES = 5 << 20; // as Base64 a request has a third more, and may have 8 MB
 
 /** Ask for a name; the value is written in the same editor as any other. */
 export function NewKey({ folder, close, go }) {
@@ -51,7 +51,7 @@ export function Import({ close }) {
     setPreview(null);
     setTrouble('');
     if (!chosen) return;
-    if (chosen.size > MOST_BYTES) return setTrouble(t('keys.too-large', size(MOST_BYTES)));
+    if (chosen.size > MAX_BYTES) return setTrouble(t('keys.too-large', size(MAX_BYTES)));
     try {
       const content = await inBase64(chosen);
       setPreview(await act('keys', 'import-preview', { file: content }));

@@ -5,8 +5,8 @@ import { places } from './places.js';
 
 const SPEED = 95; // pixels a second
 const GAP = 9; // pixels between waiting dots
-const MOST_DOTS = 240;
-const MOST_WAITING = 16;
+const MAX_DOTS = 240;
+const MAX_WAITING = 16;
 const QUIET = 1000; // a moment at which the dots stand still
 
 const small = matchMedia('(max-width: 760px)');
@@ -17,7 +17,7 @@ const paceOf = (rate) => (!rate ? 0 : rate < 10 ? 1 : rate < 100 ? 2.4 : 4);
 
 /** Return how many dots wait in front of a member: each is worth more than the one before. */
 const waiting = (behind) =>
-  behind ? Math.min(MOST_WAITING, 3 + Math.round(4 * Math.log10(Math.max(behind, 1000) / 1000))) : 0;
+  behind ? Math.min(MAX_WAITING, 3 + Math.round(4 * Math.log10(Math.max(behind, 1000) / 1000))) : 0;
 
 function line(from, to, start, end) {
   const [dx, dy] = [to[0] - from[0], to[1] - from[1]];
@@ -106,7 +106,7 @@ export function Picture({ picture, rate, isPast, toggle, children }) {
   return html`<figure class="picture ${isPast ? 'still' : ''}">
     <svg viewBox="0 0 ${place.size.join(' ')}" role="img" aria-label=${t('overview.picture')}>
       ${links.map(([from, to]) => html`<line class="link" x1=${from[0]} y1=${from[1]} x2=${to[0]} y2=${to[1]} />`)}
-      <g class="dots" ref=${circles}>${Array.from({ length: MOST_DOTS }, () => html`<circle r="2.5" cx="-9999" cy="0" />`)}</g>
+      <g class="dots" ref=${circles}>${Array.from({ length: MAX_DOTS }, () => html`<circle r="2.5" cx="-9999" cy="0" />`)}</g>
       <g class="programs" transform="translate(${place.programs.join(' ')})">
         <rect x="-14" y="-14" width="28" height="28" rx="6" />${[-5, 0, 5].map((y) => html`<path d="M-6 ${y}h${y === 5 ? 7 : 12}" />`)}
         <text y=${isSmall ? 5 : 34} x=${isSmall ? 24 : -14}>${t('overview.programs')}</text>

@@ -5,7 +5,7 @@ import { isSame } from './draft.js';
 import { Value } from './value.js';
 
 const LONG_TEXT = 60;
-const MOST_LINES = 12;
+const MAX_LINES = 12;
 const KINDS = ['text', 'number', 'switch', 'lines', 'json', 'none'];
 
 /** The field of a setting, and how to remove it, or to set it in the first place. `now` is null if it is not to be there. */
@@ -58,7 +58,7 @@ function Field({ about, value, set, common }) {
   if (kind === 'text' && lines === 1 && !isLong) {
     return html`<input ...${common} class="long" value=${text} onInput=${type} autocomplete="off" />`;
   }
-  const height = Math.min(MOST_LINES, Math.max(2, lines, Math.ceil(text.length / LONG_TEXT)));
+  const height = Math.min(MAX_LINES, Math.max(2, lines, Math.ceil(text.length / LONG_TEXT)));
   return html`<textarea ...${common} class=${kind === 'json' ? 'mono' : ''} rows=${height} value=${text} onInput=${type}
     spellcheck=${kind === 'text'}></textarea>`;
 }

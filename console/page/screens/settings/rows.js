@@ -9,7 +9,7 @@ import { Value } from './value.js';
 
 const RETRY_MS = 2000;
 const MANY = 30;
-const MOST_SHOWN = 200;
+const MAX_SHOWN = 200;
 const UNKNOWN = { label: '', help: '', unit: '', kind: null, choices: [], limits: [], default: null };
 
 /**
@@ -59,14 +59,14 @@ export function Settings({ rows, isOld, isEditing, draft, setDraft, remarks, isC
     html`<input type="search" class="long narrow-down" placeholder=${filter} aria-label=${filter} value=${text}
       onInput=${(event) => setText(event.target.value)} />`
   }
-    <dl aria-busy=${isOld ? 'true' : undefined}>${found.slice(0, MOST_SHOWN).map((row) => {
+    <dl aria-busy=${isOld ? 'true' : undefined}>${found.slice(0, MAX_SHOWN).map((row) => {
       const about = remarks.filter((remark) => remark.path === row.path);
       return isEditing
         ? html`<${Edited} key=${row.path} row=${row} changes=${draft.changes} remarks=${about} set=${(value) => change(row.path, value)} />`
         : html`<${Shown} key=${row.path} row=${row} isCompared=${isCompared} />`;
     })}</dl>
     ${!byPath.size && html`<p class="quiet">${t('settings.nothing')}</p>`}
-    ${found.length > MOST_SHOWN && html`<p class="quiet">${t('settings.listed', MOST_SHOWN, number(found.length))}</p>`}
+    ${found.length > MAX_SHOWN && html`<p class="quiet">${t('settings.listed', MAX_SHOWN, number(found.length))}</p>`}
     ${isEditing && html`<${Adding} isKnown=${(path) => byPath.has(path)} add=${(path) => change(path, { kind: 'text', text: '' })} />`}`;
 }
 

@@ -8,11 +8,11 @@ from typing import Any, Final, TypeVar
 
 from ..client.errors import EtcdError
 from .sources.present import Present
-from .sources.source import Source, Sources, any_change
+from .sources.source import Source, SourceCache, any_change
 
 S = TypeVar("S", bound=Source)
 
-FIRST_ANSWER_SECONDS: Final = 10.0
+FIRST_RESPONSE_SECONDS: Final = 10.0
 SHORT_SECONDS: Final = 0.3
 """How long a view waits for what it can do without."""
 
@@ -31,12 +31,12 @@ class Moment:
         return not (self.revision or self.seconds)
 
 
-class Look:
+class ViewContext:
     """What a screen may use. It keeps in mind what was used, to know when to look again."""
 
     def __init__(
         self,
-        sources: Sources,
+        sources: SourceCache,
         moment: Moment,
         options: Mapping[str, str],
         models: Mapping[str, type[Any]],
@@ -79,20 +79,20 @@ class Look:
         self,
         kind: Callable[..., S],
         *about: Hashable,
-        patience_seconds: float = FIRST_ANSWER_SECONDS,
+        timeout_seconds: float = FIRST_RESPONSE_SECONDS,
     ) -> S:
         """Return what is known of a thing, as soon as anything is. Raises why nothing is."""
-        return await self._use(kind, about, patience_seconds, is_needed=True)
+        return await self._use(kind, about, timeout_seconds, is_needed=True)
 
     async def use_if_known(
-        self, kind: Callable[..., S], *about: Hashable, patience_seconds: float = 0.0
+        self, kind: Callable[..., S], *about: Hashable, timeout_seconds: float = 0.0
     ) -> S | None:
         """Return what is known of a thing that the view can do without; None: nothing yet.
 
         The view is made again when there is more. Why there is not, the page does not tell.
         """
         try:
-            return await self._use(kind, about, patience_seconds, is_needed=False)
+            return await self._use(kind, about, timeout_seconds, is_needed=False)
         except (EtcdError, TimeoutError):
             return None
 
@@ -118,7 +118,7 @@ class Look:
 
     async def present_if_known(self) -> Present | None:
         """Return the same, unless etcd takes long to tell it."""
-        return await self.use_if_known(Present, patience_seconds=SHORT_SECONDS)
+        return await self.use_if_known(Present, timeout_seconds=SHORT_SECONDS)
 
     async def changed(self, within_seconds: float) -> None:
         """Wait until something changes that was used, or for so long."""

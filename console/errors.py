@@ -17,14 +17,14 @@ from ..client.errors import (
     Unauthenticated,
 )
 from .names import BadName
-from .visitor import Unknown
+from .visitor import NotAuthenticated
 
 _NO_USER: Final = ("user name is empty", "invalid user ID or password", "authentication failed")
 
 
-def kind_of(error: Exception) -> str:
+def error_kind(error: Exception) -> str:
     """Return the name of the page's sentence for an error."""
-    if isinstance(error, Unknown):
+    if isinstance(error, NotAuthenticated):
         return error.needs
     if type(error) is ClientClosed:  # the session has ended, by itself or in another tab
         return "login"
@@ -48,13 +48,13 @@ STATUS: Final = {
     "refused": HTTPStatus.CONFLICT,
     "away": HTTPStatus.SERVICE_UNAVAILABLE,
 }
-EXPECTED: Final = (EtcdError, BadName, TimeoutError, Unknown)
+EXPECTED: Final = (EtcdError, BadName, TimeoutError, NotAuthenticated)
 """What the cluster and its users cause; anything else is a bug."""
 
 
-def trouble_of(error: Exception) -> Mapping[str, str]:
+def error_json(error: Exception) -> Mapping[str, str]:
     """Return an error as the page gets it: its kind, and etcd's or the network's own words."""
     text = str(error)
     if isinstance(error, CallError):
         text = "; ".join(dict.fromkeys(error.reasons.values())) or error.text
-    return {"kind": kind_of(error), "text": text}
+    return {"kind": error_kind(error), "text": text}
