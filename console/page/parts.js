@@ -35,13 +35,6 @@ export function Plain({ text }) {
   );
 }
 
-/** A value's lines, each with its sign if two are compared. */
-export const Lines = ({ lines, label }) =>
-  html`<pre class="value-text" tabindex="0" aria-label=${label}>${lines.map(
-    ([sign, line]) =>
-      html`<span class="line ${{ '+': 'new', '-': 'old' }[sign] ?? ''}"><i>${{ '+': '+', '-': '−' }[sign] ?? ''}</i><span><${Plain} text=${line || ' '} /></span></span>`,
-  )}</pre>`;
-
 /** Return a reference for a list that scrolls, and keep its current entry in view. */
 export function useCurrentInView(current) {
   const list = useRef();

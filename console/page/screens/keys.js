@@ -2,7 +2,8 @@
 import { html, useEffect, useRef, useState } from '../ui.js';
 import { address } from '../connection.js';
 import { useDraft } from '../drafts.js';
-import { Deletion, Lines, Plain, Title, perform } from '../parts.js';
+import { Lines } from '../diff.js';
+import { Deletion, Plain, Title, perform } from '../parts.js';
 import { href } from '../route.js';
 import { latestRevision } from '../time/clock.js';
 import { clock, number, size, t, tell } from '../text/text.js';

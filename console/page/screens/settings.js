@@ -7,6 +7,7 @@ import { href } from '../route.js';
 import { clock, names, number, t } from '../text/text.js';
 import { changesOf } from './settings/draft.js';
 import { Band, Trial } from './settings/instances.js';
+import { NewApplication, Tools } from './settings/management.js';
 import { Review, usePreview } from './settings/review.js';
 import { Settings, useRows } from './settings/rows.js';
 
@@ -15,8 +16,10 @@ const MAX_LISTED = 200;
 
 export function Screen({ view, ...tools }) {
   if (!view.apps.length)
-    return html`<div class="stage"><${Title} title=${view.title} /><p class="lead">${t('settings.begin')}</p></div>`;
-  return html`<${Applications} apps=${view.apps} thing=${view.thing} at=${tools.at} /><${Application} key=${view.thing} view=${view} ...${tools} />`;
+    return html`<div class="stage"><${Title} title=${view.title} /><p class="lead">${t('settings.begin')}</p>
+      <${NewApplication} view=${view} isFirst ...${tools} /></div>`;
+  return html`<${Applications} apps=${view.apps} thing=${view.thing} at=${tools.at}>
+    <${NewApplication} view=${view} ...${tools} /><//><${Application} key=${view.thing} view=${view} ...${tools} />`;
 }
 
 function stateOf({ release, trial }) {
@@ -25,7 +28,7 @@ function stateOf({ release, trial }) {
   return release ? t('settings.release', release) : t('settings.no-release-yet');
 }
 
-function Applications({ apps, thing, at }) {
+function Applications({ apps, thing, at, children }) {
   const list = useCurrentInView(thing);
   const [text, setText] = useState('');
   const found = apps.filter((each) => each.thing.toLowerCase().includes(text.trim().toLowerCase()));
@@ -42,7 +45,7 @@ function Applications({ apps, thing, at }) {
         <b><${Plain} text=${each.app} />${each.env && html` <span>${t('settings.env', each.env)}</span>`}</b><small>${stateOf(each)}</small>
         <${Band} groups=${each.band.map(([release, count]) => ({ release, count, names: [] }))} thin /></a></li>`,
     )}</ul>
-    ${found.length > MAX_LISTED && html`<p class="quiet">${t('settings.listed', MAX_LISTED, found.length)}</p>`}</aside>`;
+    ${found.length > MAX_LISTED && html`<p class="quiet">${t('settings.listed', MAX_LISTED, found.length)}</p>`}${children}</aside>`;
 }
 
 /** Say who could not use the release in force, and why. */
@@ -108,6 +111,7 @@ function Application({ view, at, isPast, place, canWrite, options, setOptions, g
         <div class="bar"><h2 ref=${heading} tabindex="-1">${title}</h2>
           ${chosen > 0 && html`<button onClick=${() => setOptions({ release: '' })}>${t('settings.close')}</button>`}
           ${canRestore && html`<button class="main" onClick=${restore}>${t('settings.restore')}</button>`}
+          ${!isEditing && html`<${Tools} view=${view} release=${shown} place=${place} at=${at} canWrite=${mayWrite && canWrite} go=${go} />`}
           ${canChange && html`<button class="main" onClick=${() => begin({}, '')}>${t('settings.change')}</button>`}</div>
         ${
           trouble

@@ -24,7 +24,7 @@ from ...sources.history import History
 from ...sources.releases import Listed, Releases
 from ...timeline import Timeline
 from ...view_context import ViewContext
-from . import actions
+from . import actions, management
 from .described import description_of
 from .instances import Users, groups, thin_band, title, tried_by, troubles
 from .lanes import bands, marks
@@ -196,8 +196,8 @@ async def _timeline(
 
 SCREEN: Final = Screen(
     view,
-    reads={"rows": rows},
-    previews={"preview": preview},
+    reads={"rows": rows, **management.READS},
+    previews={"preview": preview, **management.PREVIEWS},
     actions={
         "publish": actions.publish,
         "back": actions.back,
@@ -205,6 +205,7 @@ SCREEN: Final = Screen(
         "end": actions.end,
         "again": actions.again,
         "promote": actions.promote,
+        **management.ACTIONS,
     },
     keys=ALL_SETTINGS,
 )

@@ -1,7 +1,8 @@
 // Changes a value by hand. What somebody has typed is never lost, whoever else writes meanwhile.
 import { html, useEffect, useRef, useState } from '../../ui.js';
 import { act } from '../../connection.js';
-import { Lines, perform } from '../../parts.js';
+import { Lines } from '../../diff.js';
+import { perform } from '../../parts.js';
 import { t } from '../../text/text.js';
 
 const PAUSE_MS = 150;

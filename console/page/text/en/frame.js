@@ -62,14 +62,6 @@ export default {
   'login.away': (text) => `etcd cannot check passwords now: most of its members may be down. (${text})`,
   'login.wrong': 'etcd does not know this name with this password.',
 
-  // Find
-  'find.what': 'A setting, a key, a service',
-  'find.results': 'Results',
-  'find.type': 'Type a part of a name.',
-  'find.looked': (found, looked, count, isDone, isFull) =>
-    `${isFull ? `More than ${found}` : found === '0' ? 'Nothing' : found} found. Looked through ${isDone && !isFull ? `all settings, services and members, and the names of all ${count} keys` : `settings, services and members, and ${looked} of ${count} names of keys`}.`,
-  'find.looking': 'Looking…',
-
   // Deletion
   'delete.title': (n) => (n === 1 ? 'Delete this key?' : `Delete these ${n} keys?`),
   'delete.more': (n) => `and ${n} more`,

@@ -1,0 +1,3 @@
+// Controls that create applications and environments, and import, export, compare and copy settings.
+export const NewApplication = () => null;
+export const Tools = () => null;
