@@ -59,7 +59,7 @@ class SettingsKeys:
         if layer is not None and key == layer.pointer.encode():
             self.layers[layer] = Active()
 
-    def users(self) -> Mapping[Layer, Sequence[SettingsUser]]:
+    def instances(self) -> Mapping[Layer, Sequence[SettingsUser]]:
         """Return the running instances that use the settings of each application.
 
         They are its own ones, and those of other environments and applications that inherit them.
@@ -72,7 +72,7 @@ class SettingsKeys:
                 found.setdefault(layer, []).append(user)
         return found
 
-    def folders_of(self, layer: Layer) -> Sequence[Layer]:
+    def consumers_of(self, layer: Layer) -> Sequence[Layer]:
         """Return the applications and environments whose instances use these settings."""
         own = (layer_of(key) for key, user in self.reports.items() if str(layer) in user.releases)
         return [each for each in dict.fromkeys(own) if each is not None]

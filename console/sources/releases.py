@@ -28,7 +28,7 @@ KEPT: Final = 4
 
 
 @dataclass(frozen=True, slots=True)
-class Listed:
+class ReleaseSummary:
     """A release without its values."""
 
     number: int
@@ -42,7 +42,7 @@ class Listed:
     """Why it cannot be read."""
 
     @classmethod
-    def of(cls, kv: KeyValue, release: Release) -> Listed:
+    def of(cls, kv: KeyValue, release: Release) -> ReleaseSummary:
         seconds = _seconds(release.time)
         return cls(release.number, kv.mod_revision, release.author, release.comment, seconds)
 
@@ -60,12 +60,12 @@ class Releases(Source):
     def __init__(self, etcd: Reader, notes: Notes, layer: Layer) -> None:
         super().__init__(etcd, notes)
         self._layer = layer
-        self._listed: dict[int, Listed] = {}
+        self._listed: dict[int, ReleaseSummary] = {}
         self._kept: dict[int, Release] = {}
         """The one that was looked at last at the end."""
 
     @property
-    def listed(self) -> Mapping[int, Listed]:
+    def listed(self) -> Mapping[int, ReleaseSummary]:
         """The releases that were read so far, by their numbers."""
         return self._listed
 
@@ -126,9 +126,9 @@ class Releases(Source):
     def _take(self, kv: KeyValue) -> None:
         number = self._layer.release_number(kv.key)
         try:
-            listed = Listed.of(kv, Release.from_json(number, kv.value))
+            listed = ReleaseSummary.of(kv, Release.from_json(number, kv.value))
         except SettingsError as error:
-            listed = Listed(number, kv.mod_revision, trouble=str(error))
+            listed = ReleaseSummary(number, kv.mod_revision, trouble=str(error))
         self._listed[number] = listed
         if listed.seconds is not None:
             self.notes.learn(listed.revision, listed.seconds)

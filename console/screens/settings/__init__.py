@@ -21,14 +21,14 @@ from ...sources.applications import (
     readable_settings,
 )
 from ...sources.history import History
-from ...sources.releases import Listed, Releases
+from ...sources.releases import Releases, ReleaseSummary
 from ...timeline import Timeline
 from ...view_context import ViewContext
 from . import actions, management
 from .described import description_of
-from .instances import Users, groups, thin_band, title, tried_by, troubles
+from .instances import Reports, canary_size, groups, thin_band, title, troubles
 from .lanes import bands, marks
-from .merging import applications, layer_named
+from .merging import applications, parse_layer
 from .preview import preview
 from .rows import Change, changes, rows
 
@@ -65,7 +65,7 @@ async def view(context: ViewContext, thing: str) -> View:
         return {"title": [say("settings.none")], "apps": [], "timeline": Timeline()}
     layer = _chosen(thing, layers)
     then = now if context.moment.is_now else await _then(context, now, layer)
-    users, in_force = then.users(), then.layers.get(layer, Active())
+    users, in_force = then.instances(), then.layers.get(layer, Active())
     pointer = in_force.pointer
     here = users.get(layer, ())
     environments = Counter(each.app for each in layers)
@@ -108,9 +108,9 @@ def _sorted(layers: set[Layer]) -> Sequence[Layer]:
 def _chosen(thing: str, layers: Sequence[Layer]) -> Layer:
     """Return what the page asks for: an application, perhaps with its environment, or the first."""
     if "/" in thing:
-        return layer_named(thing)
+        return parse_layer(thing)
     found = (layer for layer in layers if layer.app == thing or not thing)
-    return next(found, None) or layer_named(f"{thing}/{DEFAULT_ENV}")
+    return next(found, None) or parse_layer(f"{thing}/{DEFAULT_ENV}")
 
 
 async def _then(context: ViewContext, now: SettingsKeys, layer: Layer) -> SettingsKeys:
@@ -127,7 +127,7 @@ def _application(
     layer: Layer,
     environments: Mapping[str, int],
     keys: SettingsKeys,
-    users: Mapping[Layer, Users],
+    users: Mapping[Layer, Reports],
 ) -> Mapping[str, Any]:
     """Return what the list of applications shows of one."""
     in_force = keys.layers.get(layer, Active())
@@ -141,7 +141,7 @@ def _application(
     }
 
 
-def _listed(releases: Releases, revision: int) -> Sequence[Listed]:
+def _listed(releases: Releases, revision: int) -> Sequence[ReleaseSummary]:
     """Return the releases that there were at a revision, the latest one first; 0: now."""
     found = (each for each in releases.listed.values() if not revision or each.revision <= revision)
     return sorted(found, key=lambda release: -release.number)
@@ -153,7 +153,7 @@ async def _tried(
     layer: Layer,
     pointer: Pointer,
     trial: Canary,
-    users: Users,
+    users: Reports,
 ) -> Tried:
     description = description_of(context.models.get(layer.app))
     try:
@@ -161,7 +161,7 @@ async def _tried(
         differ = changes(before, (await releases.get(trial.release)).values, description)
     except SettingsError:
         differ = ()
-    count = tried_by(trial, users, layer)
+    count = canary_size(trial, users, layer)
     first, more = differ[:MAX_CHANGES], len(differ[MAX_CHANGES:])
     return Tried(trial.release, trial.labels, trial.percent, count, first, more)
 
@@ -170,11 +170,11 @@ async def _timeline(
     context: ViewContext,
     keys: SettingsKeys,
     layer: Layer,
-    releases: Sequence[Listed],
+    releases: Sequence[ReleaseSummary],
     pointer: Pointer,
 ) -> Timeline:
     """Return a band for each instance, and a mark for each release."""
-    folders = dict.fromkeys([layer, *keys.folders_of(layer)])
+    folders = dict.fromkeys([layer, *keys.consumers_of(layer)])
     histories = [
         await context.use(History, KeyRange.prefix(folder.instances.encode()))
         for folder in list(folders)[:MAX_FOLDERS]
@@ -182,7 +182,7 @@ async def _timeline(
     progress = [each.progress for each in histories if each.progress is not None]
     shown, count = (
         bands([each.versions for each in histories], layer),
-        len(keys.users().get(layer, ())),
+        len(keys.instances().get(layer, ())),
     )
     return Timeline(
         bands=shown,

@@ -13,10 +13,10 @@ from ...fields import Fields
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import Sentence, say
 from ...sources.applications import Active, SettingsKeys
-from .instances import inherits_of, percent_for, tried_by
-from .merging import applications, layer_named
+from .instances import canary_size, inherits_of, percent_for
+from .merging import applications, parse_layer
 from .preview import read_changes
-from .typed import changed
+from .typed import apply_changes
 
 
 class _Target:
@@ -26,7 +26,7 @@ class _Target:
         self.writer = writer
         self.layer = layer
         self.pointer = keys.layers.get(layer, Active()).pointer
-        self.users = keys.users().get(layer, ())
+        self.users = keys.instances().get(layer, ())
         self.releases = writer.etcd.releases(
             layer.app,
             writer.models.get(layer.app, dict),
@@ -36,7 +36,7 @@ class _Target:
 
     @classmethod
     async def of(cls, writer: Writer, fields: Fields) -> _Target:
-        return cls(writer, layer_named(fields.text("thing")), await applications(writer.context))
+        return cls(writer, parse_layer(fields.text("thing")), await applications(writer.context))
 
     async def done(
         self, said: Sentence, release: int, undo: tuple[str, Mapping[str, Any]] | None
@@ -104,7 +104,7 @@ async def _changed(releases: AsyncReleases, base: int, fields: Fields) -> Mappin
     before: Mapping[str, Any] = {}
     with suppress(SettingsError):  # what cannot be read can only be replaced
         before = (await releases.get(base)).values if base else {}
-    return changed(before, new)
+    return apply_changes(before, new)
 
 
 async def _try(
@@ -117,7 +117,7 @@ async def _try(
     if number != expected:  # somebody else has just got it
         percent = percent_for(number, target.users, count)
         await target.releases.widen_trial(number, percent=percent)
-    tried = tried_by(Canary(number, {}, percent), target.users, target.layer)
+    tried = canary_size(Canary(number, {}, percent), target.users, target.layer)
     said = say("settings.did-try", number, tried)
     return await target.done(said, number, ("end", {"release": number}))
 
@@ -146,7 +146,7 @@ async def widen(writer: Writer, fields: Fields) -> ActionResult:
     trial = await target.trial(number)
     percent = percent_for(number, target.users, count) if count else _percent(fields)
     await target.releases.widen_trial(number, labels=trial.labels, percent=percent)
-    tried = tried_by(Canary(number, trial.labels, percent), target.users, target.layer)
+    tried = canary_size(Canary(number, trial.labels, percent), target.users, target.layer)
     said = say("settings.did-widen", number, percent if trial.labels else 0, tried)
     return await target.done(
         said, number, ("widen", {"release": number, "percent": str(trial.percent)})

@@ -10,7 +10,7 @@ from ....client.errors import SettingsError
 from ....client.recipes.configuration.model import StoredModel, model_adapter
 from ....client.recipes.configuration.values import below, is_reference
 from ...sentences import Sentence, say
-from .typed import ABSENT, kind_of, leaves, names_in
+from .typed import ABSENT, kind_of, leaves, split_path
 
 MAX_PROBLEMS: Final = 100
 
@@ -26,7 +26,9 @@ class Remark:
     """Whether it cannot be published like this."""
 
 
-def doubts(before: Mapping[str, Any], after: Mapping[str, Any], *, checked: bool) -> list[Remark]:
+def change_warnings(
+    before: Mapping[str, Any], after: Mapping[str, Any], *, checked: bool
+) -> list[Remark]:
     """Return what deserves a second look, given all settings by their paths.
 
     ``checked``: a model says which names and types are right.
@@ -45,7 +47,7 @@ def doubts(before: Mapping[str, Any], after: Mapping[str, Any], *, checked: bool
     return found
 
 
-def refusals(
+def model_errors(
     model: type[Any], own: Mapping[str, Any], everything: Mapping[str, Any], paths: Iterable[str]
 ) -> list[Remark]:
     """Return what the program's model refuses.
@@ -58,7 +60,7 @@ def refusals(
         stored.check(everything)
         stored.check_names(own, everything)
     except SettingsError as error:
-        rows = {names_in(path): path for path in paths}
+        rows = {split_path(path): path for path in paths}
         found = [
             Remark(_row_of(each["loc"], rows), _reason(each)) for each in _errors(model, everything)
         ]
@@ -132,9 +134,9 @@ def all_remarks(
 ) -> list[Remark]:
     """Return all that speaks against a change. ``everything``: what instances get, in each env."""
     old, new = leaves(before), leaves(after)
-    found = doubts(old, new, checked=model is not None)
+    found = change_warnings(old, new, checked=model is not None)
     if model is not None:
         for each in everything:
-            refused = refusals(model, after, each, old | new)
+            refused = model_errors(model, after, each, old | new)
             found += [remark for remark in refused if remark not in found]
     return found

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias
 from ....client.recipes.configuration.values import Section, below
 from ....client.recipes.mirroring.decoding import adapter
 from ...sentences import Sentence, say
-from .typed import Kind, Typed, names_in
+from .typed import Kind, Typed, split_path
 
 LONGEST_LABEL: Final = 60
 """A longer description stands below the label."""
@@ -59,7 +59,7 @@ class Description:
         if (found := self.settings.get(path)) is not None:
             return found
         schema, name = self._root, ""
-        for name in names_in(path):
+        for name in split_path(path):
             inner = self._resolved(schema)
             within = inner.get("properties", {}).get(name, inner.get("additionalProperties"))
             if not isinstance(within, Mapping):

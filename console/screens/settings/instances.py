@@ -17,7 +17,7 @@ MAX_NAMED: Final = 60
 MAX_TROUBLES: Final = 5
 MAX_NAMES: Final = 3
 
-Users = Sequence[SettingsUser]
+Reports = Sequence[SettingsUser]
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +30,7 @@ class Group:
     names: Sequence[str]
 
 
-def groups(users: Users, layer: Layer, pointer: Pointer) -> list[Group]:
+def groups(users: Reports, layer: Layer, pointer: Pointer) -> list[Group]:
     """Return who runs what: trials first, then the release for all, then what is behind."""
     order = [*(trial.release for trial in reversed(pointer.trials)), pointer.release]
 
@@ -51,7 +51,7 @@ def release_of(user: SettingsUser, layer: Layer) -> int | None:
     return user.releases.get(str(layer))
 
 
-def tried_by(trial: Canary, users: Users, layer: Layer) -> int:
+def canary_size(trial: Canary, users: Reports, layer: Layer) -> int:
     """Return how many instances a trial is for.
 
     Instances do not report their labels. So of a trial with labels those count that run it.
@@ -61,7 +61,7 @@ def tried_by(trial: Canary, users: Users, layer: Layer) -> int:
     return sum(trial.includes(user.instance, {}) for user in users)
 
 
-def percent_for(release: int, users: Users, wanted: int) -> float:
+def percent_for(release: int, users: Reports, wanted: int) -> float:
     """Return the percentage of a trial that includes so many of these instances.
 
     Those that share a name take part together, so there may be more.
@@ -79,7 +79,7 @@ def percent_for(release: int, users: Users, wanted: int) -> float:
     return next((each for each in rounded if count(each) == count(high)), high)
 
 
-def inherits_of(users: Users, app: str) -> tuple[str, ...]:
+def inherits_of(users: Reports, app: str) -> tuple[str, ...]:
     """Return the applications whose settings the instances of this one inherit, as they report."""
     found: dict[str, None] = {}
     for user in users:
@@ -87,7 +87,7 @@ def inherits_of(users: Users, app: str) -> tuple[str, ...]:
     return tuple(name for name in found if name != app)
 
 
-def title(layer: Layer, env: str, in_force: Active, users: Users) -> list[Sentence]:
+def title(layer: Layer, env: str, in_force: Active, users: Reports) -> list[Sentence]:
     """Say which release is in force, and then what is notable. ``env``: empty: the only one."""
     count, pointer = len(users), in_force.pointer
     if in_force.trouble:
@@ -97,7 +97,7 @@ def title(layer: Layer, env: str, in_force: Active, users: Users) -> list[Senten
         first = say("settings.no-release", layer.app, env)
     if pointer.trials:
         trial = pointer.trials[-1]
-        tried = tried_by(trial, users, layer)
+        tried = canary_size(trial, users, layer)
         return [first, say("settings.tried", trial.release, tried, count)]
     if not pointer.release:
         others = sum(bool(user.releases) for user in users)
@@ -112,7 +112,7 @@ def title(layer: Layer, env: str, in_force: Active, users: Users) -> list[Senten
     return [first, [] if stuck else say("settings.all-run", count)]
 
 
-def troubles(users: Users, layer: Layer) -> list[Sentence]:
+def troubles(users: Reports, layer: Layer) -> list[Sentence]:
     """Say who could not use the release in force, and why; and who runs on something else."""
     found: dict[tuple[str, str], list[str]] = {}
     for user in sorted(users, key=lambda user: user.instance):
@@ -126,6 +126,6 @@ def troubles(users: Users, layer: Layer) -> list[Sentence]:
     ]
 
 
-def thin_band(users: Mapping[Layer, Users], layer: Layer, pointer: Pointer) -> list[list[object]]:
+def thin_band(users: Mapping[Layer, Reports], layer: Layer, pointer: Pointer) -> list[list[object]]:
     """Return how many run which release, for a list of applications."""
     return [[each.release, each.count] for each in groups(users.get(layer, ()), layer, pointer)]

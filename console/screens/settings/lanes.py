@@ -10,7 +10,7 @@ from typing import Final
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Layer, Pointer, SettingsUser
 from ...sentences import Sentence, say
-from ...sources.releases import Listed
+from ...sources.releases import ReleaseSummary
 from ...sources.versions import Versions
 from ...timeline import Mark, Run
 from .instances import release_of
@@ -71,13 +71,13 @@ def _runs(changes: Iterable[tuple[int, bytes, int | None]]) -> list[Run]:
     return runs[-MAX_RUNS:]
 
 
-def marks(releases: Collection[Listed], pointer: Pointer) -> Sequence[Mark]:
+def marks(releases: Collection[ReleaseSummary], pointer: Pointer) -> Sequence[Mark]:
     """Return a mark for each release."""
     tried = {trial.release for trial in pointer.trials}
     return [Mark(each.revision, _about(each, is_tried=each.number in tried)) for each in releases]
 
 
-def _about(release: Listed, *, is_tried: bool) -> Sentence:
+def _about(release: ReleaseSummary, *, is_tried: bool) -> Sentence:
     return say(
         "settings.mark-trial" if is_tried else "settings.mark", release.number, release.comment
     )

@@ -15,7 +15,7 @@ from ...view_context import ViewContext
 from .instances import inherits_of
 
 
-def layer_named(thing: str) -> Layer:
+def parse_layer(thing: str) -> Layer:
     """Return the application and environment of a name like ``billing/prod``."""
     app, _, env = thing.partition("/")
     return layers(app, env, ())[-1]
@@ -34,7 +34,7 @@ async def values_of(context: ViewContext, layer: Layer, number: int) -> Mapping[
     return (await (await context.use(Releases, layer)).get(number)).values
 
 
-async def replaceable(context: ViewContext, layer: Layer, number: int) -> Mapping[str, Any]:
+async def values_or_empty(context: ViewContext, layer: Layer, number: int) -> Mapping[str, Any]:
     """Return the same; of a release that cannot be read nothing, so that it can be replaced."""
     try:
         return await values_of(context, layer, number)
@@ -47,7 +47,7 @@ async def inherited(context: ViewContext, keys: SettingsKeys, layer: Layer) -> M
     return merged(await _parts(context, keys, layer, layer, None))
 
 
-async def everything(
+async def effective_values(
     context: ViewContext, keys: SettingsKeys, layer: Layer, own: Mapping[str, Any]
 ) -> Sequence[Mapping[str, Any]]:
     """Return all that instances would get if these were the application's own values.
@@ -69,7 +69,7 @@ async def _parts(
     values: Mapping[str, Any] | None,
 ) -> list[Mapping[str, Any]]:
     """Return what the settings of ``target`` are merged from, with other ``values`` of ``own``."""
-    inherits = inherits_of(keys.users().get(own, ()), own.app)
+    inherits = inherits_of(keys.instances().get(own, ()), own.app)
     found: list[Mapping[str, Any]] = []
     for each in layers(target.app, target.env, inherits):
         if each == own:

@@ -14,9 +14,9 @@ from ...sources.releases import Releases
 from ...view_context import ViewContext
 from .checks import Remark, all_remarks
 from .described import description_of
-from .merging import applications, everything, layer_named, replaceable
+from .merging import applications, effective_values, parse_layer, values_or_empty
 from .rows import changes
-from .typed import ABSENT, InvalidValue, changed, names_in, typed
+from .typed import ABSENT, InvalidValue, apply_changes, split_path, typed
 
 MAX_CHANGES: Final = 100
 """How many changes are listed; their number is told, too."""
@@ -29,7 +29,7 @@ def read_changes(sent: Mapping[str, object]) -> tuple[dict[str, Any], list[Remar
     for path, fields in sent.items():
         try:
             new = typed(fields)
-            levels = len(names_in(path))
+            levels = len(split_path(path))
             value = ABSENT if new is None else new.value()
             if new is not None:
                 check_depth([value], MAX_DEPTH - levels + 1)
@@ -47,14 +47,14 @@ async def preview(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
     ``base``: the release that they were made from. If another one is in force by now, its own
     changes are told, too.
     """
-    layer, base = layer_named(fields.text("thing")), fields.number("base")
+    layer, base = parse_layer(fields.text("thing")), fields.number("base")
     model = context.models.get(layer.app)
     description = description_of(model)
     keys = await applications(context)
-    before = await replaceable(context, layer, base)
+    before = await values_or_empty(context, layer, base)
     new, remarks = read_changes(fields.mapping("changes"))
-    after = changed(before, new)
-    all_values = await everything(context, keys, layer, after)
+    after = apply_changes(before, new)
+    all_values = await effective_values(context, keys, layer, after)
     remarks += all_remarks(before, after, model, all_values)
     differ = changes(before, after, description)
     labels = {remark.path: description.of(remark.path).label for remark in remarks if description}
@@ -72,7 +72,7 @@ async def _newer(
     context: ViewContext, keys: SettingsKeys, fields: Fields, new: Mapping[str, Any]
 ) -> Mapping[str, Any] | None:
     """Return the release that has come into force meanwhile, and what it has changed."""
-    layer, base = layer_named(fields.text("thing")), fields.number("base")
+    layer, base = parse_layer(fields.text("thing")), fields.number("base")
     number = keys.layers.get(layer, Active()).pointer.release
     if number == base:
         return None
@@ -82,7 +82,7 @@ async def _newer(
     except SettingsError as error:
         return {"release": number, "author": "", "trouble": str(error), "changes": [], "both": []}
     description = description_of(context.models.get(layer.app))
-    before = await replaceable(context, layer, base)
+    before = await values_or_empty(context, layer, base)
     theirs = changes(before, release.values if release else {}, description)
     return {
         "release": number,

@@ -10,7 +10,7 @@ from ....client.errors import InvalidArgument, SettingsError
 from ....client.recipes.configuration.values import differences
 from ...view_context import ViewContext
 from .described import NOTHING, Described, Description, description_of
-from .merging import applications, inherited, layer_named, replaceable, values_of
+from .merging import applications, inherited, parse_layer, values_of, values_or_empty
 from .typed import ABSENT, Typed, leaves
 
 SHORT: Final = 200
@@ -48,7 +48,7 @@ async def rows(context: ViewContext, thing: str) -> Mapping[str, Any]:
 
     They are not in the view, as they may be long, and never change.
     """
-    layer = layer_named(thing)
+    layer = parse_layer(thing)
     description = description_of(context.models.get(layer.app))
     try:
         release, other = (int(context.options.get(name) or 0) for name in ("release", "with"))
@@ -56,7 +56,7 @@ async def rows(context: ViewContext, thing: str) -> Mapping[str, Any]:
         raise InvalidArgument("release and with must be release numbers") from None
     try:
         values = await values_of(context, layer, release)
-        before = await replaceable(context, layer, other) if other else {}
+        before = await values_or_empty(context, layer, other) if other else {}
     except SettingsError as error:
         return {"rows": [], "trouble": str(error)}
     below = (

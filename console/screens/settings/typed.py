@@ -121,7 +121,7 @@ def leaves(values: Mapping[str, Any]) -> dict[str, Any]:
     return {each.path: each.after for each in differences({}, values, ABSENT)}
 
 
-def names_in(path: str) -> Sequence[str]:
+def split_path(path: str) -> Sequence[str]:
     """Return the names that lead to a setting. One with dots is in quotes, as in TOML."""
     return tuple(_names(path))
 
@@ -145,15 +145,15 @@ def _names(path: str) -> Iterator[str]:
         position += 1
 
 
-def changed(values: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+def apply_changes(values: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
     """Return values with some changes by path; ABSENT removes a setting."""
     result = _copy(values)
     for path, value in changes.items():
         if value is ABSENT:
-            _remove(result, names_in(path))
+            _remove(result, split_path(path))
     for path, value in changes.items():
         if value is not ABSENT:
-            _set(result, names_in(path), value)
+            _set(result, split_path(path), value)
     return result
 
 

@@ -9,11 +9,11 @@ import pytest
 from etcd_pinwheel.client.recipes.configuration.release import Canary, Layer, Pointer, SettingsUser
 from etcd_pinwheel.client.results import KeyValue
 from etcd_pinwheel.console.screens.settings.instances import (
+    canary_size,
     groups,
     inherits_of,
     percent_for,
     title,
-    tried_by,
     troubles,
 )
 from etcd_pinwheel.console.screens.settings.lanes import MAX_BANDS, bands
@@ -47,12 +47,12 @@ def test_as_many_instances_try_a_release_as_were_asked_for(count):
     users = [user(f"shop-{n}") for n in range(count)]
     for wanted in {1, count // 3 + 1, count}:
         percent = percent_for(7, users, wanted)
-        assert tried_by(Canary(7, {}, percent), users, SHOP) == wanted
+        assert canary_size(Canary(7, {}, percent), users, SHOP) == wanted
 
 
 def test_instances_with_the_same_name_try_a_release_together():
     users = [user("host"), user("host"), user("host")]
-    assert tried_by(Canary(7, {}, percent_for(7, users, 1)), users, SHOP) == 3
+    assert canary_size(Canary(7, {}, percent_for(7, users, 1)), users, SHOP) == 3
 
 
 @pytest.mark.parametrize(
@@ -101,12 +101,12 @@ def test_those_who_inherit_settings_use_them_too():
     keys.put(kv("settings/mail/prod/instances/b", report("b", base=1)))
     keys.put(kv("settings/mail/prod/instances/c", "no report"))
     keys.put(kv("settings/other", 1))
-    users = keys.users()
+    users = keys.instances()
     assert [each.instance for each in users[Layer("base", "prod")]] == ["a", "b"]
     assert [each.instance for each in users[SHOP]] == ["a"]
     assert inherits_of(users[SHOP], "shop") == ("base",)
     keys.delete(b"settings/shop/prod/instances/a")
-    assert SHOP not in keys.users()
+    assert SHOP not in keys.instances()
 
 
 def test_a_pointer_that_cannot_be_read_is_named():

@@ -16,8 +16,8 @@ from etcd_pinwheel.console.screens.settings.typed import (
     ABSENT,
     InvalidValue,
     Typed,
-    changed,
-    names_in,
+    apply_changes,
+    split_path,
 )
 from etcd_pinwheel.console.sentences import say
 
@@ -79,19 +79,19 @@ def test_a_text_that_is_no_value_is_refused(kind, text):
     [("a", ["a"]), ("a.b.c", ["a", "b", "c"]), ('a."b.c".d', ["a", "b.c", "d"]), ('"a"', ["a"])],
 )
 def test_a_path_names_a_setting(path, names):
-    assert list(names_in(path)) == names
+    assert list(split_path(path)) == names
 
 
 @pytest.mark.parametrize("path", ['"a', '"a"b', 'a."b'])
 def test_what_is_no_path_is_refused(path):
     with pytest.raises(InvalidValue):
-        names_in(path)
+        split_path(path)
 
 
 def test_changes_touch_nothing_else():
     before = {"db": {"size": 1, "host": "a"}, "a.b": {"x": [1]}, "only": {"one": 1}, "empty": {}}
     new = {"db.size": 2, "db.host": ABSENT, '"a.b".y': None, "only.one": ABSENT, "new.deep": "z"}
-    assert changed(before, new) == {
+    assert apply_changes(before, new) == {
         "db": {"size": 2},
         "a.b": {"x": [1], "y": None},
         "empty": {},
@@ -101,7 +101,7 @@ def test_changes_touch_nothing_else():
 
 
 def test_a_section_can_take_the_place_of_a_value():
-    assert changed({"db": 5}, {"db.size": 1, "db": ABSENT}) == {"db": {"size": 1}}
+    assert apply_changes({"db": 5}, {"db.size": 1, "db": ABSENT}) == {"db": {"size": 1}}
 
 
 def test_what_the_page_sends_is_checked():
