@@ -1,0 +1,102 @@
+"""The heuristics that recognize and mask secrets."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcd_pinwheel.console.masking import DOTS, looks_secret, mask
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "db.password",
+        "PGPASSWORD",
+        "DB_PASS",
+        "stripe.apiKey",
+        "AWS_SECRET_ACCESS_KEY",
+        "/prod/secrets/db",
+        "github-token",
+        "oauth.client_secret",
+        "certs/tls.key",
+        "数据库密码",
+    ],
+)
+def test_the_name_marks_a_secret(name):
+    assert looks_secret(name, "hunter2")
+    assert looks_secret(name, 123456)
+    assert mask(name, "hunter2") == DOTS
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["token_ttl", "password.min_length", "max_tokens", "cache.key", "bypass", "token_url", "", "/"],
+)
+def test_other_names_do_not(name):
+    assert not looks_secret(name, "hunter2")
+
+
+@pytest.mark.parametrize("value", [True, False, None, "", [], {}, "secret://vault/db"])
+def test_flags_empty_values_and_references_are_not_secrets(value):
+    assert not looks_secret("password", value)
+
+
+def test_a_nested_secret_is_found():
+    assert looks_secret("db", {"replicas": [{"host": "a", "password": "hunter2"}]})
+    assert not looks_secret("db", {"replicas": [{"host": "a"}]})
+
+
+@pytest.mark.parametrize(
+    ("template", "secret"),
+    [
+        ('{"user": "ann", "password": "%", "port": 1}', 'a\\"b, c'),
+        ('{"password": %, "port": 1}', "1234"),
+        ('{"secrets": %, "port": 1}', '{"a": ["}", 1]}'),
+        ('{"password": "%', "truncated"),
+        ('{"json": "{\\"token\\": \\"%\\"}"}', "abc"),
+        ("user: ann\npassword: %\nport: 1", "two words, #1"),
+        ("db:\n  password: '%'\n", "it''s"),
+        ("db:\n  password: |\n    %\n  port: 1\n", "one\n\n    two"),
+        ("secrets:\r\n  %\r\nport: 1", "a: b\r\n  c: d"),
+        ("api_keys:\n%\nport: 1", "- a\n- b"),
+        ('token = """%"""\nport = 1', "\nabc\n"),
+        ("export API_KEY=%\r\nPORT=1", "abc"),
+        ("postgres://ann:%@db:5432/shop", "p@ss"),
+        ("redis://:%@cache", "abc"),
+        ("https://example.com/?token=%", "abc"),
+        ("-----BEGIN EC PRIVATE KEY-----%-----END EC PRIVATE KEY-----", "\nabc\n"),
+        ("Bearer %", "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0."),
+        ("%", "ghp_" + "x" * 36),
+    ],
+)
+def test_only_the_secret_in_a_text_is_masked(template, secret):
+    assert mask("app/config", template.replace("%", secret)) == template.replace("%", DOTS)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "https://example.com:8443/a@b",
+        '{"password": "secret://vault/db", "token": null}',
+        "password:\nuser: ann\n",
+        "-----BEGIN CERTIFICATE-----\nabc\n-----END CERTIFICATE-----",
+    ],
+)
+def test_a_text_without_secrets_is_unchanged(text):
+    assert mask("app/config", text) == text
+
+
+@given(st.text(), st.sampled_from([None, 2]))
+def test_no_part_of_a_json_password_remains(suffix, indent):
+    text = json.dumps({"password": f"x{suffix}", "port": 1}, indent=indent)
+    assert json.loads(mask("config", text)) == {"password": DOTS, "port": 1}
+
+
+@given(st.lists(st.sampled_from(["token", "port", *":= \n\"'\\{}[]|-@/"])).map("".join))
+def test_masking_never_adds_anything_but_dots(text):
+    remaining = iter(text)
+    assert all(character in remaining for character in mask("a", text).replace(DOTS, ""))
