@@ -1,4 +1,4 @@
-"""What has changed lately, in all keys that a person may read."""
+"""The Changes screen: recent changes to all keys that the user may read."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ from ..names import folder_name, name_of
 from ..notes import Notes
 from ..screen import Screen, View
 from ..sentences import Sentence, at, say
-from ..sources.bursts import Burst, What
+from ..sources.bursts import Burst, ChangeKind
 from ..sources.recent import STRETCH_REVISIONS, Before, Recent
 from ..timeline import Lane, Mark, Timeline
 from ..view_context import ViewContext
 
 MAX_LINES: Final = 200
 MAX_RANGES: Final = 20
-"""Of how many ranges, with rights of their own, the changes are followed."""
+"""The number of readable key ranges that are watched."""
 MAX_MARKS: Final = 300
 MAX_STEADY: Final = 8
 MAX_LANES: Final = 5
-"""The line of time has room for so many names."""
+"""The number of lane names that fit in the timeline."""
 HOUR_SECONDS: Final = 3600.0
 FIRST_CHANGE: Final = 2
 """Revision 1 is the empty store."""
@@ -33,46 +33,46 @@ FIRST_CHANGE: Final = 2
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """One line of the list: what has happened in a folder, or to one key."""
+    """One row of the list: a change to a key, or a burst of changes under a prefix."""
 
     folder: str
     name: str
-    """The key within the folder; empty: several have changed."""
-    what: What
+    """The key's name relative to the prefix. Empty if several keys changed."""
+    what: ChangeKind
     keys: int
-    """How many keys; 0: nobody has counted them."""
+    """The number of keys, or 0 if they were not counted."""
     times: int
     revision: int
-    """Its last change."""
+    """The revision of the last change."""
     seconds: float | None
     moment: int
-    """The revision at which it is worth a look; 0: now."""
+    """The revision that the row links to, or 0 for the latest."""
 
     @classmethod
     def of(cls, burst: Burst, revision: int = 0) -> Line:
-        """Return the line of a burst. ``revision``: the one that is looked at; 0: now."""
+        """Return the row for a burst, as seen at a revision (0 for the latest)."""
         keys, end = list(burst.latest), burst.end
         last = min(end.revision, revision) if revision else end.revision
         is_one = len(keys) == 1
-        folder = folder_name(burst.folder)
+        folder = folder_name(burst.prefix)
         name = name_of(keys[0]).removeprefix(folder) if is_one else ""
-        # Deleted folders are best seen now: there they can be brought back
+        # A deleted prefix links to the present, where it can be restored
         moment = 0 if burst.what == "deleted" and not is_one else last
         return cls(folder, name, burst.what, len(keys), burst.count, last, end.seconds, moment)
 
     @property
     def happened(self) -> tuple[str, int, int]:
-        """What has happened, to how many keys, and how often."""
+        """The kind of change, the number of keys and the number of changes."""
         return self.what, self.keys, self.times
 
     @property
     def top(self) -> str:
-        """The outermost folder; empty: it is in none."""
+        """The top-level prefix. Empty if the key has none."""
         return self.folder[: self.folder.find("/", 1) + 1]
 
 
 async def view(context: ViewContext, thing: str) -> View:
-    """Show the latest changes until the moment that is looked at."""
+    """Return the most recent changes up to the selected revision."""
     present, followed = await context.present(), await _followed(context)
     bursts = [each.bursts() for each in followed]
     lines = lines_of(chain.from_iterable(bursts), context.options.get("in", ""), context.revision)
@@ -99,7 +99,7 @@ async def view(context: ViewContext, thing: str) -> View:
         if present.first_revision < since <= until
         else [],
         "steady": [
-            {"name": _name(each.name), "rate": float(f"{each.a_minute:.1g}")}
+            {"name": _name(each.name), "rate": float(f"{each.per_minute:.1g}")}
             for each in steady[:MAX_STEADY]
         ],
         "timeline": _timeline(lines, [each.progress for each in followed]),
@@ -107,14 +107,14 @@ async def view(context: ViewContext, thing: str) -> View:
 
 
 async def timeline_of_changes(context: ViewContext) -> Timeline:
-    """Return the line of time of this screen, for another one."""
+    """Return this screen's timeline, for screens that have none of their own."""
     followed = await _followed(context)
     lines = lines_of(chain.from_iterable(each.bursts() for each in followed))
     return _timeline(lines, [each.progress for each in followed])
 
 
 def _headline(count: int, span: float | None, since: int, until: int, revision: int) -> Sentence:
-    """Say how many changes there were, and since when."""
+    """Return the headline: the number of changes and the period that they cover."""
     if since > until:
         return say("changes.reading")
     if span is None:
@@ -123,7 +123,7 @@ def _headline(count: int, span: float | None, since: int, until: int, revision: 
 
 
 async def _followed(context: ViewContext) -> Sequence[Recent]:
-    """Return the latest changes, or those before a moment that is further back than they are."""
+    """Return the sources that cover the selected revision, one per readable key range."""
     present = await context.present()
     ranges = present.readable[:MAX_RANGES]
     latest = [await context.use(Recent, each) for each in ranges]
@@ -134,9 +134,12 @@ async def _followed(context: ViewContext) -> Sequence[Recent]:
 
 
 def lines_of(bursts: Iterable[Burst], wanted: str = "", revision: int = 0) -> list[Line]:
-    """Return the lines of bursts, the latest one first.
+    """Return the rows for bursts, newest first.
 
-    ``wanted``: a part of the names to show. ``revision``: that of the moment; 0: now.
+    Args:
+        bursts: The bursts to list.
+        wanted: A case-insensitive substring that names must contain.
+        revision: Leaves out later bursts, unless it is 0.
     """
     lines = [
         Line.of(burst, revision)
@@ -148,9 +151,10 @@ def lines_of(bursts: Iterable[Burst], wanted: str = "", revision: int = 0) -> li
 
 
 def known_span(notes: Notes, since: int, seconds: float | None) -> float | None:
-    """Return for how long before a time all changes and their times are known, at most an hour.
+    """Return how many seconds before ``seconds`` have a complete, timed history.
 
-    ``since``: the first revision that was looked through. None: nobody knows.
+    The result is at most an hour, or None if the span is unknown. ``since`` is the first revision
+    that was read.
     """
     if seconds is None:
         return None
@@ -161,7 +165,7 @@ def known_span(notes: Notes, since: int, seconds: float | None) -> float | None:
 
 
 def _timeline(lines: Sequence[Line], progress: Iterable[float | None]) -> Timeline:
-    """Return a lane for each of the outermost folders that change most."""
+    """Return a timeline with a lane for each of the busiest top-level prefixes."""
     tops = Counter(line.top for line in lines if line.top)
     names = sorted(name for name, _ in tops.most_common(MAX_LANES))
     return Timeline(

@@ -1,4 +1,4 @@
-"""Who may do what to a key or a folder. Nothing is changed here."""
+"""The read-only Users screen: users, roles, and who has access to a key or prefix."""
 
 from __future__ import annotations
 
@@ -21,42 +21,42 @@ from ..view_context import ViewContext
 MAX_LISTED: Final = 200
 MAX_RANGES: Final = 20
 ROOT: Final = "root"
-"""The role that may do everything."""
+"""The role that has every permission."""
 
 Share: TypeAlias = Literal["all", "part", "none"]
 
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """What a user may do with some keys."""
+    """A user's access to a key range."""
 
     user: str
     read: Share
     write: Share
     roles: Sequence[str]
-    """Those that allow it."""
+    """The roles that grant the access."""
 
 
 def who_may(
     keys: KeyRange, users: Mapping[str, Sequence[str]], roles: Mapping[str, Sequence[Permission]]
 ) -> list[Access]:
-    """Return who may read or write some keys, or a part of them.
+    """Return the users who can read or write any part of a key range.
 
-    As etcd does it, the permissions of all roles of a user count together.
+    As in etcd, a user has the union of the permissions of their roles.
     """
     found = []
     for user, own in users.items():
         readable = {role: list(_allowed(role, roles, "read")) for role in own}
         writable = {role: list(_allowed(role, roles, "write")) for role in own}
-        through = [
+        granting = [
             role
             for role in own
             if any(each.part(keys) for each in (*readable[role], *writable[role]))
         ]
-        if through:
+        if granting:
             read = share(keys, chain.from_iterable(readable.values()))
             write = share(keys, chain.from_iterable(writable.values()))
-            found.append(Access(user, read, write, through))
+            found.append(Access(user, read, write, granting))
     return found
 
 
@@ -69,7 +69,7 @@ def _allowed(
 
 
 def share(keys: KeyRange, ranges: Iterable[KeyRange]) -> Share:
-    """Return how much of some keys these ranges have together."""
+    """Return how much of ``keys`` the union of the ranges covers."""
     parts = merged(filter(None, (each.part(keys) for each in ranges)))
     if not parts:
         return "none"
@@ -77,19 +77,19 @@ def share(keys: KeyRange, ranges: Iterable[KeyRange]) -> Share:
 
 
 async def view(context: ViewContext, thing: str) -> View:
-    """Show users and roles, and who may do something with a key."""
+    """Return the users and roles, and the access to the key in the ``key`` option."""
     rights = (await context.use(Users)).rights
     wanted = context.options.get("key", "")
     return {
         "title": _title(rights, context.etcd.username or ""),
         "enabled": rights.is_enabled,
-        "answer": _answer(wanted, rights) if wanted else None,
+        "answer": _access_to(wanted, rights) if wanted else None,
         "users": [
             {"name": name, "roles": roles}
             for name, roles in list(rights.users.items())[:MAX_LISTED]
         ],
         "roles": [
-            {"name": name, "may": _may(name, permissions), "count": len(permissions)}
+            {"name": name, "may": _permissions(name, permissions), "count": len(permissions)}
             for name, permissions in list(rights.roles.items())[:MAX_LISTED]
         ],
         "cut": rights.is_cut or max(len(rights.users), len(rights.roles)) > MAX_LISTED,
@@ -105,8 +105,8 @@ def _title(rights: Rights, user: str) -> list[Sentence]:
     return [say("users.count", len(rights.users), len(rights.roles))]
 
 
-def _answer(wanted: str, rights: Rights) -> View:
-    """Say who may do something with what was asked for."""
+def _access_to(wanted: str, rights: Rights) -> View:
+    """Return who has access to the key or prefix that the user typed."""
     try:
         key = key_of(wanted)
     except BadName:
@@ -123,8 +123,8 @@ def _answer(wanted: str, rights: Rights) -> View:
     return {"lead": lead, "access": access[:MAX_LISTED], "count": len(access)}
 
 
-def _may(role: str, permissions: Sequence[Permission]) -> list[View]:
-    """Return the keys that a role is for, as people write them."""
+def _permissions(role: str, permissions: Sequence[Permission]) -> list[View]:
+    """Return a role's permissions for display."""
     if role == ROOT:
         return [{"kind": "all", "name": "", "end": "", "read": True, "write": True}]
     return [_described(each) for each in permissions[:MAX_RANGES]]

@@ -1,7 +1,7 @@
-"""The changes of many keys, as few lines. No I/O.
+"""Groups many changes into a few rows. No I/O.
 
-What changes in a folder at about the same time is one burst. What changes all the time would hide
-everything else, so it is only counted.
+Changes under one prefix at about the same time form a burst. Keys that change continuously would
+hide everything else, so their changes are only counted.
 """
 
 from __future__ import annotations
@@ -12,35 +12,35 @@ from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
 from typing import Final, Literal, NamedTuple, TypeAlias
 
-What: TypeAlias = Literal["created", "changed", "deleted"]
+ChangeKind: TypeAlias = Literal["created", "changed", "deleted"]
 
 GAP_SECONDS: Final = 2.0
-"""Changes so close to each other belong together."""
+"""The longest gap between two changes of one burst."""
 GAP_REVISIONS: Final = 100
-"""The same, where nobody knows the times."""
+"""The longest gap in revisions, used when the times are unknown."""
 MAX_BURSTS: Final = 1_000
 MAX_KEYS: Final = 1_000
-"""Of how many keys a burst knows the names."""
+"""The number of key names that a burst keeps."""
 
 STEADY_SECONDS: Final = 60.0
-"""What changes for so long without a pause changes all the time."""
+"""A burst that lasts this long counts as continuous change."""
 MANY_BURSTS: Final = 30
 SELDOM_SECONDS: Final = 120.0
-"""So does what has many bursts that are no further apart than this."""
-OVER_SECONDS: Final = 300.0
-"""What has not changed for so long no longer does."""
+"""``MANY_BURSTS`` bursts that are at most this far apart also count as continuous change."""
+IDLE_SECONDS: Final = 300.0
+"""Continuous change has ended after a gap this long."""
 FEW_KEYS: Final = 5
-"""If no more keys than these make most of the changes, it is they, and not their folder."""
-MANY_FOLDERS: Final = 10
-"""If so many folders change together, it is the one that they are in."""
+"""If at most this many keys cause most of the changes, they are named instead of their prefix."""
+MANY_SIBLINGS: Final = 10
+"""If this many sibling prefixes change together, their parent is named instead."""
 
 
 class Point(NamedTuple):
-    """When a change was made."""
+    """The revision and time of a change."""
 
     revision: int
     seconds: float | None = None
-    """None: nobody knows."""
+    """None if the time is unknown."""
 
     def is_near(self, other: Point) -> bool:
         if self.seconds is None or other.seconds is None:
@@ -57,19 +57,19 @@ def _last(one: Point, other: Point) -> Point:
 
 
 class Burst:
-    """Keys of a folder to which the same has happened at about the same time."""
+    """Changes of one kind under one prefix at about the same time."""
 
-    __slots__ = ("count", "counts", "end", "folder", "latest", "start", "what")
+    __slots__ = ("count", "counts", "end", "latest", "prefix", "start", "what")
 
-    def __init__(self, folder: bytes, what: What, point: Point) -> None:
-        self.folder = folder
-        self.what: What = what
+    def __init__(self, prefix: bytes, what: ChangeKind, point: Point) -> None:
+        self.prefix = prefix
+        self.what: ChangeKind = what
         self.start = self.end = point
         self.count = 0
         self.counts: Counter[bytes] = Counter()
-        """How often each key has changed."""
+        """The number of changes per key."""
         self.latest: dict[bytes, Point] = {}
-        """The latest change of each key."""
+        """The last change per key."""
 
     def add(self, key: bytes, point: Point, count: int = 1) -> None:
         self.start, self.end = _first(self.start, point), _last(self.end, point)
@@ -79,7 +79,7 @@ class Burst:
             self.latest[key] = _last(point, self.latest.get(key, point))
 
     def join(self, other: Burst) -> None:
-        """Take over the changes of another burst."""
+        """Merge another burst into this one."""
         self.start, self.end = _first(self.start, other.start), _last(self.end, other.end)
         self.count += other.count - other.counts.total()
         for key, point in other.latest.items():
@@ -87,20 +87,20 @@ class Burst:
 
     @property
     def seconds(self) -> float | None:
-        """How long it has lasted; None: nobody knows."""
+        """The burst's duration, or None if it is unknown."""
         if self.start.seconds is None or self.end.seconds is None:
             return None
         return self.end.seconds - self.start.seconds
 
 
 class Steady:
-    """A key or a folder that changes all the time."""
+    """A key or prefix that changes continuously."""
 
     __slots__ = ("count", "end", "name", "start", "what")
 
-    def __init__(self, name: bytes, what: What, start: Point) -> None:
+    def __init__(self, name: bytes, what: ChangeKind, start: Point) -> None:
         self.name = name
-        self.what: What = what
+        self.what: ChangeKind = what
         self.count = 0
         self.start = self.end = start
 
@@ -109,40 +109,42 @@ class Steady:
         self.count += count
 
     @property
-    def a_minute(self) -> float:
-        """How often it changes."""
+    def per_minute(self) -> float:
+        """The number of changes per minute."""
         seconds = (self.end.seconds or 0.0) - (self.start.seconds or 0.0)
         return self.count * 60 / max(seconds, 1.0)
 
     def as_burst(self) -> Burst:
-        """Return what it was, now that it is over."""
-        folder = self.name if self.name.endswith(b"/") else folder_of(self.name)
-        burst = Burst(folder, self.what, self.start)
+        """Return the changes as one burst, for use after they have ended."""
+        prefix = self.name if self.name.endswith(b"/") else parent_of(self.name)
+        burst = Burst(prefix, self.what, self.start)
         burst.end, burst.count = self.end, self.count
         return burst
 
 
 _revision_of_start = attrgetter("start.revision")
 _revision_of_end = attrgetter("end.revision")
-_Place: TypeAlias = tuple[bytes, What]
+_Group: TypeAlias = tuple[bytes, ChangeKind]
 
 
 class Bursts:
-    """The latest bursts; changes may arrive in any order, each once."""
+    """The most recent bursts. Changes may be added in any order, each exactly once."""
 
     def __init__(self) -> None:
-        self._bursts: dict[_Place, list[Burst]] = {}
+        self._bursts: dict[_Group, list[Burst]] = {}
         self._steady: dict[bytes, Steady] = {}
 
-    def add(self, key: bytes, what: What, point: Point) -> None:
+    def add(self, key: bytes, what: ChangeKind, point: Point) -> None:
         """Add a change."""
         if self._steady and (steady := self._steady_at(key)):
             steady.add(point)
         else:
-            self._insert(folder_of(key), what, key, point)
+            self._insert(parent_of(key), what, key, point)
 
-    def _insert(self, folder: bytes, what: What, key: bytes, point: Point, count: int = 1) -> None:
-        known = self._bursts.setdefault((folder, what), [])
+    def _insert(
+        self, prefix: bytes, what: ChangeKind, key: bytes, point: Point, count: int = 1
+    ) -> None:
+        known = self._bursts.setdefault((prefix, what), [])
         position = bisect_right(known, point.revision, key=_revision_of_start)
         before = known[position - 1] if position else None
         after = known[position] if position < len(known) else None
@@ -153,82 +155,82 @@ class Bursts:
         elif after and after.start.is_near(point):
             after.add(key, point, count)
         else:
-            burst = Burst(folder, what, point)
+            burst = Burst(prefix, what, point)
             burst.add(key, point, count)
             known.insert(position, burst)
 
     def _steady_at(self, key: bytes) -> Steady | None:
-        """Return what changes all the time, and has this key."""
+        """Return the continuously changing key or prefix that contains a key, if any."""
         name = key
         while name:
             if name in self._steady:
                 return self._steady[name]
-            name = folder_of(name)
+            name = parent_of(name)
         return None
 
     def __iter__(self) -> Iterator[Burst]:
-        """Iterate over the bursts, the latest one first."""
+        """Iterate over the bursts, newest first."""
         found = (each for bursts in self._bursts.values() for each in bursts)
         yield from sorted(found, key=_revision_of_end, reverse=True)
 
     def steady(self) -> Sequence[Steady]:
-        """Return what changes all the time, the fastest first."""
-        return sorted(self._steady.values(), key=lambda each: -each.a_minute)
+        """Return the continuously changing keys and prefixes, fastest first."""
+        return sorted(self._steady.values(), key=lambda each: -each.per_minute)
 
     def tidy(self, now: float) -> None:
-        """Join what belongs together, set aside what changes all the time, forget the oldest."""
-        self._join_folders()
+        """Merge related bursts, detect continuous change and drop the oldest bursts."""
+        self._merge_siblings()
         for each in list(self._steady.values()):
-            if now - (each.end.seconds or now) > OVER_SECONDS:
+            if now - (each.end.seconds or now) > IDLE_SECONDS:
                 del self._steady[each.name]
                 burst = each.as_burst()
-                self._bursts.setdefault((burst.folder, burst.what), []).append(burst)
-        for place, bursts in list(self._bursts.items()):
+                self._bursts.setdefault((burst.prefix, burst.what), []).append(burst)
+        for group, bursts in list(self._bursts.items()):
             if bursts and is_steady(bursts, now):
-                self._set_aside(place, bursts)
+                self._count_only(group, bursts)
         for burst in list(self)[MAX_BURSTS:]:
             self._remove(burst)
-        self._bursts = {place: bursts for place, bursts in self._bursts.items() if bursts}
+        self._bursts = {group: bursts for group, bursts in self._bursts.items() if bursts}
 
     def _remove(self, burst: Burst) -> None:
-        self._bursts[burst.folder, burst.what].remove(burst)
+        self._bursts[burst.prefix, burst.what].remove(burst)
 
-    def _join_folders(self) -> None:
-        """Make one burst of those of many folders within another one, such as one for each cart."""
-        by_parent: dict[_Place, list[Burst]] = {}
-        for (folder, what), bursts in self._bursts.items():
-            if parent := folder_of(folder):
+    def _merge_siblings(self) -> None:
+        """Merge the bursts of many sibling prefixes, such as one prefix per shopping cart."""
+        by_parent: dict[_Group, list[Burst]] = {}
+        for (prefix, what), bursts in self._bursts.items():
+            if parent := parent_of(prefix):
                 by_parent.setdefault((parent, what), []).extend(bursts)
         for (parent, what), found in by_parent.items():
             for together in _chains(found):
-                if len({each.folder for each in together}) < MANY_FOLDERS:
+                if len({each.prefix for each in together}) < MANY_SIBLINGS:
                     continue
                 for burst in together:
                     self._remove(burst)
                     for key, point in burst.latest.items():
                         self._insert(parent, what, key, point, burst.counts[key])
 
-    def _set_aside(self, place: _Place, bursts: Sequence[Burst]) -> None:
-        """From now on only count the changes of what is behind these bursts."""
-        folder, what = place
+    def _count_only(self, group: _Group, bursts: Sequence[Burst]) -> None:
+        """Start counting the changes of the keys or prefix behind these bursts."""
+        prefix, what = group
         counts: Counter[bytes] = Counter()
         for each in bursts:
             counts.update(each.counts)
-        names = _culprits(folder, counts)
+        names = _busiest(prefix, counts)
         for name in names:
             self._steady[name] = Steady(name, what, bursts[0].start)
-        self._bursts[place] = []
+        self._bursts[group] = []
         for burst in bursts:
             for key, point in burst.latest.items():
                 if steady := self._steady_at(key):
                     steady.add(point, burst.counts[key])
                 else:
-                    self._insert(folder, what, key, point, burst.counts[key])
+                    self._insert(prefix, what, key, point, burst.counts[key])
             self._steady[names[0]].count += burst.count - burst.counts.total()
         self._drop_steady()
 
     def _drop_steady(self) -> None:
-        """Drop the other bursts of what changes all the time: carts are deleted, too."""
+        """Drop the bursts of other kinds, such as deletions, for keys that are only counted."""
         for bursts in self._bursts.values():
             for burst in list(bursts):
                 if burst.latest and all(map(self._steady_at, burst.latest)):
@@ -236,7 +238,7 @@ class Bursts:
 
 
 def is_steady(bursts: Sequence[Burst], now: float) -> bool:
-    """Whether these bursts of one folder, in their order, are one change after the other."""
+    """Return whether the sorted bursts of one prefix amount to continuous change."""
     known = [each for each in bursts[-MANY_BURSTS:] if each.seconds is not None]
     latest = [each for each in known if now - (each.end.seconds or 0.0) <= SELDOM_SECONDS]
     if not latest:
@@ -247,8 +249,8 @@ def is_steady(bursts: Sequence[Burst], now: float) -> bool:
     return len(known) == MANY_BURSTS and now - began < MANY_BURSTS * SELDOM_SECONDS
 
 
-def _culprits(folder: bytes, counts: Counter[bytes]) -> Sequence[bytes]:
-    """Return the few keys that make nine of ten changes of a folder; or else the folder."""
+def _busiest(prefix: bytes, counts: Counter[bytes]) -> Sequence[bytes]:
+    """Return the few keys that cause 90% of a prefix's changes, or else the prefix."""
     common = counts.most_common(FEW_KEYS)
     found, share = [], 0
     for key, count in common:
@@ -256,11 +258,11 @@ def _culprits(folder: bytes, counts: Counter[bytes]) -> Sequence[bytes]:
             break
         found.append(key)
         share += count
-    return found if share >= 0.9 * counts.total() or not folder else [folder]
+    return found if share >= 0.9 * counts.total() or not prefix else [prefix]
 
 
 def _chains(bursts: Iterable[Burst]) -> Iterator[list[Burst]]:
-    """Yield bursts that follow each other without a pause, together."""
+    """Yield the groups of bursts that follow each other without a gap."""
     chain: list[Burst] = []
     end = Point(0)
     for burst in sorted(bursts, key=_revision_of_start):
@@ -273,6 +275,6 @@ def _chains(bursts: Iterable[Burst]) -> Iterator[list[Burst]]:
         yield chain
 
 
-def folder_of(name: bytes) -> bytes:
-    """Return the folder that a key or a folder is in; empty: none."""
+def parent_of(name: bytes) -> bytes:
+    """Return the parent prefix of a key or prefix, or empty bytes if it has none."""
     return name[: name.rfind(b"/", 0, -1) + 1]

@@ -1,4 +1,4 @@
-"""Who was there when: the lives of instances, from the versions of their keys. No I/O."""
+"""Instance lifetimes, reconstructed from the versions of registration keys. No I/O."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from ..names import folder_name
 from .versions import Version, Versions
 
 End: TypeAlias = Literal["left", "vanished", "gone"]
-"""``gone``: nobody knows whether it has left or vanished, as its format cannot say that."""
+"""How a lifetime ended: by deregistration, by lease expiry, or in a format that cannot tell."""
 
-SAYS_GOODBYE: Final = {"own": "/[0-9a-f]+$", "skydns": "", "traefik": ""}
-"""For each format the keys of programs that say when they leave. Go's own do not."""
+MARKS_SHUTDOWN: Final = {"own": "/[0-9a-f]+$", "skydns": "", "traefik": ""}
+"""Per format, the keys whose owners mark a clean shutdown. etcd's Go resolver does not."""
 
 
 @dataclass(frozen=True, slots=True)
-class Statement:
-    """What an instance has said about itself, from a revision on."""
+class Record:
+    """An instance's registration as of a revision."""
 
     revision: int
     registration: Registration
@@ -35,58 +35,58 @@ class Statement:
 
 @dataclass(frozen=True, slots=True)
 class Life:
-    """An instance from its arrival to its end."""
+    """The time from an instance's registration to its removal."""
 
     came: int
-    """The revision that registered it."""
+    """The revision that registered the instance."""
     gone: int
-    """The revision that ended it; 0: it is there."""
+    """The revision that removed the instance, or 0 if it is still registered."""
     how: End
-    """How it has ended, if it has."""
-    statements: Sequence[Statement]
+    """How the lifetime ended. Meaningful only if ``gone`` is set."""
+    statements: Sequence[Record]
 
     def holds(self, revision: int) -> bool:
-        """Whether it was there at a revision; 0: now."""
+        """Return whether the instance had not been removed by a revision (0 for the latest)."""
         return not self.gone or 0 < revision < self.gone
 
-    def at(self, revision: int) -> Statement:
-        """Return what the instance said about itself at a revision; 0: at last."""
-        said = (each for each in reversed(self.statements) if each.revision <= revision)
-        return next(said, self.statements[0]) if revision else self.statements[-1]
+    def at(self, revision: int) -> Record:
+        """Return the registration at a revision (0 for the latest)."""
+        records = (each for each in reversed(self.statements) if each.revision <= revision)
+        return next(records, self.statements[0]) if revision else self.statements[-1]
 
 
 @dataclass(frozen=True, slots=True)
 class KnownInstance:
-    """One instance, as often as it was there."""
+    """An instance ID with all of its lifetimes."""
 
     id: str
     lives: Sequence[Life]
 
     def at(self, revision: int) -> Life | None:
-        """Return its latest life at a revision; 0: now. None: it had not come yet."""
+        """Return the last lifetime that began by a revision (0 for the latest), if any."""
         if not revision:
             return self.lives[-1]
         return next((life for life in reversed(self.lives) if life.came <= revision), None)
 
 
 class Registry(Versions):
-    """The versions of all keys in one format, and the instances that they register."""
+    """The versions of all registration keys in one format, indexed by service."""
 
     def __init__(self, format_name: str) -> None:
         super().__init__()
         self._form: Format = format_of(format_name, None)
-        goodbye = SAYS_GOODBYE.get(format_name)
-        self._says_goodbye = None if goodbye is None else re.compile(goodbye)
-        self._statements: dict[bytes, dict[int, Statement]] = defaultdict(dict)
-        """What each version of a key says; nothing if it is in another form."""
+        pattern = MARKS_SHUTDOWN.get(format_name)
+        self._marks_shutdown = None if pattern is None else re.compile(pattern)
+        self._records: dict[bytes, dict[int, Record]] = defaultdict(dict)
+        """The parsed versions of each key, by revision. Other formats are left out."""
         self._keys: dict[str, set[bytes]] = defaultdict(set)
-        """The keys of each service, by its name as people read it."""
+        """The keys of each service, by display name."""
         self._services: dict[bytes, str] = {}
         self._instances: dict[str, Sequence[KnownInstance]] = {}
-        """Of the services that have not changed since they were asked for."""
+        """A cache, invalidated per service."""
 
     def add_kv(self, kv: KeyValue) -> None:
-        """Add a key as it is, or was."""
+        """Add a current or past version of a key."""
         self.add(kv.key, Version.of(kv))
         self._read(kv)
 
@@ -99,17 +99,17 @@ class Registry(Versions):
             self._instances.pop(self._services[event.key], None)
 
     def _read(self, kv: KeyValue) -> None:
-        if kv.mod_revision in self._statements.get(kv.key, ()):
+        if kv.mod_revision in self._records.get(kv.key, ()):
             return
         try:
             found = read_registration(self._form, kv)
-        except Exception:  # whatever other programs have written there
+        except Exception:  # other applications may have written anything here
             return
         if found is None:
             return
         registration, is_leaving = found
-        said = Statement(kv.mod_revision, registration, is_leaving, kv.lease)
-        self._statements[kv.key][kv.mod_revision] = said
+        record = Record(kv.mod_revision, registration, is_leaving, kv.lease)
+        self._records[kv.key][kv.mod_revision] = record
         self._services[kv.key] = service = folder_name(bytes_of(registration.service))
         self._keys[service].add(kv.key)
         self._instances.pop(service, None)
@@ -118,11 +118,11 @@ class Registry(Versions):
         forgotten = super().keep(most)
         for key in [key for key in self._services if not self.of(key)]:
             service = self._services.pop(key)
-            del self._statements[key]
+            del self._records[key]
             self._keys[service].discard(key)
             if not self._keys[service]:
                 del self._keys[service]
-        for key, statements in self._statements.items():
+        for key, statements in self._records.items():
             known = {each.revision for each in self.of(key)}
             for revision in statements.keys() - known:
                 del statements[revision]
@@ -131,11 +131,11 @@ class Registry(Versions):
 
     @property
     def services(self) -> Collection[str]:
-        """The names of all services that have, or had, an instance."""
+        """The names of all services that have or had an instance."""
         return self._keys.keys()
 
     def instances(self, service: str) -> Sequence[KnownInstance]:
-        """Return all instances that a service has, or had, by their ids."""
+        """Return a service's current and former instances, sorted by ID."""
         if service not in self._instances:
             self._instances[service] = self._instances_of(self._keys.get(service, ()))
         return self._instances[service]
@@ -143,42 +143,42 @@ class Registry(Versions):
     def _instances_of(self, keys: Collection[bytes]) -> list[KnownInstance]:
         by_id: dict[str, list[Life]] = defaultdict(list)
         for key in keys:
-            says_goodbye = self._says_goodbye and self._says_goodbye.search(text_of(key))
-            silently: End = "vanished" if says_goodbye else "gone"
-            for life in _lives(self.of(key), self._statements[key], silently):
+            marks_shutdown = self._marks_shutdown and self._marks_shutdown.search(text_of(key))
+            on_delete: End = "vanished" if marks_shutdown else "gone"
+            for life in _lives(self.of(key), self._records[key], on_delete):
                 by_id[life.statements[0].registration.instance.id].append(life)
-        return [KnownInstance(name, _joined(lives)) for name, lives in sorted(by_id.items())]
+        return [KnownInstance(name, _merged(lives)) for name, lives in sorted(by_id.items())]
 
 
 def _lives(
-    versions: Sequence[Version], statements: Mapping[int, Statement], silently: End
+    versions: Sequence[Version], statements: Mapping[int, Record], on_delete: End
 ) -> Iterator[Life]:
-    """Yield the lives that a key stands for. ``silently``: what it means that it was deleted."""
+    """Yield the lifetimes of one key. ``on_delete`` is the meaning of a plain deletion."""
     came, last_end = 0, 0
-    said: list[Statement] = []
+    records: list[Record] = []
     for version in versions:
-        statement = statements.get(version.revision)
-        if version.value is None or (statement and statement.is_leaving):
-            if said:
-                how: End = silently if version.value is None else "left"
-                yield Life(came, version.revision, how, said)
-            came, said, last_end = 0, [], version.revision
-        elif statement:
+        record = statements.get(version.revision)
+        if version.value is None or (record and record.is_leaving):
+            if records:
+                how: End = on_delete if version.value is None else "left"
+                yield Life(came, version.revision, how, records)
+            came, records, last_end = 0, [], version.revision
+        elif record:
             came = came or (version.created if version.created > last_end else version.revision)
-            said = [*said, statement]
-    if said:
-        yield Life(came, 0, silently, said)
+            records = [*records, record]
+    if records:
+        yield Life(came, 0, on_delete, records)
 
 
-def _joined(lives: Sequence[Life]) -> Sequence[Life]:
-    """Join the lives of processes with the same id, which are one instance while any is there."""
+def _merged(lives: Sequence[Life]) -> Sequence[Life]:
+    """Merge the overlapping lifetimes of processes that share an instance ID."""
     found: list[Life] = []
     for life in sorted(lives, key=lambda life: life.came):
         before = found[-1] if found else None
         if before is None or (before.gone and before.gone < life.came):
             found.append(life)
             continue
-        said = sorted([*before.statements, *life.statements], key=lambda each: each.revision)
+        records = sorted([*before.statements, *life.statements], key=lambda each: each.revision)
         last = max(before, life, key=lambda each: each.gone or float("inf"))
-        found[-1] = replace(last, came=before.came, statements=said)
+        found[-1] = replace(last, came=before.came, statements=records)
     return found

@@ -1,4 +1,4 @@
-"""What has changed lately, in all keys of a range."""
+"""Recent changes to a key range."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from ...client.streams.watch import EventType, WatchEvent
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
-from .bursts import Bursts, Point, What
+from .bursts import Bursts, ChangeKind, Point
 from .past import HistorySource
 
 STRETCH_REVISIONS: Final = 1_000
 
 
 class Recent(HistorySource):
-    """The latest changes, without their values, and those to come."""
+    """Recent and future changes, without their values."""
 
     needs_previous = False
     first_part = 1_000
@@ -40,11 +40,11 @@ class Recent(HistorySource):
     def take(self, events: Iterable[WatchEvent]) -> None:
         for event in events:
             point = Point(event.revision, self.notes.time_of(event.revision))
-            self._bursts.add(event.key, _what(event), point)
+            self._bursts.add(event.key, _kind(event), point)
             self._taken += 1
 
     def bursts(self) -> Bursts:
-        """Return the changes that are known by now."""
+        """Return the changes that have been read so far."""
         if self._tidy_since != self.changes:
             self._tidy_since = self.changes
             self._bursts.tidy(time())
@@ -52,22 +52,22 @@ class Recent(HistorySource):
 
 
 class Before(Recent):
-    """The changes before a moment in the past, read once."""
+    """The changes before a past revision, read once."""
 
     most_versions = 3_000
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange, stretch: int) -> None:
-        """``stretch``: the number of the thousand revisions that the moment is in."""
+        """Read up to the end of block number ``stretch``, of ``STRETCH_REVISIONS`` revisions."""
         super().__init__(etcd, notes, keys)
         self._last = (stretch + 1) * STRETCH_REVISIONS - 1
 
     async def follow(self) -> None:
         self._bursts, self._taken = Bursts(), 0
-        self.progress = 1.0  # nothing is told before all of it is there
+        self.progress = 1.0  # publish nothing until the whole block is read
         await self._read_earlier(min(self._last, await self.latest_revision()))
 
 
-def _what(event: WatchEvent) -> What:
+def _kind(event: WatchEvent) -> ChangeKind:
     if event.type is EventType.DELETE:
         return "deleted"
     return "created" if event.is_create else "changed"

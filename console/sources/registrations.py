@@ -1,4 +1,4 @@
-"""The instances of all services, as they are and were."""
+"""The current and past instances of all services."""
 
 from __future__ import annotations
 
@@ -18,21 +18,21 @@ from .source import Source
 
 OWN: Final = "own"
 OTHERS: Final = ("kratos", "skydns", "traefik")
-"""go-zero's keys begin with nothing in particular, so nobody can look for them."""
+"""go-zero is missing because its keys have no common prefix to scan."""
 MAX_REGISTRATIONS: Final = 30_000
-LOOK_SECONDS: Final = 10.0
+POLL_SECONDS: Final = 10.0
 
 
 class Registrations(HistorySource):
-    """All registrations in one format, and their history."""
+    """All registrations in one format, with their history."""
 
     def __init__(self, etcd: Reader, notes: Notes, format_name: str, keys: KeyRange) -> None:
-        """``keys``: those of the format that may be read."""
+        """Follow ``keys``, the part of the format's prefix that the user may read."""
         super().__init__(etcd, notes, keys)
         self._format_name = format_name
         self.registry = Registry(format_name)
         self.is_cut = False
-        """Whether there are so many that the last ones are left out."""
+        """Whether there are more than ``MAX_REGISTRATIONS``, so that some are left out."""
 
     async def follow(self) -> None:
         registry, revision = Registry(self._format_name), 0
@@ -41,7 +41,7 @@ class Registrations(HistorySource):
             for kv in page:
                 registry.add_kv(kv)
             self.is_cut = registry.count >= MAX_REGISTRATIONS and page.more
-            await asyncio.sleep(0)  # others have to be served, too
+            await asyncio.sleep(0)  # let other requests run
         self.versions = self.registry = registry
         await self.follow_from(revision)
 
@@ -51,9 +51,9 @@ class Registrations(HistorySource):
 
 
 class Formats(Source):
-    """The formats in which services are registered, each with the keys that it may have.
+    """The registration formats in use, each with its readable key range.
 
-    Those of other programs count from the first time that any of their keys is found.
+    A third-party format is added when the first key under its prefix is found.
     """
 
     def __init__(self, etcd: Reader, notes: Notes, readable: Sequence[KeyRange]) -> None:
@@ -68,7 +68,7 @@ class Formats(Source):
                     self._others.remove((name, keys))
                     self.used = [*self.used, (name, keys)]
             self.changed()
-            await asyncio.sleep(LOOK_SECONDS)
+            await asyncio.sleep(POLL_SECONDS)
 
 
 def _parts(name: str, readable: Sequence[KeyRange]) -> list[tuple[str, KeyRange]]:

@@ -1,4 +1,4 @@
-"""Users, their roles, and what these may do."""
+"""Users, roles and permissions."""
 
 from __future__ import annotations
 
@@ -15,35 +15,35 @@ from .source import Source
 
 INTERVAL_SECONDS: Final = 5.0
 MAX_NAMES: Final = 500
-"""Of so many users and roles each is asked for, one call each."""
-AT_ONCE: Final = 8
+"""The number of users, and of roles, that are read. Each takes one request."""
+MAX_CONCURRENCY: Final = 8
 
 T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
 class Rights:
-    """Who may do what, as far as this person may know."""
+    """The users and roles that the logged-in user may see."""
 
     is_enabled: bool
-    """Whether etcd asks for users at all."""
+    """Whether authentication is enabled."""
     is_own: bool
-    """Whether only this person's own rights are known."""
+    """Whether only the logged-in user's own roles are known."""
     users: Mapping[str, Sequence[str]]
     """The roles of each user."""
     roles: Mapping[str, Sequence[Permission]]
     is_cut: bool = False
-    """Whether there are more users or roles."""
+    """Whether there are more than ``MAX_NAMES`` users or roles."""
 
 
 class Users(Source):
-    """Reads who may do what, and again from time to time: there is nothing to watch."""
+    """Polls users and roles, because etcd cannot watch them."""
 
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
         self.rights = Rights(is_enabled=False, is_own=False, users={}, roles={})
         self._revision = -1
-        """Of users and roles; -1: nobody has told it."""
+        """The auth revision, or -1 if it is unknown."""
 
     async def follow(self) -> None:
         while True:
@@ -54,24 +54,24 @@ class Users(Source):
                 is_new, self.rights = rights != self.rights or not self.changes, rights
                 if is_new:
                     self.changed()
-            if self.trouble:  # it is over
+            if self.trouble:  # clear the previous error
                 self.changed()
             await asyncio.sleep(INTERVAL_SECONDS)
 
     async def _status(self) -> tuple[bool, int]:
-        """Return whether etcd asks for users, and how often these have changed."""
+        """Return whether authentication is enabled, and the auth revision."""
         try:
             status = await self.etcd.auth_status()
         except Unauthenticated:
             raise
-        except PermissionDenied:  # only root is told, and only if there are users
+        except PermissionDenied:  # with authentication enabled, only root may ask
             return True, -1
-        except Refused:  # etcd 3.4 does not know this question
+        except Refused:  # etcd 3.4 has no AuthStatus RPC
             return self.etcd.username is not None, -1
         return status.enabled, status.revision
 
     async def _read(self, *, is_enabled: bool) -> Rights:
-        """Read all users and roles, or those of this person if they may not see the others."""
+        """Read all users and roles, or only the user's own if listing is not permitted."""
         is_own = False
         try:
             users, roles = await self.etcd.users(), await self.etcd.roles()
@@ -90,11 +90,11 @@ class Users(Source):
 
 
 async def _each(names: Iterable[str], ask: Callable[[str], Awaitable[T]]) -> Mapping[str, T]:
-    """Ask about each name, a few at a time. Who is removed meanwhile is left out."""
-    turns, found = asyncio.Semaphore(AT_ONCE), {}
+    """Call ``ask`` for each name with bounded concurrency, skipping names deleted meanwhile."""
+    semaphore, found = asyncio.Semaphore(MAX_CONCURRENCY), {}
 
     async def about(name: str) -> None:
-        async with turns:
+        async with semaphore:
             try:
                 found[name] = await ask(name)
             except (PermissionDenied, Unauthenticated):

@@ -1,4 +1,4 @@
-// What has changed lately. Rows never move while somebody points at the list or is in it.
+// The Changes screen. Rows never move while the list has the pointer or the focus.
 import { html, useRef, useState } from '../ui.js';
 import { Plain, Title } from '../parts.js';
 import { href } from '../route.js';
@@ -8,14 +8,14 @@ import { clock, t, tell } from '../text/text.js';
 const idOf = (line) => [line.folder, line.name, line.what, line.revision].join(' ');
 
 /**
- * Keep a view while it is to stand still. Returns what to show, how many changes wait, and how to show them now.
+ * Freeze the view while `isFrozen`. Return the view to show, the number of pending changes, and a function that shows them.
  *
- * Another folder or moment is shown at once: somebody has asked for it.
+ * A new filter or revision applies immediately, because the user asked for it.
  */
-function useHeld(view, isStill) {
+function useHeld(view, isFrozen) {
   const shown = useRef(view);
   const [, redraw] = useState(0);
-  if (!isStill || String(shown.current.scope) !== String(view.scope)) shown.current = view;
+  if (!isFrozen || String(shown.current.scope) !== String(view.scope)) shown.current = view;
   const known = new Set(shown.current.lines.map(idOf));
   const waiting = view.lines.filter((line) => !known.has(idOf(line))).length;
   const release = () => {

@@ -1,7 +1,7 @@
-// Services: who is there, who has left, and who fell silent.
+// The Services screen: registered instances, and those that deregistered or expired.
 import { html, useEffect } from '../ui.js';
 import { TimeLeft, useTimesLeft } from '../leases.js';
-import { Plain, Title, capital, notify, useCurrentInView } from '../parts.js';
+import { Plain, Title, notify, useCurrentInView } from '../parts.js';
 import { ago, clock, number, t } from '../text/text.js';
 import { now, timeOf } from '../time/clock.js';
 import { href } from '../route.js';
@@ -12,7 +12,7 @@ export function Screen({ view, thing, at, isPast, options, setOptions }) {
   const timeLeft = useTimesLeft('services', !isPast);
   const { name, columns = [], rows = [] } = view;
   useEffect(() => {
-    if (!thing && name) location.replace(href('services', name, at)); // or another one would be the most notable soon
+    if (!thing && name) location.replace(href('services', name, at)); // otherwise the selection would follow the least healthy service
   }, [thing, name]);
   return html`<${Services} ...${view} at=${at} />
     <div class="stage services" key=${name}><${Title} title=${view.title} />
@@ -21,7 +21,7 @@ export function Screen({ view, thing, at, isPast, options, setOptions }) {
         view.count > 0 &&
         html`<${Filters} ...${view} options=${options} setOptions=${setOptions} />
         <div class="table" role="region" tabindex="0" aria-label=${t('services.instances')}><table>
-          <thead><tr><th>${t('services.address')}</th>${columns.map((column) => html`<th class="label"><${Plain} text=${capital(column.name)} /></th>`)}
+          <thead><tr><th>${t('services.address')}</th>${columns.map((column) => html`<th class="label"><${Plain} text=${column.name} /></th>`)}
             <th class="num">${t('services.calls')}</th><th class="since">${t('services.since')}</th>${!isPast && html`<th>${t('services.heard')}</th>`}</tr></thead>
           <tbody>${rows.map((row) => html`<${Row} key=${`${row.id} ${row.address}`} row=${row} isPast=${isPast} time=${timeLeft(row.lease)} />`)}</tbody></table>
           ${!rows.length && html`<p class="quiet">${t('services.no-such')}</p>`}</div>
@@ -53,7 +53,7 @@ function Filters({ columns, count, fitting, options, setOptions }) {
   const select = ({
     name,
     choices,
-  }) => html`<label><${Plain} text=${capital(name)} /><select value=${options[`label.${name}`] ?? ''}
+  }) => html`<label><${Plain} text=${name} /><select value=${options[`label.${name}`] ?? ''}
     onChange=${(event) => setOptions({ [`label.${name}`]: event.target.value })}><option value="">${t('services.any')}</option>
     ${choices.map((choice) => html`<option value=${choice}>${choice}</option>`)}</select></label>`;
   return html`<div class="bar left wrap filters">${usable.map(select)}
@@ -65,7 +65,7 @@ async function copy(text) {
     await navigator.clipboard.writeText(text);
     notify(t('services.copied', text));
   } catch {
-    notify(t('services.not-copied', text)); // browsers allow it only on this machine, or with TLS
+    notify(t('services.not-copied', text)); // the clipboard needs localhost or HTTPS
   }
 }
 
@@ -75,7 +75,7 @@ function Row({ row, isPast, time }) {
     <td><button class="copy mono" title=${t('services.copy')} onClick=${() => copy(row.address)}><${Plain} text=${row.address} /></button>
       ${row.id && html`<small class="instance-id"><${Plain} text=${row.id} /></small>`}</td>
     ${row.labels.map((label) => html`<td class="label"><${Plain} text=${label} /></td>`)}
-    <td class="num">${Math.round(row.share * 100)} %</td><td class="since">${clock({ revision: row.since })}</td>
+    <td class="num">${Math.round(row.share * 100)}%</td><td class="since">${clock({ revision: row.since })}</td>
     ${
       !isPast &&
       html`<td class="beat">${

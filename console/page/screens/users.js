@@ -1,4 +1,4 @@
-// Who may do what to a key or a folder.
+// The Users screen: users, roles, and who has access to a key or prefix.
 import { html } from '../ui.js';
 import { Plain, Title } from '../parts.js';
 import { t, tell } from '../text/text.js';
@@ -40,7 +40,7 @@ const Users = ({
 }) => html`<div><h2>${t('users.users')}</h2><table><thead><tr><th>${t('users.user')}</th><th>${t('users.roles')}</th></tr></thead>
   <tbody>${users.map(({ name, roles }) => html`<tr key=${name}><td><b><${Plain} text=${name} /></b></td><td>${roles.length ? html`<${Plain} text=${roles.join(', ')} />` : t('users.no-role')}</td></tr>`)}</tbody></table></div>`;
 
-/** The keys of a permission: one, those that begin with something, or those between two. */
+/** The key, prefix or range of a permission. */
 function Keys({ kind, name, end }) {
   if (kind === 'all') return t('users.every-key');
   const text = { prefix: `${name}…`, from: t('users.from', name), range: t('users.to', name, end) }[kind] ?? name;

@@ -1,4 +1,4 @@
-"""Services: who is there, who has left, and who fell silent."""
+"""The Services screen: registered instances, and those that deregistered or expired."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from .states import Seen, State, dots, seen_at, title
 
 MAX_SERVICES: Final = 500
 ROWS: Final = 200
-"""How many instances are listed, unless the page asks for ``all``."""
+"""The number of instances listed unless the page passes the ``all`` option."""
 MAX_ROWS: Final = 2_000
 LABEL: Final = "label."
-"""What an option begins with that chooses instances by a label."""
+"""The prefix of the options that filter instances by label."""
 
 
 async def view(context: ViewContext, thing: str) -> View:
-    """Show all services, and the instances of one: the named, or else the most notable one."""
+    """Return all services, and the instances of ``thing`` or else of the least healthy service."""
     present = await context.present()
     formats = await context.use(Formats, tuple(present.readable))
     sources = [await context.use(Registrations, *each) for each in formats.used]
@@ -39,8 +39,8 @@ async def view(context: ViewContext, thing: str) -> View:
     }
     known = {name: seen for name, seen in found.items() if seen}
     listed = [_summary(name, seen) for name, seen in known.items()]
-    name = thing or next((each["name"] for each in sorted(listed, key=_by_trouble)), "")
-    told: dict[str, Any] = {
+    name = thing or next((each["name"] for each in sorted(listed, key=_least_healthy_first)), "")
+    result: dict[str, Any] = {
         "name": name,
         "services": listed[:MAX_SERVICES],
         "more": max(len(listed) - MAX_SERVICES, 0),
@@ -49,13 +49,13 @@ async def view(context: ViewContext, thing: str) -> View:
     if not name:
         is_read = all(each.progress is None for each in sources)
         lead = say("services.none" if is_read else "services.none-now")
-        return told | {"title": [lead], "timeline": Timeline()}
-    told |= _instances_shown(found.get(name, []), context)
-    told["title"] = title(name, found.get(name, []))
+        return result | {"title": [lead], "timeline": Timeline()}
+    result |= _instances_shown(found.get(name, []), context)
+    result["title"] = title(name, found.get(name, []))
     if context.stale_since:
-        told["title"][1:] = [say("services.old", when(context.stale_since))]
-    concerned = [each for each in sources if name in each.registry.services]
-    return told | {"timeline": timeline(_instances(sources, name), concerned or sources)}
+        result["title"][1:] = [say("services.old", when(context.stale_since))]
+    relevant = [each for each in sources if name in each.registry.services]
+    return result | {"timeline": timeline(_instances(sources, name), relevant or sources)}
 
 
 def _instances(sources: Collection[Registrations], service: str) -> Sequence[KnownInstance]:
@@ -63,26 +63,26 @@ def _instances(sources: Collection[Registrations], service: str) -> Sequence[Kno
 
 
 def _summary(name: str, seen: Sequence[Seen]) -> Mapping[str, Any]:
-    """Return a service in a line: how many are there, and a dot for each."""
+    """Return a service's sidebar entry: its instance counts and status dots."""
     shown: list[State] = [each.state for each in seen if each.is_there or each.is_recent]
     counts = {state: shown.count(state) for state in ("here", "silent", "vanished")}
     return {"name": name, **counts, "dots": dots(shown)}
 
 
-def _by_trouble(summary: Mapping[str, Any]) -> tuple[bool, bool, str]:
+def _least_healthy_first(summary: Mapping[str, Any]) -> tuple[bool, bool, str]:
     return not summary["silent"], not summary["vanished"], summary["name"]
 
 
 def _instances_shown(seen: Sequence[Seen], context: ViewContext) -> Mapping[str, Any]:
-    """Return the instances with the labels that the page's address has, and those that were."""
+    """Return the instances that match the label filters in the URL, and the former instances."""
     wanted = {
         name.removeprefix(LABEL): value
         for name, value in context.options.items()
         if name.startswith(LABEL) and value
     }
-    most = MAX_ROWS if context.options.get("all") else ROWS
-    there = rows(seen, context.revision, context.notes.time_of, wanted, most)
-    return {**there, **gone(seen, context.revision)}
+    limit = MAX_ROWS if context.options.get("all") else ROWS
+    current = rows(seen, context.revision, context.notes.time_of, wanted, limit)
+    return {**current, **gone(seen, context.revision)}
 
 
 SCREEN: Final = Screen(view, reads={"left": times_left}, keys=SERVICES)

@@ -1,4 +1,4 @@
-"""What instances say about themselves, as columns and filters. No I/O."""
+"""Instance labels as table columns and filters. No I/O."""
 
 from __future__ import annotations
 
@@ -9,42 +9,41 @@ from dataclasses import dataclass
 from typing import Final
 
 from ....client.recipes.discovery.catalog import VERSION, Registration
+from ...masking import mask
 
 MAX_COLUMNS: Final = 3
 MAX_CHOICES: Final = 30
-"""A label with more values is no filter."""
+"""A label with more distinct values than this gets no filter."""
 
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """A label that many instances have."""
+    """A label that is shown as a column."""
 
     name: str
     choices: Sequence[str]
-    """Its values, if one of them can be chosen."""
+    """The values offered in the filter. Empty if there are too many."""
 
 
 def labels_of(registration: Registration) -> Mapping[str, str]:
-    """Return an instance's labels and its version as text."""
-    found = {name: _text(value) for name, value in registration.labels.items()}
+    """Return an instance's labels and version as text, with secrets masked."""
+    found = {name: mask(name, _text(value)) for name, value in registration.labels.items()}
     return found | ({VERSION: registration.version} if registration.version else {})
 
 
 def columns(labels: Iterable[Mapping[str, str]]) -> list[Column]:
-    """Return the labels that most instances have; first those that tell groups of them apart."""
+    """Choose the columns, preferring common labels that are not unique to each instance."""
     values: dict[str, Counter[str]] = {}
     for each in labels:
         for name, value in each.items():
             values.setdefault(name, Counter())[value] += 1
 
-    def worth(name: str) -> tuple[int, int, str]:
+    def rank(name: str) -> tuple[int, int, str]:
         found = values[name]
-        is_each_its_own = len(found) == found.total() > 2
-        return -found.total() if not is_each_its_own else 0, len(found), name
+        is_unique = len(found) == found.total() > 2
+        return -found.total() if not is_unique else 0, len(found), name
 
-    shown = sorted(
-        sorted(values, key=worth)[:MAX_COLUMNS], key=lambda name: (name == VERSION, name)
-    )
+    shown = sorted(sorted(values, key=rank)[:MAX_COLUMNS], key=lambda name: (name == VERSION, name))
     return [
         Column(name, sorted(values[name]) if len(values[name]) <= MAX_CHOICES else [])
         for name in shown
@@ -52,7 +51,7 @@ def columns(labels: Iterable[Mapping[str, str]]) -> list[Column]:
 
 
 def fits(labels: Mapping[str, str], wanted: Mapping[str, str]) -> bool:
-    """Whether an instance has these labels."""
+    """Return whether an instance has all the wanted labels."""
     return all(labels.get(name) == value for name, value in wanted.items())
 
 

@@ -1,4 +1,4 @@
-"""When each instance was there, along the line of time."""
+"""The timeline of a service, with one lane per instance."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from ...timeline import Lane, Mark, Segment, Timeline
 
 MAX_LANES: Final = 36
 MAX_SEGMENTS: Final = 100
-"""Of each instance; the latest ones."""
+"""The number of most recent lifetimes shown per instance."""
 MAX_MARKS: Final = 300
 
 
 def timeline(instances: Sequence[KnownInstance], sources: Iterable[HistorySource]) -> Timeline:
-    """Return a lane for each instance. ``sources``: what their history was read from.
+    """Return lanes for the instances that registered or left most recently.
 
-    Of many instances those that came or went last have one.
+    ``sources`` are the histories that the instances were read from.
     """
     latest = sorted(instances, key=_last_change, reverse=True)[:MAX_LANES]
     chosen = {each.id for each in latest}

@@ -1,4 +1,4 @@
-"""The instances of a service as rows: those that are there, and those that were. No I/O."""
+"""Table rows for the current and former instances of a service. No I/O."""
 
 from __future__ import annotations
 
@@ -15,32 +15,32 @@ MAX_GONE: Final = 20
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """An instance that is there, or is kept for now."""
+    """An instance that is registered, or that self-preservation keeps listed."""
 
     id: str
     address: str
     labels: Mapping[str, str]
     weight: float
     since: int
-    """The revision at which it has come."""
+    """The revision at which the instance registered."""
     lease: str
-    """Its id; empty: it has none, or has lost it."""
+    """The lease ID. Empty if the instance has no lease or the lease has expired."""
     kept_until: float | None
-    """When callers forget it, if it is silent."""
+    """When callers drop a stale instance, in milliseconds since the epoch."""
 
 
 def rows(
-    seen: Iterable[Seen], revision: int, time_of: TimeOf, wanted: Mapping[str, str], most: int
+    seen: Iterable[Seen], revision: int, time_of: TimeOf, wanted: Mapping[str, str], limit: int
 ) -> Mapping[str, Any]:
-    """Return the instances that have the ``wanted`` labels, and what can be chosen."""
-    there = [_row(each, revision, time_of) for each in seen if each.is_there]
-    shown = columns(each.labels for each in there)
-    total = sum(each.weight for each in there)
-    fitting = [each for each in there if fits(each.labels, wanted)]
+    """Return the columns, and up to ``limit`` instances that have the ``wanted`` labels."""
+    current = [_row(each, revision, time_of) for each in seen if each.is_there]
+    shown = columns(each.labels for each in current)
+    total = sum(each.weight for each in current)
+    fitting = [each for each in current if fits(each.labels, wanted)]
     fitting.sort(key=lambda each: (in_order(each.address), each.id))
     return {
         "columns": shown,
-        "count": len(there),
+        "count": len(current),
         "fitting": len(fitting),
         "rows": [
             {
@@ -52,29 +52,29 @@ def rows(
                 "lease": each.lease,
                 "kept_until": each.kept_until,
             }
-            for each in fitting[:most]
+            for each in fitting[:limit]
         ],
     }
 
 
 def _row(seen: Seen, revision: int, time_of: TimeOf) -> Row:
-    said = seen.life.at(revision)
-    instance = said.registration.instance
-    is_silent = seen.state == "silent"
-    vanished = time_of(seen.life.gone) if is_silent else None
+    record = seen.life.at(revision)
+    instance = record.registration.instance
+    is_stale = seen.state == "silent"
+    expired_at = time_of(seen.life.gone) if is_stale else None
     return Row(
         instance.id,
         instance.address,
-        labels_of(said.registration),
+        labels_of(record.registration),
         instance.weight,
         seen.life.came,
-        "" if is_silent else lease_name(said.lease),
-        None if vanished is None else round((vanished + GRACE_SECONDS) * 1000),
+        "" if is_stale else lease_name(record.lease),
+        None if expired_at is None else round((expired_at + GRACE_SECONDS) * 1000),
     )
 
 
 def gone(seen: Iterable[Seen], revision: int) -> Mapping[str, Any]:
-    """Return those that were there, the last one first."""
+    """Return the former instances, most recently removed first."""
     found = [each for each in seen if not each.is_there]
     found.sort(key=lambda each: each.life.gone, reverse=True)
     shown: Sequence[Seen] = found[:MAX_GONE]

@@ -1,4 +1,4 @@
-"""How instances are at a moment: there, silent, or gone. No I/O."""
+"""The state of each instance at a revision: registered, stale or removed. No I/O."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from ...sources.lives import End, KnownInstance, Life
 
 PROTECTED_SHARE: Final = 0.5
 GRACE_SECONDS: Final = 30.0
-"""What callers do unless they say otherwise: see ``services()`` of the client."""
+"""The default self-preservation settings of the client's ``services()``."""
 RECENT_SECONDS: Final = 3600.0
-"""For so long it is notable that an instance has vanished."""
+"""How long an expired lease stays in the headline."""
 MAX_DOTS: Final = 20
 
 State: TypeAlias = Literal["here", "silent"] | End
@@ -26,27 +26,33 @@ TimeOf: TypeAlias = Callable[[int], float | None]
 
 @dataclass(slots=True)
 class Seen:
-    """An instance at a moment. There are thousands in each view, and frozen ones take long."""
+    """An instance at one revision. Not frozen, because a view creates thousands of these."""
 
     instance: KnownInstance
     life: Life
     state: State
     is_recent: bool = False
-    """Whether it has vanished shortly before."""
+    """Whether the instance's lease expired within ``RECENT_SECONDS``."""
 
     @property
     def is_there(self) -> bool:
-        """Whether callers find it."""
+        """Whether callers discover the instance."""
         return self.state in ("here", "silent")
 
 
 def seen_at(
     instances: Iterable[KnownInstance], revision: int, now: float | None, time_of: TimeOf
 ) -> list[Seen]:
-    """Return the instances that a service had until a revision; 0: now.
+    """Return the state of every instance that had registered by a revision.
 
-    Those that have vanished within a short time are silent if they are many: then etcd was probably
-    slow, and callers keep them. ``now``: the time of that revision; None: nobody knows.
+    When many leases expire at once, etcd was probably slow, and callers keep the instances for a
+    grace period. Such stale instances have the state ``silent``.
+
+    Args:
+        instances: The instances of one service.
+        revision: The revision to inspect, or 0 for the latest.
+        now: The time of that revision, or None if it is unknown.
+        time_of: Returns the time of a revision.
     """
     found, here = [], 0
     for each in instances:
@@ -73,7 +79,7 @@ def seen_at(
 
 
 def title(service: str, seen: Sequence[Seen]) -> list[Sentence]:
-    """Say how many instances a service has, and what is notable about them."""
+    """Return the headline: the instance count, then any stale or expired instances."""
     silent = [each for each in seen if each.state == "silent"]
     lost = [each for each in seen if each.state == "vanished" and each.is_recent]
     count = sum(each.is_there for each in seen)
@@ -87,9 +93,9 @@ def title(service: str, seen: Sequence[Seen]) -> list[Sentence]:
 
 
 def dots(states: Sequence[State]) -> list[tuple[State, int]]:
-    """Return a dot for each instance; of many, some in proportion, and one of each kind.
+    """Return run-length encoded status dots, one per instance.
 
-    Dots of the same kind next to each other are given as their number.
+    Above ``MAX_DOTS`` instances the dots are proportional, with at least one per state.
     """
     if len(states) > MAX_DOTS:
         counts = Counter(states)
@@ -102,7 +108,7 @@ def dots(states: Sequence[State]) -> list[tuple[State, int]]:
 
 
 def in_order(address: str) -> Sequence[tuple[float, str]]:
-    """Return what addresses are sorted by, so that 10.0.0.9 comes before 10.0.0.10."""
+    """Return a natural sort key, so that 10.0.0.9 comes before 10.0.0.10."""
     # Unlike int(), float() accepts any number of digits.
     return [
         (float(part), "") if part.isdecimal() else (-1, part) for part in _PARTS.findall(address)

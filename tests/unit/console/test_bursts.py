@@ -1,14 +1,14 @@
-"""What changes lately, as few lines."""
+"""Grouping changes into bursts."""
 
 from __future__ import annotations
 
-from etcd_pinwheel.console.sources.bursts import MAX_BURSTS, Bursts, Point, folder_of
+from etcd_pinwheel.console.sources.bursts import MAX_BURSTS, Bursts, Point, parent_of
 
 CREATED, CHANGED, DELETED = "created", "changed", "deleted"
 
 
 class Clock:
-    """Adds changes, each with the next revision, at a time that moves on."""
+    """Adds changes, each with the next revision, as the time advances."""
 
     def __init__(self):
         self.bursts = Bursts()
@@ -23,13 +23,13 @@ class Clock:
 
     def lines(self):
         self.bursts.tidy(self.seconds)
-        return [(each.folder, each.what, sorted(each.latest)) for each in self.bursts]
+        return [(each.prefix, each.what, sorted(each.latest)) for each in self.bursts]
 
     def steady(self):
-        return {each.name: round(each.a_minute) for each in self.bursts.steady()}
+        return {each.name: round(each.per_minute) for each in self.bursts.steady()}
 
 
-def test_a_folder_at_one_moment_is_one_line():
+def test_simultaneous_changes_under_a_prefix_are_one_burst():
     clock = Clock()
     clock.change(b"a/1", b"a/2", what=DELETED)
     clock.change(b"b", after=1)
@@ -44,7 +44,7 @@ def test_a_folder_at_one_moment_is_one_line():
     ]
 
 
-def test_without_times_revisions_near_each_other_are_one_line():
+def test_without_times_nearby_revisions_are_one_burst():
     bursts = Bursts()
     for revision in (1, 50, 500, 520):
         bursts.add(b"a/%d" % revision, CREATED, Point(revision))
@@ -64,7 +64,7 @@ def test_the_order_of_arrival_does_not_matter():
     assert all(each == found[0] for each in found)
 
 
-def test_a_folder_that_changes_all_the_time_is_only_counted():
+def test_a_prefix_that_changes_continuously_is_only_counted():
     clock = Clock()
     clock.change(b"shop/banner")
     for n in range(130):
@@ -75,7 +75,7 @@ def test_a_folder_that_changes_all_the_time_is_only_counted():
     assert clock.steady() == {b"shop/carts/": 121}
 
 
-def test_a_short_pause_does_not_bring_it_back():
+def test_a_short_gap_does_not_end_continuous_change():
     clock = Clock()
     for after in [1] * 70 + [30] + [1] * 10:
         clock.change(
@@ -84,7 +84,7 @@ def test_a_short_pause_does_not_bring_it_back():
     assert clock.lines() == []
 
 
-def test_a_key_that_changes_all_the_time_does_not_hide_its_folder():
+def test_a_busy_key_does_not_hide_its_siblings():
     clock = Clock()
     for n in range(100):
         clock.change(b"shop/heartbeat", after=1)
@@ -94,7 +94,7 @@ def test_a_key_that_changes_all_the_time_does_not_hide_its_folder():
     assert clock.steady() == {b"shop/heartbeat": 61}
 
 
-def test_a_report_every_ten_seconds_is_all_the_time():
+def test_a_report_every_ten_seconds_is_continuous():
     clock = Clock()
     for _ in range(40):
         clock.change(b"reports/one", after=10)
@@ -102,7 +102,7 @@ def test_a_report_every_ten_seconds_is_all_the_time():
     assert clock.steady() == {b"reports/one": 6}
 
 
-def test_what_people_change_is_not_all_the_time():
+def test_manual_edits_are_not_continuous():
     clock = Clock()
     for n in range(40):
         clock.change(b"prices/boots", after=600 * (1 + n % 3))
@@ -110,7 +110,7 @@ def test_what_people_change_is_not_all_the_time():
     assert clock.steady() == {}
 
 
-def test_folders_that_change_together_are_one():
+def test_siblings_that_change_together_are_merged():
     clock = Clock()
     clock.change(b"settings/a/current", b"settings/b/current")
     clock.change(*(b"carts/%d/items" % n for n in range(12)))
@@ -126,7 +126,7 @@ def test_folders_that_change_together_are_one():
     assert list(clock.steady()) == [b"carts/"]
 
 
-def test_a_long_import_is_a_line_once_it_is_over():
+def test_a_long_import_is_listed_after_it_ends():
     clock = Clock()
     for n in range(100):
         clock.change(b"prices/%d" % n, what=CREATED, after=1)
@@ -146,6 +146,6 @@ def test_only_the_latest_are_kept():
     assert lines[-1][0] == b"10/"
 
 
-def test_the_folder_of_a_name():
+def test_the_parent_of_a_name():
     names = {b"a/b/c": b"a/b/", b"a/b/": b"a/", b"a/": b"", b"a": b"", b"/a": b"/"}
-    assert {name: folder_of(name) for name in names} == names
+    assert {name: parent_of(name) for name in names} == names

@@ -1,4 +1,4 @@
-"""The screen of changes, without a browser."""
+"""The rows and the headline of the Changes screen."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ def bursts():
     return found
 
 
-def test_each_line_leads_to_what_is_worth_a_look(bursts):
+def test_each_row_links_to_a_useful_revision(bursts):
     lines = lines_of(bursts)
     assert [(each.folder + each.name, each.happened, each.moment) for each in lines] == [
         ("note\\xff", ("created", 1, 1), 60),
         ("shop/banner", ("changed", 1, 2), 52),
-        ("shop/winter/", ("deleted", 7, 7), 0),  # now: there it can be brought back
+        ("shop/winter/", ("deleted", 7, 7), 0),  # the present, where it can be restored
     ]
     assert [each.top for each in lines] == ["", "shop/", "shop/"]
 
@@ -35,11 +35,11 @@ def test_each_line_leads_to_what_is_worth_a_look(bursts):
 @pytest.mark.parametrize(
     ("wanted", "found"), [("WINTER", 1), ("shop/", 2), ("banner", 1), ("summer", 0)]
 )
-def test_only_some_names(bursts, wanted, found):
+def test_the_filter_matches_part_of_a_name(bursts, wanted, found):
     assert len(lines_of(bursts, wanted)) == found
 
 
-def test_the_past_ends_at_the_moment_that_is_looked_at(bursts):
+def test_changes_after_the_selected_revision_are_left_out(bursts):
     assert [each.revision for each in lines_of(bursts, revision=51)] == [51, 16]
     assert [each.revision for each in lines_of(bursts, revision=9)] == []
 
@@ -54,7 +54,7 @@ class Clock:
 @pytest.mark.parametrize(
     ("noted_seconds", "since", "span"),
     [
-        (100, 20, None),  # nobody knows when that was
+        (100, 20, None),  # its time is unknown
         (100, 60, 50),
         (2 * HOUR, 20, HOUR),
         (2 * HOUR, 60, HOUR),
@@ -62,7 +62,7 @@ class Clock:
     ],
 )
 def test_how_long_the_changes_are_known(noted_seconds, since, span):
-    """``noted_seconds``: since when revisions were noted, from 20 on; 100 is the present one."""
+    """Revisions 20 to 100, the latest, have been timed for ``noted_seconds``."""
     clock = Clock()
     notes = Notes(clock=clock)
     notes.note(20)
@@ -72,11 +72,11 @@ def test_how_long_the_changes_are_known(noted_seconds, since, span):
     assert known_span(notes, since, clock.now) == (span and pytest.approx(span, abs=0.01))
 
 
-def test_without_a_time_nobody_knows_what_was_lately():
+def test_the_span_is_unknown_without_a_time():
     assert known_span(Notes(), 1, None) is None
 
 
-def test_after_a_time_without_a_console_nobody_knows_what_was_lately():
+def test_the_span_is_unknown_after_a_gap_in_the_recording():
     clock = Clock()
     notes = Notes(clock=clock)
     for seconds, revision in ((0, 1), (10, 5), (2 * HOUR, 50), (10, 60)):

@@ -1,4 +1,4 @@
-"""Who was there when, and how each service is, from the versions of its keys."""
+"""Instance lifetimes and service states, reconstructed from key versions."""
 
 import json
 
@@ -56,7 +56,7 @@ class Keys:
         return " ".join(each.state for each in self.seen(revision, now))
 
 
-def test_who_leaves_says_so():
+def test_deregistration_differs_from_expiry():
     keys = Keys()
     stays, leaves, crashes = map(keys.register, ("a", "b", "c"))
     keys.register("b", leaving=True)
@@ -76,7 +76,7 @@ def test_processes_with_the_same_id_are_one_instance():
     assert keys.lives() == {"a": [(1, 4, "vanished"), (5, 0, "")]}
 
 
-def test_one_that_is_ready_again_comes_again():
+def test_an_instance_that_is_ready_again_starts_a_new_lifetime():
     keys = Keys()
     keys.register("a")
     keys.register("a", leaving=True)
@@ -84,7 +84,7 @@ def test_one_that_is_ready_again_comes_again():
     assert keys.lives() == {"a": [(1, 2, "left"), (3, 0, "")]}
 
 
-def test_a_format_without_a_goodbye_accuses_nobody():
+def test_a_format_without_a_shutdown_marker_reports_no_expiry():
     keys = Keys(KratosLayout(), "kratos")
     keys.delete(keys.register("a"))
     assert keys.lives() == {"a": [(1, 2, "gone")]}
@@ -106,7 +106,7 @@ def test_forgotten_versions_leave_no_instances():
     assert keys.lives() == {"b": [(3, 0, "")]}
 
 
-def test_a_past_moment_shows_who_was_there():
+def test_a_past_revision_shows_its_instances():
     keys = Keys()
     first = keys.register("a", metadata={"version": "1"})
     keys.register("b")
@@ -126,7 +126,7 @@ def test_a_past_moment_shows_who_was_there():
         (3, 31, "vanished vanished vanished here"),
     ],
 )
-def test_many_at_once_are_silent_for_a_while(lost, later, expected):
+def test_mass_expiry_leaves_instances_stale_for_a_while(lost, later, expected):
     keys = Keys()
     names = [keys.register(name) for name in "abcd"]
     for name in names[:lost]:
@@ -162,7 +162,7 @@ def test_rows():
     assert found["rows"][0]["lease"] == f"{LEASE:x}"
 
 
-def test_the_last_to_go_come_first():
+def test_the_most_recently_removed_come_first():
     keys = Keys()
     for key in [keys.register(name) for name in "abc"]:
         keys.delete(key)
@@ -193,7 +193,7 @@ def test_addresses_are_in_order_whatever_they_are():
     assert sorted(expected, key=in_order) == expected
 
 
-def test_lanes_end_openly_where_an_instance_vanished():
+def test_lanes_end_openly_where_a_lease_expired():
     keys = Keys()
     keys.register("a")
     keys.delete(keys.register("b"))

@@ -1,4 +1,4 @@
-"""Who may do what to a key."""
+"""The access of users to a key range."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ def allowed(key, end=b"", what="rw"):
     return Permission(key, end, read="r" in what, write="w" in what)
 
 
-def folder(name, what="rw"):
+def prefix(name, what="rw"):
     return allowed(name, prefix_end(name), what)
 
 
 ROLES = {
-    "prices": [folder(b"shop/prices/")],
+    "prices": [prefix(b"shop/prices/")],
     "banner": [allowed(b"shop/banner")],
-    "audit": [folder(b"shop/", "r"), folder(b"log/", "w")],
+    "audit": [prefix(b"shop/", "r"), prefix(b"log/", "w")],
     "first": [allowed(b"shop/", b"shop/m")],
     "second": [allowed(b"shop/m", b"shop0")],
     "after": [allowed(b"shop/", b"\0", "r")],

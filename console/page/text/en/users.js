@@ -1,51 +1,49 @@
 import { many } from './words.js';
 
 export default {
-  'users.off': 'Everybody may do everything.',
-  'users.off-means': 'Authentication is off: whoever reaches etcd may read, change and delete all keys.',
-  'users.count': (n, roles) => `${many(n, 'user')} with ${many(roles, 'role')}.`,
-  'users.you': (name) => `You are ${name}.`,
-  'users.only-you': 'Only root may see the other users.',
+  'users.off': 'Authentication is disabled.',
+  'users.off-means': 'Anyone who can reach etcd can read, write and delete every key.',
+  'users.count': (n, roles) => `${many(n, 'user')} and ${many(roles, 'role')}.`,
+  'users.you': (name) => `You are logged in as ${name}.`,
+  'users.only-you': 'Listing other users requires the root role.',
   'users.no-history': 'etcd keeps no history of users and roles.',
-  'users.now': 'This is how it is now.',
-  'users.ask': 'Who may do what to this key?',
-  'users.example': 'shop/banner.json, or shop/ for a folder',
-  'users.no-name': (name) => `No key can have the name ${name}: write a backslash as two.`,
-  'users.everybody': 'Everybody who reaches etcd may read and change it.',
+  'users.now': 'Showing the current users and roles.',
+  'users.ask': 'Check access to a key or prefix',
+  'users.example': 'shop/banner.json or shop/',
+  'users.no-name': (name) => `${name} is not a valid key name. Type \\\\ for a backslash.`,
+  'users.everybody': 'Anyone who can reach etcd has read and write access.',
   'users.may': (readers, writers, all) =>
-    !all
-      ? 'No user may read or change it.'
-      : `${readers ? `${many(readers, 'user')} may read it` : 'No user may read all of it'}, ${writers ? `${writers} may change it` : 'none may change all of it'}.`,
+    !all ? 'No user has access.' : `${many(readers, 'user')} with full read access, ${writers} with full write access.`,
   'users.you-may': (read, write) =>
     read && write
-      ? 'You may read and change it.'
+      ? 'You have read and write access.'
       : read
-        ? 'You may read it, and not change all of it.'
+        ? 'You have read access, but not full write access.'
         : write
-          ? 'You may change it, and not read all of it.'
-          : 'You may read or change a part of it.',
-  'users.you-may-not': 'You may neither read nor change it.',
-  'users.if-on': 'With authentication on:',
+          ? 'You have write access, but not full read access.'
+          : 'You have partial access.',
+  'users.you-may-not': 'You have no access.',
+  'users.if-on': 'With authentication enabled:',
   'users.user': 'User',
   'users.read': 'Read',
-  'users.write': 'Change',
-  'users.through': 'Through the role',
+  'users.write': 'Write',
+  'users.through': 'Granted by',
   'users.role': 'Role',
   'users.roles': 'Roles',
   'users.users': 'Users',
   'users.keys': 'Keys',
-  'users.may-do': 'May',
+  'users.may-do': 'Permission',
   'users.all': 'yes',
-  'users.part': 'a part',
+  'users.part': 'partial',
   'users.none': 'no',
-  'users.nothing': 'nothing',
-  'users.no-role': 'no role: may do nothing',
-  'users.every-key': 'every key',
-  'users.to': (from, end) => `${from} up to ${end}`,
-  'users.from': (from) => `${from} and all after it`,
-  'users.read-write': 'read, change',
+  'users.nothing': 'none',
+  'users.no-role': 'no roles',
+  'users.every-key': 'all keys',
+  'users.to': (from, end) => `[${from}, ${end})`,
+  'users.from': (from) => `${from} and all later keys`,
+  'users.read-write': 'read, write',
   'users.only-read': 'read',
-  'users.only-write': 'change',
+  'users.only-write': 'write',
   'users.more': (n) => `and ${n} more`,
-  'users.cut': 'There are more. Only the first ones are shown.',
+  'users.cut': 'There are too many users or roles to show them all.',
 };

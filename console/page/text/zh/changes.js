@@ -18,22 +18,22 @@ const rate = (n) =>
 
 export default {
   'changes.reading': '正在查找最近的变更…',
-  'changes.without': '一直在变化的内容未列出。',
+  'changes.without': '持续变化的键汇总在下方。',
   'changes.lately': (n, seconds, past) =>
     `${past ? '在那之前的' : '最近'}${stretch(seconds)}${n ? `有 ${n} 次变更` : '没有变更'}。`,
   'changes.since': (n, since, past) =>
-    `${past ? `从版本 ${since} 到 ${past}` : `自版本 ${since} 以来`}${n ? `有 ${n} 次变更` : '没有变更'}。`,
+    `${past ? `从修订版本 ${since} 到 ${past} ` : `自修订版本 ${since} 以来`}${n ? `有 ${n} 次变更` : '没有变更'}。`,
   'changes.happened': happened,
   'changes.mark': (name, ...what) => `${name}：${happened(...what)}`,
-  'changes.only': '只看名称包含…',
+  'changes.only': '按键名筛选',
   'changes.pause': '暂停',
   'changes.go-on': '继续',
   'changes.new': (n) => `${n} 次新变更`,
   'changes.list': '变更，最新的在前',
   'changes.earlier': '更早',
-  'changes.none': '没有这样名称的变更。',
+  'changes.none': '没有匹配的变更。',
   'changes.shown': (n, all) => `共 ${all} 次，显示最近 ${n} 次。`,
-  'changes.looked': (when) => `列表从 ${when}开始。把下方的线向左拖动，可以查看更早的变更。`,
-  'changes.steady': '一直在变化：',
+  'changes.looked': (when) => `列表从 ${when}开始。拖动时间线可查看更早的变更。`,
+  'changes.steady': '持续变化：',
   'changes.rate': rate,
 };
