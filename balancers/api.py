@@ -458,6 +458,11 @@ class EndpointStatus:
     """Number of ejections since the endpoint was added."""
     leader: bool = False
     """Whether the balancer knows that the endpoint is the leader."""
+    ejected_at: float | None = None
+    """Start of the ejection, in seconds on the balancer's clock, or None if not ejected."""
+    probe_at: float | None = None
+    """When an ejected endpoint's next probe is due, in seconds on the balancer's clock, or None if
+    no probe is scheduled. The time is in the past while a probe is in flight."""
 
 
 class Balancer(Protocol):

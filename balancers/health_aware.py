@@ -410,6 +410,8 @@ class HealthAware:
                 reason=record.out_reason,
                 ejections=record.times_removed,
                 leader=record is self._leader_tracker.record,
+                ejected_at=record.out_since if record.out_reason else None,
+                probe_at=record.recovery_probe_at,
             )
             for endpoint, record in tracker.records.items()
         }

@@ -173,6 +173,8 @@ class Record:
     """Failures since the last successful quorum call or probe."""
     out_reason: str = ""
     """Why the endpoint is out of the rotation. Empty while it is in the rotation."""
+    out_since: float = -inf
+    """When the endpoint left the rotation. Meaningful only while it is out."""
     out_for_silence: bool = False
     """Whether that reason is silence alone. Meaningful only while out of the rotation."""
     times_removed: int = 0
@@ -286,12 +288,20 @@ class Record:
         """Whether the connection's first call is in flight. Picks avoid adding a second one."""
         return self.in_flight > 0 and self.responded_at == -inf
 
+    @property
+    def recovery_probe_at(self) -> float | None:
+        """When an ejected member's pending probe was sent, or else when its next one is due."""
+        if not (self.out_reason and self.connected):
+            return None
+        return self.probe_at if self.probe is None else self.probe_sent_at
+
     # Transitions
 
-    def leave(self, reason: str, *, silent: bool = False) -> None:
+    def leave(self, reason: str, now: float, *, silent: bool = False) -> None:
         """Leave the rotation, or replace the reason if the endpoint is already out."""
         if not self.out_reason:
             self.times_removed += 1
+            self.out_since = now
         self.out_reason, self.out_for_silence = reason, silent
 
     def recover(self) -> None:

@@ -167,7 +167,7 @@ class HealthTracker:
             hold = min(options.hold_first * 2 ** min(record.ejections - 2, 30), options.hold_max)
             record.hold_until = now + hold * self._random.uniform(0.75, 1.25)
         reason = f"{record.failures} calls in a row failed: {failure.name.lower()}"
-        return [*self.remove(record, reason), *self.probe(record, now, charged=True)]
+        return [*self.remove(record, reason, now), *self.probe(record, now, charged=True)]
 
     def check_others(self, now: float) -> list[Action]:
         """Look for silent members and for ejected members that may have recovered.
@@ -202,7 +202,7 @@ class HealthTracker:
         """Take a member out of the rotation until a probe decides, without draining its streams."""
         if not self._may_remove(record):
             return self.probe(record, now)
-        record.leave(reason, silent=silent)
+        record.leave(reason, now, silent=silent)
         self.rebuild_pools()
         return self.probe(record, now)
 
@@ -215,9 +215,9 @@ class HealthTracker:
         others_out = sum(1 for each in connected if each.out_reason)
         return len(self.rotation) > 1 and others_out < max_removed
 
-    def remove(self, record: Record, reason: str) -> list[Action]:
+    def remove(self, record: Record, reason: str, now: float) -> list[Action]:
         """Take a member out of the rotation and drain its streams if another one can take them."""
-        record.leave(reason)
+        record.leave(reason, now)
         self.rebuild_pools()
         if record.drained or not self.rotation:
             return []
@@ -373,7 +373,7 @@ class HealthTracker:
         self.rebuild_pools()
 
     def _found_unhealthy(self, record: Record, problem: str, now: float) -> list[Action]:
-        actions = self.remove(record, problem)
+        actions = self.remove(record, problem, now)
         if not record.health or record.health.serving or not record.new_connection_works:
             return [*actions, *self._probe_later(record, now)]
         # The member responds on a new connection, so the existing connection is broken
@@ -467,6 +467,6 @@ class HealthTracker:
             self.last_latency = identity.seconds  # a client may start during an overload
         if identity.is_learner:
             record.health = Health(serving=True, learner=True)
-            record.leave(self._unhealthy_reason(record.health, now))
+            record.leave(self._unhealthy_reason(record.health, now), now)
             self._probe_later(record, now)
         return []

@@ -144,6 +144,7 @@ class PinnedSingle:
             ejected_until=None if failed_at is None else failed_at + self.hold_seconds,
             reason="" if failed_at is None else "unhealthy",
             ejections=self._times_unhealthy.get(endpoint, 0),
+            ejected_at=failed_at,
         )
 
     def _react(self, event: Event, now: float) -> Sequence[Action]:

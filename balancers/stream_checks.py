@@ -119,7 +119,7 @@ class StreamChecks:
 
     def _move(self, host: Record, now: float) -> list[RequestAwareAction]:
         self._host, self.due_at = None, now + 2 * self._interval()  # the round had two checks
-        actions = self._tracker.remove(host, "no response to a stream check")
+        actions = self._tracker.remove(host, "no response to a stream check", now)
         return [*(actions or [Drain(host.endpoint)]), *self._tracker.probe(host, now)]
 
     def _finish(self, seconds: float | None, now: float) -> None:

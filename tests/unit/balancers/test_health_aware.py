@@ -261,3 +261,25 @@ def test_a_hung_member_is_found_without_calls(stage: Any) -> None:
     stage.run(7.0)
     assert stage.reason(A) == "Deadline Exceeded"
     assert Drain(A) in stage.executed
+
+
+# Status
+
+
+def test_the_status_has_the_start_of_an_ejection_and_the_next_probe(stage: Any) -> None:
+    def times() -> tuple[float | None, float | None]:
+        status = stage.balancer.standings(stage.now)[A]
+        return status.ejected_at, status.probe_at
+
+    assert times() == (None, None)
+    ejected_at = stage.now
+    stage.send(FailedOver(A, Failure.UNAVAILABLE))
+    stage.now += 0.1
+    assert times() == (ejected_at, ejected_at), "the first probe is in flight"
+    stage.send(Probed(A, NO_LEADER))
+    since, probe_at = times()
+    assert since == ejected_at, "a new reason does not restart the ejection"
+    assert probe_at is not None
+    assert probe_at > stage.now
+    stage.run(5.0)
+    assert times() == (None, None)

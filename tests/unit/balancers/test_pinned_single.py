@@ -171,6 +171,7 @@ def test_the_requested_close_of_the_old_pin_changes_nothing() -> None:
     stage.now += 1
     assert stage.send(Disconnected(A, "closed on request")) == []
     assert stage.balancer.standings(stage.now)[A].ejected_until == 100.0 + HOLD
+    assert stage.balancer.standings(stage.now)[A].ejected_at == 100.0
 
 
 def test_only_the_first_of_many_failed_calls_switches() -> None:
