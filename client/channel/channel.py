@@ -31,6 +31,7 @@ from ..runtime.flow import AwaitChange, Flow
 from .driver import BalancerDriver, streams_on
 from .endpoint_view import ConnectivityState as ConnectivityState
 from .endpoint_view import EndpointView as EndpointView
+from .endpoint_view import HeldWrites
 from .state_changes import describe_outcome
 from .subchannel import CONNECTION_LOST as CONNECTION_LOST
 from .subchannel import MAX_IDLE_SECONDS
@@ -231,6 +232,20 @@ class Channel(BalancerDriver):
             usable = (url for url, each in self._subchannels.items() if each.is_fresh(now))
             return any(url in statuses and statuses[url].eligible for url in usable)
 
+    def hold_started(self, call: object) -> None:
+        """Count a call as a held write until :meth:`hold_ended`."""
+        with self._lock:
+            self._held.add(call)
+            self._total_held += 1
+
+    def hold_ended(self, call: object) -> None:
+        """Stop counting a call as a held write, if it was one.
+
+        This takes no lock, because the garbage collector may close an abandoned call in a thread
+        that already holds it.
+        """
+        self._held.discard(call)
+
     def failed_over(self, subchannel: Subchannel, failure: Failure) -> None:
         """Report to the balancer that the error handler wants a failover."""
         if self.has_endpoint(subchannel.url):
@@ -310,6 +325,11 @@ class Channel(BalancerDriver):
                 for url, subchannel in self._subchannels.items()
                 if url in standings
             }
+
+    def held_writes(self) -> HeldWrites:
+        """Return the counts of held writes."""
+        with self._lock:
+            return HeldWrites(len(self._held), self._total_held)
 
     def reasons(self) -> dict[str, str]:
         """Return the reason for each endpoint that cannot serve calls."""

@@ -105,6 +105,9 @@ class BalancerDriver:
         self._retired: set[Subchannel] = set()
         """Subchannels that close after their last call or stream. All have ``retired`` set."""
         self._pending = ActionQueue()
+        self._held: set[object] = set()
+        """The calls whose writes the balancer is holding."""
+        self._total_held = 0
         self._scheduler = Scheduler()
         self._waiting: list[Callable[[], None]] = []
         self._changes = changes or StateChanges(clock)

@@ -1,4 +1,4 @@
-"""Per-endpoint state, as exposed by ``client.endpoints``."""
+"""Per-endpoint state, and held writes, as exposed by the client."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from enum import Enum
 from typing import TypeAlias
 
 from ...balancers.api import EndpointStatus, Health
+from ...balancers.pickling import accepts_older_pickles
 
 
 class ConnectivityState(Enum):
@@ -22,6 +23,7 @@ class ConnectivityState(Enum):
     """A connection attempt failed. The state stays ``FAILING`` until an attempt succeeds."""
 
 
+@accepts_older_pickles
 @dataclass(frozen=True, slots=True)
 class EndpointView:
     """Snapshot of an endpoint's connectivity, health and counters."""
@@ -44,6 +46,8 @@ class EndpointView:
     """The result of the last probe, or None if there was none. ``health_aware`` sends probes."""
     transport: str = ""
     """The transport in use: ``http2`` (built in) or ``grpcio``."""
+    zone: str | None = None
+    """The endpoint's availability zone, or None if it has none."""
 
     @property
     def last_error(self) -> str:
@@ -65,6 +69,16 @@ class EndpointView:
         :meta private:
         """
         return self.last_error
+
+
+@dataclass(frozen=True, slots=True)
+class HeldWrites:
+    """Counts of the writes that the balancer held back while the leader was in doubt."""
+
+    current: int = 0
+    """The number of writes that are waiting now."""
+    total: int = 0
+    """The number of holds since the client was created, including the current ones."""
 
 
 # Former names, which applications and pickles still use

@@ -129,6 +129,7 @@ class Subchannel:
             standing=standing,
             health=self.tally.health,
             transport=transport,
+            zone=self.endpoint.zone,
         )
 
     @property

@@ -125,23 +125,32 @@ class PickInterceptor(Interceptor):
         """Wait until the balancer picks an endpoint, or raise the call's error when time is up."""
         channel, state = self._channel, self._tracker.state_of(call)
         latest = min(call.deadline, call.clock() + call.options.endpoint_timeout)
-        while True:
-            seen = channel.version
-            now = call.clock()
-            subchannel = channel.pick(request, now, state.tried)
-            if subchannel is not None:
-                return subchannel
-            if conflict := channel.guard.conflict:
-                raise self._tracker.wrong_cluster(state, conflict, now)
-            until = latest
-            if latest - now < MIN_ATTEMPT_SECONDS:
-                state.is_held = channel.holds(request)  # then endpoint_timeout does not apply
-                until = call.deadline if state.is_held else latest
-                if until - now < MIN_ATTEMPT_SECONDS:
-                    raise self._tracker.error(state, now)
-                state.is_held = False
-            state.has_waited = True
-            yield AwaitChange(seen, channel.seconds_to_wait(until - now))
+        is_counted = False
+        try:
+            while True:
+                seen = channel.version
+                now = call.clock()
+                # Checked before the pick, or an endpoint that connects in between looks like a hold
+                starts_hold = not is_counted and channel.holds(request)
+                subchannel = channel.pick(request, now, state.tried)
+                if subchannel is not None:
+                    return subchannel
+                if starts_hold:
+                    is_counted = True
+                    channel.hold_started(state)
+                if conflict := channel.guard.conflict:
+                    raise self._tracker.wrong_cluster(state, conflict, now)
+                until = latest
+                if latest - now < MIN_ATTEMPT_SECONDS:
+                    state.is_held = channel.holds(request)  # exempt from endpoint_timeout
+                    until = call.deadline if state.is_held else latest
+                    if until - now < MIN_ATTEMPT_SECONDS:
+                        raise self._tracker.error(state, now)
+                    state.is_held = False
+                state.has_waited = True
+                yield AwaitChange(seen, channel.seconds_to_wait(until - now))
+        finally:
+            channel.hold_ended(state)
 
     def _with_min_revision(self, call: Call, request: PickInfo, seen: int) -> PickInfo:
         """Add the revision that a serializable read of keys needs."""

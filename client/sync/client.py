@@ -15,7 +15,7 @@ from ...lazy import lazy_attributes
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
 from ..arguments import Duration, flag, revision, seconds, whole_number
-from ..channel.endpoint_view import EndpointView
+from ..channel.endpoint_view import EndpointView, HeldWrites
 from ..config import Config, Settings, resolve_config
 from ..endpoints import Endpoint, EndpointLike, PathLike
 from ..errors import ClientClosed, InvalidArgument
@@ -237,6 +237,16 @@ class Client(Namespace):
     def endpoints(self) -> Mapping[str, EndpointView]:
         """The state of each endpoint, by URL. It is empty until the client is first used."""
         return self._caller.channel.view()
+
+    @property
+    @shielded
+    def held_writes(self) -> HeldWrites:
+        """The number of writes that the balancer is holding now, and has held in total.
+
+        ``health_aware`` holds writes while the leader is in doubt. The other built-in policies
+        never do. A write that is held again on a retry counts again.
+        """
+        return self._caller.channel.held_writes()
 
     def set_endpoints(self, endpoints: EndpointLike | Iterable[EndpointLike]) -> None:
         """Replace the endpoints, without waiting for the new connections.

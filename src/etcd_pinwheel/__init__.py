@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from .client.bulk_results import PutManyResult as PutManyResult
     from .client.channel.endpoint_view import ConnectivityState as ConnectivityState
     from .client.channel.endpoint_view import EndpointView as EndpointView
+    from .client.channel.endpoint_view import HeldWrites as HeldWrites
     from .client.channel.endpoint_view import LinkState as LinkState
     from .client.channel.plain_password import InsecurePasswordWarning as InsecurePasswordWarning
     from .client.config import Config as Config
@@ -251,7 +252,7 @@ _NAMES = {
     "client.streams.keep_alive": "LossReason",
     "client.keys": "prefix_end",
     "client.operations.lease": "LeaseGrant LeaseRevocation LeaseTimeToLive",
-    "client.channel.endpoint_view": "ConnectivityState EndpointView LinkState",
+    "client.channel.endpoint_view": "ConnectivityState EndpointView HeldWrites LinkState",
     "client.operations.maintenance": "Alarm AlarmType DowngradeInfo Hash HashKV Status",
     "client.operations.members": "Member",
     "client.channel.plain_password": "InsecurePasswordWarning",

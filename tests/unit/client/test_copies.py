@@ -96,6 +96,7 @@ VALUES: list[Any] = [
     public.EndpointView(
         "http://a:2379", public.LinkState.READY, "", 1, 2, 3, EndpointStatus(True, True)
     ),
+    public.HeldWrites(1, 2),
     public.RetryPolicy(),
     public.SrvRecord("a", 2379),
     public.Tls(ca="ca.pem"),

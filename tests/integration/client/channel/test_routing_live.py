@@ -116,6 +116,7 @@ def test_behind_one_address_writes_are_held_while_there_is_no_quorum(stable, con
             client.put("held", "v", timeout=0.2)
     client.put("k", "v")
     assert client.get("held") is None
+    assert client.held_writes.current == 0 < client.held_writes.total
 
 
 def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
