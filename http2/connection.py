@@ -99,7 +99,7 @@ class Http2(Generic[Head, S]):
         raise NotImplementedError
 
     def _on_ping_ack(self, data: bytes) -> None:
-        """Handle the answer to a ping."""
+        """Handle the acknowledgment of a ping."""
         raise NotImplementedError
 
     def _on_goaway(self, flags: int, stream_id: int, payload: bytes) -> None:

@@ -95,7 +95,7 @@ def read_settings(payload: bytes) -> list[tuple[int, int]]:
 
 
 def ping(data: bytes, flags: int = 0) -> bytes:
-    """Return a PING frame with eight bytes of data, or with the flag ACK the answer to one."""
+    """Return a PING frame with eight bytes of data. The ACK flag makes it an acknowledgment."""
     return header(8, PING, flags, 0) + data
 
 

@@ -161,7 +161,7 @@ TIMEOUT_CONNECTION_LOST: Final = _row(Code.UNAVAILABLE, "request timed out, poss
 TIMEOUT_APPLIED_INDEX: Final = _row(Code.UNAVAILABLE, "request timed out, waiting for the applied index took too long")
 UNHEALTHY: Final = _row(Code.UNAVAILABLE, "unhealthy cluster")
 
-# No code of their own: etcd sends these as Unknown
+# etcd sends these errors with the code Unknown
 LEADER_TRANSFER_TIMEOUT: Final = _row(Code.UNKNOWN, "request timed out, leader transfer took too long")
 UNKNOWN_METHOD: Final = _row(Code.UNKNOWN, "unknown method")
 NOT_PRIMARY_LESSOR: Final = Refusal(Code.UNKNOWN, "not a primary lessor")

@@ -1,8 +1,8 @@
-"""Whether a refused request may still have been carried out.
+"""Classification of etcd's errors by whether the request may still have been applied.
 
-Most refusals come before anything is changed. Some come from a member that proposed or forwarded
-the request and stopped waiting for it, and NO_SPACE may come after the write. Each refusal is in
-one of the two mappings, with the place in etcd's source that decides it (under server/ in 3.6;
+Most errors occur before anything changes. Some come from a member that proposed or forwarded the
+request and stopped waiting for it, and NO_SPACE can follow the write. Each error is in one of the
+two mappings, with the place in etcd's source that determines its effect (under server/ in 3.6;
 releases back to 3.4 agree).
 """
 
@@ -17,14 +17,14 @@ from .rpc import Rpc
 from .rpcs import CLUSTER_MEMBER_PROMOTE
 
 _WELL_FORMED = "etcdserver/api/v3rpc/key.go checks the request before it is proposed"
-_INTERCEPTED = "etcdserver/api/v3rpc/interceptor.go refuses the call before its handler runs"
-_BEFORE_PROPOSING = "etcdserver/v3_server.go refuses before it calls raft's Propose"
+_INTERCEPTED = "etcdserver/api/v3rpc/interceptor.go rejects the call before its handler runs"
+_BEFORE_PROPOSING = "etcdserver/v3_server.go rejects it before it calls raft's Propose"
 _BEFORE_WRITING = "etcdserver/txn checks all operations of a request before it writes the first"
 _LESSOR = "lease/lessor.go looks for the lease before it changes anything"
-_MEMBERSHIP = "etcdserver/server.go or membership/cluster.go refuses before the change is applied"
+_MEMBERSHIP = "etcdserver/server.go or membership/cluster.go rejects it before applying it"
 _AUTH = "etcdserver/apply/apply_auth.go or auth/store.go checks before anything is applied"
 _DOWNGRADE = "etcdserver/v3_server.go and version/downgrade.go validate before proposing"
-_READS = "only reads, watches and lease renewals are refused like this, which change nothing"
+_READS = "only reads, watches and lease renewals get this error, and they change nothing"
 _WAITED = "etcdserver/v3_server.go stops waiting for its proposal, which may still be applied"
 
 NOTHING_CHANGED: Final[Mapping[Refusal, str]] = {
@@ -71,9 +71,9 @@ NOTHING_CHANGED: Final[Mapping[Refusal, str]] = {
         _MEMBERSHIP,
     ),
     table.NOT_A_LEARNER: (
-        "membership/cluster.go refuses before the change is applied: the member is a voter already."
-        " The same request may have made it one, as a follower forwards it to its leader until it"
-        " gets an answer"
+        "membership/cluster.go rejects it before applying it, as the member is already a voter."
+        " The same request may have promoted it, because a follower keeps forwarding the request"
+        " until the leader responds"
     ),
     **dict.fromkeys(
         (
@@ -121,7 +121,7 @@ NOTHING_CHANGED: Final[Mapping[Refusal, str]] = {
         ),
         _READS,
     ),
-    table.CORRUPT: "etcdserver/apply/apply.go puts applierV3Corrupt, which only refuses, in front",
+    table.CORRUPT: "etcdserver/apply/apply.go installs applierV3Corrupt, which rejects all writes",
     table.PROPOSAL_DROPPED: (
         "raft.go: a member without a leader, or one that transfers its leadership, drops proposals:"
         " it neither appends nor forwards them"
@@ -129,11 +129,11 @@ NOTHING_CHANGED: Final[Mapping[Refusal, str]] = {
 }
 """The request has changed nothing and will change nothing."""
 
-PERHAPS_CARRIED_OUT: Final[Mapping[Refusal, str]] = {
+POSSIBLY_APPLIED: Final[Mapping[Refusal, str]] = {
     table.NO_SPACE: (
         "etcdserver/apply/quota.go, quotaApplierV3: a Put, Txn or LeaseGrant is applied, and gets"
         " this error if the store has become full meanwhile. The same error, with the same code,"
-        " text and alarm, refuses requests before they are proposed (api/v3rpc/quota.go) and while"
+        " text and alarm, rejects requests before they are proposed (api/v3rpc/quota.go) and while"
         " the alarm is on (applierV3Capped)"
     ),
     **dict.fromkeys(
@@ -150,12 +150,12 @@ PERHAPS_CARRIED_OUT: Final[Mapping[Refusal, str]] = {
     table.LEADER_TRANSFER_TIMEOUT: "etcdserver/server.go stops waiting for the new leader",
     **dict.fromkeys((table.LEADER_CHANGED, table.TIMEOUT_APPLIED_INDEX), _READS),
 }
-"""The request may have been carried out, or may still be."""
+"""The request may have been applied, or may still be."""
 
-PERHAPS_CARRIED_OUT_BY: Final[Mapping[tuple[Rpc[Any, Any], Refusal], str]] = {
+POSSIBLY_APPLIED_BY: Final[Mapping[tuple[Rpc[Any, Any], Refusal], str]] = {
     (CLUSTER_MEMBER_PROMOTE, table.NO_LEADER): (
         "etcdserver/server.go, PromoteMember: a follower forwards the request to its leader, and"
-        " returns this error if the leader is lost before it answers"
+        " returns this error if the leader is lost before it responds"
     ),
 }
-"""Exceptions to ``NOTHING_CHANGED``: for this RPC, the refusal may come after the change."""
+"""Exceptions to ``NOTHING_CHANGED``: for this RPC, the error can follow the change."""

@@ -15,7 +15,7 @@ from ...balancers.api import Failure
 from ...http2.delivery import Delivery
 from ...protos import errors as table
 from ...protos.errors import Code
-from ...protos.refusal_effects import PERHAPS_CARRIED_OUT_BY
+from ...protos.refusal_effects import POSSIBLY_APPLIED_BY
 from ...protos.rpc import Rpc
 from .. import errors
 from ..runtime.flow import CLOSED_BEFORE_SEND, DEADLINE_TEXT, AttemptFailed
@@ -262,7 +262,7 @@ def _is_reply_too_large(text: str) -> bool:
 
 
 def _cause_of_rejection(row: table.Refusal, rpc: Rpc[Any, Any] | None) -> Cause:
-    if rpc is not None and (rpc, row) in PERHAPS_CARRIED_OUT_BY:
+    if rpc is not None and (rpc, row) in POSSIBLY_APPLIED_BY:
         return Cause.SERVER_ABORTED
     cause = _CAUSE_OF_TEXT.get(row.text)
     if cause is None:

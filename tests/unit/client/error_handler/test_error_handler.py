@@ -37,7 +37,7 @@ from etcd_pinwheel.http2.delivery import Delivery
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
-from etcd_pinwheel.protos.refusal_effects import PERHAPS_CARRIED_OUT, PERHAPS_CARRIED_OUT_BY
+from etcd_pinwheel.protos.refusal_effects import POSSIBLY_APPLIED, POSSIBLY_APPLIED_BY
 from etcd_pinwheel.protos.rpc import Rpc
 
 REFUSED_CONNECTION = "failed to connect to all addresses; last error: Connection refused"
@@ -205,13 +205,13 @@ def test_every_row_of_the_table_of_refusals_is_diagnosed(row: table.Refusal) -> 
     trouble = classify(failed, time_left=True)
     assert trouble.code is row.code
     assert trouble.cause not in {Cause.NOT_SENT, Cause.BROKEN, Cause.UNKNOWN_ERROR}
-    assert trouble.may_have_been_applied == (row in PERHAPS_CARRIED_OUT)
+    assert trouble.may_have_been_applied == (row in POSSIBLY_APPLIED)
     error = error_class(trouble)
     assert issubclass(error, OutcomeUnknown) == trouble.may_have_been_applied
     assert issubclass(error, Refused) != trouble.may_have_been_applied
 
 
-@pytest.mark.parametrize(("rpc", "row"), PERHAPS_CARRIED_OUT_BY)
+@pytest.mark.parametrize(("rpc", "row"), POSSIBLY_APPLIED_BY)
 def test_a_refusal_is_none_for_the_rpc_that_may_have_been_carried_out(
     rpc: Rpc[Any, Any], row: table.Refusal
 ) -> None:
