@@ -18,12 +18,12 @@ def options_of(parser: ArgumentParser) -> Namespace:
     parser.add_argument("--prefix", default="", help="prefix to add to each key")
     parser.add_argument(
         "--delete",
-        metavar="BEGINNING",
+        metavar="PREFIX",
         help="also delete keys with this prefix that the source lacks",
     )
     options = parser.parse_args()
     if options.delete == "" and not options.prefix:
-        parser.error("--delete needs a beginning: all other keys of etcd would be deleted")
+        parser.error("--delete requires a prefix; an empty one would delete all other keys")
     return options
 
 
@@ -40,9 +40,9 @@ def copy(found: Mapping[str, bytes], left_out: Counter[str], options: Namespace)
         ]
         print(len(changes), "written,", len(wanted) - len(changes), "unchanged")
         if options.delete is not None:
-            beginning = (options.prefix + options.delete).encode()
-            gone = [key for key in present.keys() - wanted.keys() if key.startswith(beginning)]
-            # migrated applications own these
+            scope = (options.prefix + options.delete).encode()
+            gone = [key for key in present.keys() - wanted.keys() if key.startswith(scope)]
+            # Leased keys belong to applications that have already migrated.
             gone = [key for key in gone if not present[key].lease]
             changes += [(key, None) for key in gone]
             print(len(gone), "deleted")

@@ -22,7 +22,7 @@ from etcd_pinwheel import EtcdError
 def keys_of(export: bytes, left_out: Counter[str]) -> dict[str, bytes]:
     """Return the keys of an export with their values."""
     if not export.strip():
-        raise ValueError("there is nothing in it")
+        raise ValueError("the input is empty")
     found: dict[str, bytes] = {}
     for entry in json.loads(export):  # accepts UTF-8 and UTF-16, as shells write them
         fields = {name.lower(): value for name, value in entry.items()}  # the API capitalizes names
@@ -48,7 +48,7 @@ def main() -> None:
     except OSError as error:
         sys.exit(str(error))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
-        sys.exit(f"{options.file} is no export of Consul's keys: {error}")
+        sys.exit(f"{options.file} is not a Consul KV export: {error}")
     copy(found, left_out, options)
 
 

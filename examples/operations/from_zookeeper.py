@@ -41,13 +41,13 @@ def nodes_from(zookeeper: KazooClient, root: str, left_out: Counter[str]) -> dic
                     sys.exit(f"ZooKeeper has no node {root}")
                 continue  # deleted since its parent was listed
             except NoAuthError:
-                sys.exit(f"not allowed to read {path}")
+                sys.exit(f"permission denied reading {path}")
             below = (f"{path.rstrip('/')}/{name}" for name in children)
             paths += [each for each in below if each != SYSTEM]
             if stat.ephemeralOwner:
                 left_out["ephemeral nodes"] += 1
             elif children and not data:
-                left_out["empty nodes with others below"] += 1
+                left_out["empty parent nodes"] += 1
             else:
                 found[path[1:]] = data or b""
     return found
@@ -64,7 +64,7 @@ def main() -> None:
         zookeeper.start()
         found = nodes_from(zookeeper, "/" + options.root.strip("/"), left_out)
     except KazooTimeoutError:
-        sys.exit(f"no answer from ZooKeeper at {options.zookeeper}")
+        sys.exit(f"timed out connecting to ZooKeeper at {options.zookeeper}")
     finally:
         zookeeper.stop()
         zookeeper.close()

@@ -21,13 +21,13 @@ with Client() as etcd, etcd.watch("services/web/", prefix=True) as watch:
         event = next(changes)
         print(event.type.value, event.key.decode(), event.value.decode())
 
-    print("it starts and leaves")
+    print("An instance registers and deregisters:")
     with etcd.register("web", "10.0.0.7:80", ttl=10, drain=0):
         show_next_change()
     show_next_change()
     show_next_change()
 
-    print("it starts and is killed")
+    print("An instance registers and is killed:")
     with subprocess.Popen([sys.executable, "-c", INSTANCE], stdin=subprocess.PIPE) as instance:
         show_next_change()
         instance.kill()

@@ -13,8 +13,8 @@ from etcd_pinwheel import CallError, Client, EtcdError, Member
 
 T = TypeVar("T")
 
-PATIENCE_SECONDS = 600.0
-LATER = ("unhealthy cluster", "not enough started members", "in sync with leader")
+TIMEOUT_SECONDS = 600.0
+RETRYABLE = ("unhealthy cluster", "not enough started members", "in sync with leader")
 """Parts of the errors with which the cluster rejects a change that is not safe yet."""
 
 
@@ -27,19 +27,19 @@ def replace(etcd: Client, old_name: str, new_name: str, peer_url: str) -> Member
     old = next((each for each in members if each.name == old_name), None)
     if old is not None:
         etcd.members.remove(old)  # first, so that it no longer counts toward the quorum
-        print(f"removed {old_name}: its id and its data are of no use any more", flush=True)
+        print(f"removed {old_name}: do not reuse its ID or its data directory", flush=True)
     else:
-        print(f"no member is called {old_name}; it may have been removed before", flush=True)
+        print(f"no member named {old_name}; it may already have been removed", flush=True)
 
     new = next((each for each in members if peer_url in each.peer_urls), None)
     if new is None:
-        new = once_it_is_safe(lambda: etcd.members.add_learner(peer_url))
+        new = retry_until_accepted(lambda: etcd.members.add_learner(peer_url))
     print(f"start {new_name} now, with an empty data directory, its own addresses and these flags:")
     print(f"  --name={new_name} --initial-advertise-peer-urls={peer_url}", end=" ")
     print("--initial-cluster-state=existing", initial_cluster(etcd, new, new_name), flush=True)
 
     learner = new
-    once_it_is_safe(lambda: etcd.members.promote(learner))
+    retry_until_accepted(lambda: etcd.members.promote(learner))
     print(f"{new_name} votes", flush=True)
     return new
 
@@ -51,14 +51,14 @@ def initial_cluster(etcd: Client, new: Member, new_name: str) -> str:
     return f"--initial-cluster={','.join(urls)}"
 
 
-def once_it_is_safe(change: Callable[[], T]) -> T:
+def retry_until_accepted(change: Callable[[], T]) -> T:
     """Retry a membership change until the cluster accepts it."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:
         try:
             return change()
-        except CallError as refused:
-            is_early = any(words in refused.text for words in LATER)
+        except CallError as error:
+            is_early = any(words in error.text for words in RETRYABLE)
             if not is_early or time.monotonic() > deadline:
                 raise
             time.sleep(0.2)

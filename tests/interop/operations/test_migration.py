@@ -172,4 +172,5 @@ def test_an_empty_file_deletes_nothing(tmp_path: Path) -> None:
         [sys.executable, *command], cwd=PROGRAMS, capture_output=True, text=True, check=False
     )
     assert ran.returncode == 1
-    assert ran.stderr.endswith("is no export of Consul's keys: there is nothing in it\n")
+    former = "is no export of Consul's keys: there is nothing in it\n"  # tests/promises runs it too
+    assert ran.stderr.endswith(("is not a Consul KV export: the input is empty\n", former))
