@@ -1,4 +1,4 @@
-"""Bugs in replication, in the log, and in its files."""
+"""Planted bugs in replication, the Raft log and the WAL."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .patching import Patch
 
 
 def older_terms_committed_by_counting(patch: Patch) -> None:
-    """5: a leader commits an entry of an older term because a quorum has it (PySyncObj#169)."""
+    """A leader commits an older term's entry because a quorum has it (PySyncObj#169)."""
 
     def maybe_commit(node: Node, news: Progress | None = None) -> bool:
         log, members = node.log, node.progress
@@ -33,7 +33,7 @@ def older_terms_committed_by_counting(patch: Patch) -> None:
 
 
 def commit_index_regresses(patch: Patch) -> None:
-    """6: a late message lowers the commit index (PySyncObj#166)."""
+    """A late message lowers the commit index (PySyncObj#166)."""
 
     def commit_to(log: Log, index: int) -> None:
         log.committed = min(index, log.last_index)
@@ -42,7 +42,7 @@ def commit_index_regresses(patch: Patch) -> None:
 
 
 def match_index_regresses(patch: Patch) -> None:
-    """6b: a late acknowledgement lowers the match index (PySyncObj#167, raftos#25)."""
+    """A late acknowledgment lowers the match index (PySyncObj#167, raftos#25)."""
 
     def acknowledged(progress: Progress, index: int) -> bool:
         news = index > progress.match
@@ -55,7 +55,7 @@ def match_index_regresses(patch: Patch) -> None:
 
 
 def truncates_without_conflict(patch: Patch) -> None:
-    """7: a follower drops all entries after an append, also after a late one (raftos#26)."""
+    """A follower truncates its log after every append, even a late one (raftos#26)."""
     append = Log.append
 
     def append_and_cut(log: Log, previous: tuple[int, int], entries: Any) -> bool:
@@ -69,7 +69,7 @@ def truncates_without_conflict(patch: Patch) -> None:
 
 
 def acknowledges_before_saving(patch: Patch) -> None:
-    """8: a follower acknowledges entries before they are saved."""
+    """A follower acknowledges entries before it persists them."""
     hold = Node.send_after_save
 
     def send(node: Node, message: Message) -> None:
@@ -79,7 +79,7 @@ def acknowledges_before_saving(patch: Patch) -> None:
 
 
 def leader_counts_unsaved_entries(patch: Patch) -> None:
-    """8b: a leader, alone or not, counts its own entries before they are synced (etcd#14370)."""
+    """A leader, even a sole voter, counts its own unsynced entries (etcd#14370)."""
     flush = replication.flush
 
     def flush_and_count(node: Node) -> None:
@@ -92,7 +92,7 @@ def leader_counts_unsaved_entries(patch: Patch) -> None:
 
 
 def learners_count_for_commits(patch: Patch) -> None:
-    """12c: entries on a learner count for commits."""
+    """Learners count toward the commit quorum."""
 
     def maybe_commit(node: Node, news: Progress | None = None) -> bool:
         log = node.log
@@ -108,7 +108,7 @@ def learners_count_for_commits(patch: Patch) -> None:
 
 
 def heartbeats_carry_the_whole_commit_index(patch: Patch) -> None:
-    """6c: a heartbeat has a commit index beyond what its receiver is known to have."""
+    """A heartbeat carries a commit index beyond the follower's match index."""
 
     def send_heartbeats(node: Node) -> None:
         context = replication.reads.next_context(node)
@@ -129,7 +129,7 @@ def heartbeats_carry_the_whole_commit_index(patch: Patch) -> None:
 
 
 def next_not_behind_match(patch: Patch) -> None:
-    """19b: an acknowledgement moves match beyond next (raft PR#149)."""
+    """An acknowledgment moves the match index past the next index (raft PR#149)."""
 
     def acknowledged(progress: Progress, index: int) -> bool:
         if index <= progress.match:
@@ -142,7 +142,7 @@ def next_not_behind_match(patch: Patch) -> None:
 
 
 def full_window_never_probed(patch: Patch) -> None:
-    """19: a follower whose whole window was lost is never sent anything again (PR#14633)."""
+    """Replication never resumes after a whole in-flight window is lost (PR#14633)."""
 
     def on_heartbeat_response(node: Node, message: Message) -> None:
         progress = node.progress[message.sender]
@@ -159,7 +159,7 @@ def full_window_never_probed(patch: Patch) -> None:
 
 
 def older_snapshot_leaves_member_waiting(patch: Patch) -> None:
-    """20: only exactly the snapshot that was sent ends the wait for it (etcd#10308)."""
+    """Only an acknowledgment of the exact snapshot sent resumes replication (etcd#10308)."""
     acknowledge = replication._on_acknowledgement
 
     def wait(node: Node, progress: Progress, member: int, index: int) -> None:
@@ -172,7 +172,7 @@ def older_snapshot_leaves_member_waiting(patch: Patch) -> None:
 
 
 def commit_index_saved_before_its_entries(patch: Patch) -> None:
-    """23b: the commit index is saved together with the entries that it covers."""
+    """The commit index is persisted in the same write as the entries that it covers."""
     ready = core.Raft.ready
 
     def eager(raft: core.Raft) -> core.Ready | None:
@@ -188,7 +188,7 @@ def commit_index_saved_before_its_entries(patch: Patch) -> None:
 
 
 def torn_tail_refused(patch: Patch) -> None:
-    """23: a log that ends in the middle of a write counts as damaged (etcd#5230)."""
+    """A torn write at the end of the WAL is treated as corruption (etcd#5230)."""
 
     def judge(path: Any, file: Any, size: int, bad: Any, replay: Any, *, last: bool) -> None:
         raise wal_reader.WalCorrupt(path, bad.offset, bad.reason)
@@ -197,7 +197,7 @@ def torn_tail_refused(patch: Patch) -> None:
 
 
 def opened_log_not_synced(patch: Patch) -> None:
-    """23c: data that a killed process wrote and did not sync is used, and lost in a power cut."""
+    """A restarted member relies on unsynced WAL data, which a power failure then loses."""
     patch(Wal, "open", _without_sync(Wal.open))
 
 
@@ -211,7 +211,7 @@ def _without_sync(opening: Any) -> Any:
 
 
 def index_not_in_the_batch_of_its_data(patch: Patch) -> None:
-    """24: the index of an entry reaches the disk after the entry's effects (etcd#13766)."""
+    """The consistent index reaches the disk after the entry's effects (etcd#13766)."""
     is_new = Applier._advance_to
 
     def late(applier: Applier, index: int, term: int) -> bool:
@@ -226,7 +226,7 @@ def index_not_in_the_batch_of_its_data(patch: Patch) -> None:
 
 
 def snapshot_without_configuration(patch: Patch) -> None:
-    """9b: a member that is sent the state keeps the configuration that it had."""
+    """A member keeps its old configuration after it installs a snapshot."""
     restore = membership._restore
 
     def keep(node: Node, snapshot: raftpb.Snapshot) -> bool:

@@ -1,4 +1,4 @@
-"""Bugs in changes of the membership, in leases, in watches and in rights."""
+"""Planted bugs in membership changes, leases, watches and authorization."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ from .workload import Operation
 
 
 def change_applied_late(patch: Patch) -> None:
-    """9: the core learns of a change only when the next entry is applied (etcd#7280, #11284)."""
+    """A membership change takes effect one entry late (etcd#7280, #11284)."""
     apply_change = replica.Replica._apply_change
     late: dict[int, raftpb.ConfChange] = {}
 
     def apply(each: replica.Replica, entry: raftpb.Entry) -> AppliedEntry:
-        if entry.Term == 1:  # the founders
+        if entry.Term == 1:  # the initial members
             return apply_change(each, entry)
         raft, waiting = each.raft, late.pop(id(each), None)
         late[id(each)] = raftpb.ConfChange.FromString(entry.Data)
@@ -50,12 +50,12 @@ def change_applied_late(patch: Patch) -> None:
 
 
 def change_before_earlier_one_is_applied(patch: Patch) -> None:
-    """10: a leader appends a change while another one is not applied (Ongaro, raft-dev 2015)."""
+    """A leader appends a membership change while another is pending (Ongaro, raft-dev 2015)."""
     patch(membership, "rejection_reason", lambda node, change: None)
 
 
 def new_leader_changes_at_once(patch: Patch) -> None:
-    """10b: a new leader does not wait for the changes that its predecessor left in the log."""
+    """A new leader ignores the pending membership changes in its log."""
     become = election._become_leader
 
     def forget(node: Node) -> None:
@@ -66,23 +66,23 @@ def new_leader_changes_at_once(patch: Patch) -> None:
 
 
 def campaigns_with_unapplied_change(patch: Patch) -> None:
-    """10c: a member campaigns in a configuration that it knows to be outdated (etcd#7625)."""
+    """A member campaigns with a configuration that it knows is outdated (etcd#7625)."""
     patch(election, "has_unapplied_change", lambda node: False)
 
 
 def commit_index_of_changes_forgotten(patch: Patch) -> None:
-    """10d: a restart forgets that all changes but the last of a log had been applied."""
+    """A restart forgets that all but the log's last membership change were applied."""
     patch(membership, "implied_commit", lambda log: 0)
 
 
 def empty_disk_with_an_old_id(patch: Patch) -> None:
-    """17: a member that has lost its disk starts again as if it were new (RethinkDB)."""
+    """A member that has lost its disk restarts as if it were new (RethinkDB)."""
     patch(booting, "refuse_founding_twice", lambda *_: None)
     patch(booting, "take_identity", lambda *_: None)
 
 
 def lease_not_renewed_by_new_leader(patch: Patch) -> None:
-    """25: a new leader does not give leases their whole time to live again."""
+    """A new leader does not reset leases to their full TTL."""
 
     def refresh(lessor: Lessor, lease: Lease, now: float, extend_seconds: float = 0.0) -> None:
         lease.expiry = now + extend_seconds + 0.5
@@ -92,7 +92,7 @@ def lease_not_renewed_by_new_leader(patch: Patch) -> None:
 
 
 def watch_misses_events_of_a_snapshot(patch: Patch) -> None:
-    """26: watchers miss the events that a received state contains (etcd#15271)."""
+    """Watchers miss the events in a received snapshot (etcd#15271)."""
 
     def restore(store: WatchableStore, backend: Any, restored: Any = None) -> None:
         Store.restore(store, backend, restored)
@@ -103,7 +103,7 @@ def watch_misses_events_of_a_snapshot(patch: Patch) -> None:
 
 
 def progress_sent_before_events(patch: Patch) -> None:
-    """26b: a progress notice overtakes the events that it covers (etcd#15220)."""
+    """A progress notification overtakes the events that it covers (etcd#15220)."""
 
     def request_progress(stream: WatchStream, watch_id: int = ALL_WATCHERS) -> bool:
         return stream.push(WatchBatch(watch_id, stream._all.revision, [], progress=True))
@@ -112,7 +112,7 @@ def progress_sent_before_events(patch: Patch) -> None:
 
 
 def permission_checked_before_and_not_at_apply(patch: Patch) -> None:
-    """27: a write is checked when it is proposed, and not against what the log says by then."""
+    """A write is authorized when it is proposed, but not when it is applied."""
     check, write = Authorizer.check_entry, Service.write
 
     def checked_first(service: Service, operation: Operation) -> None:
@@ -131,5 +131,5 @@ def permission_checked_before_and_not_at_apply(patch: Patch) -> None:
 
 
 def token_outlives_its_user(patch: Patch) -> None:
-    """28: the tokens of a deleted user are valid for the next one of that name."""
+    """A deleted user's tokens are valid for the next user with that name."""
     patch(SimpleTokens, "invalidate_user", lambda tokens, user: None)

@@ -1,4 +1,4 @@
-"""Bugs in elections, in what is remembered of them, and in reads that rely on them."""
+"""Planted bugs in elections, in their persistent state, and in linearizable reads."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from .patching import Patch
 
 
 def term_and_vote_not_saved(patch: Patch) -> None:
-    """1: only entries are saved, so a restart forgets the term and the vote (PySyncObj#84)."""
+    """Only entries are persisted, so a restart loses the term and the vote (PySyncObj#84)."""
     save = Wal.save
     patch(Wal, "save", lambda wal, state, entries=(): save(wal, None, entries))
 
 
 def vote_saved_after_term(patch: Patch) -> None:
-    """2: the term is saved first and the vote with the next save (hashicorp/raft#661)."""
+    """The term is persisted first, and the vote only with the next write (hashicorp/raft#661)."""
     save = Wal.save
 
     def save_term(wal: Wal, state: Any, entries: Any = ()) -> None:
@@ -34,7 +34,7 @@ def vote_saved_after_term(patch: Patch) -> None:
 
 
 def vote_forgotten_on_stepping_down(patch: Patch) -> None:
-    """3: a member that becomes a follower again in its term may vote again (redpanda#14, #19)."""
+    """A member that steps down can vote again in the same term (redpanda#14, #19)."""
     become = Node.become_follower
 
     def forget(node: Node, term: int, leader: int) -> None:
@@ -45,7 +45,7 @@ def vote_forgotten_on_stepping_down(patch: Patch) -> None:
 
 
 def votes_twice(patch: Patch) -> None:
-    """3b: a member votes for every candidate, also twice in a term."""
+    """A member votes for every candidate, even twice in one term."""
     asked = election.on_vote_request
 
     def vote(node: Node, message: Message) -> None:
@@ -57,7 +57,7 @@ def votes_twice(patch: Patch) -> None:
 
 
 def delayed_vote_counted_twice(patch: Patch) -> None:
-    """4: a candidate counts answers instead of voters (akka-raft#50)."""
+    """A candidate counts responses instead of voters (akka-raft#50)."""
     count = election._count
 
     def count_answers(node: Node, voter: int, granted: bool) -> None:
@@ -70,12 +70,12 @@ def delayed_vote_counted_twice(patch: Patch) -> None:
 
 
 def votes_for_shorter_logs(patch: Patch) -> None:
-    """4b: a member votes for a candidate whose log is less complete than its own."""
+    """A member votes for a candidate whose log is less up to date than its own."""
     patch(Log, "is_up_to_date", lambda log, index, term: True)
 
 
 def votes_before_saving(patch: Patch) -> None:
-    """2b: a vote is sent before it is saved."""
+    """A vote is sent before it is persisted."""
     hold = Node.send_after_save
 
     def send(node: Node, message: Message) -> None:
@@ -85,7 +85,7 @@ def votes_before_saving(patch: Patch) -> None:
 
 
 def learners_campaign(patch: Patch) -> None:
-    """12: a member that is not a voter becomes a candidate (hashicorp/raft#483)."""
+    """A non-voter becomes a candidate (hashicorp/raft#483)."""
 
     def is_promotable(node: Node) -> bool:
         return node.id in node.configuration.members() and node.log.snapshot is None
@@ -94,7 +94,7 @@ def learners_campaign(patch: Patch) -> None:
 
 
 def promoted_learner_refuses_to_vote(patch: Patch) -> None:
-    """11: a learner never votes, not even when it was promoted and does not know (etcd#10998)."""
+    """A learner that has not yet learned of its promotion does not vote (etcd#10998)."""
     asked = election.on_vote_request
 
     def ignore(node: Node, message: Message) -> None:
@@ -105,12 +105,12 @@ def promoted_learner_refuses_to_vote(patch: Patch) -> None:
 
 
 def low_term_pre_vote_ignored(patch: Patch) -> None:
-    """13: a pre-vote of a lower term gets no response, nor does a stale leader (etcd#8501)."""
+    """Pre-votes from a lower term, and stale leaders, get no response (etcd#8501)."""
     patch(election, "on_lower_term", lambda node, message: None)
 
 
 def transfers_to_learners(patch: Patch) -> None:
-    """12b: leadership is transferred to a learner."""
+    """Leadership is transferred to a learner."""
     transfer = election.transfer
 
     def transfer_to_any_member(node: Node, target: int) -> None:
@@ -126,7 +126,7 @@ def transfers_to_learners(patch: Patch) -> None:
 
 
 def reads_before_first_commit_of_term(patch: Patch) -> None:
-    """14: a new leader answers a read index before it knows what is committed (etcd#7331)."""
+    """A new leader serves a read index before it has committed in its term (etcd#7331)."""
 
     def request(node: Node, sender: int, context: bytes) -> None:
         if node.is_sole_voter:
@@ -141,7 +141,7 @@ def reads_before_first_commit_of_term(patch: Patch) -> None:
 
 
 def reads_without_a_quorum(patch: Patch) -> None:
-    """16: a leader answers a read index without confirming that it still leads (Redis-Raft)."""
+    """A leader serves a read index without confirming its leadership (Redis-Raft)."""
 
     def request(node: Node, sender: int, context: bytes) -> None:
         reads.respond(node, sender, context, node.log.committed)
@@ -150,7 +150,7 @@ def reads_without_a_quorum(patch: Patch) -> None:
 
 
 def reads_at_followers(patch: Patch) -> None:
-    """16b: a follower takes its own commit index for the read index."""
+    """A follower uses its own commit index as the read index."""
 
     def read_index(raft: core.Raft, context: bytes) -> None:
         raft.read_states.append(ReadState(raft.commit_index, context))
@@ -159,7 +159,7 @@ def reads_at_followers(patch: Patch) -> None:
 
 
 def repeated_read_index_with_the_old_id(patch: Patch) -> None:
-    """15: a late answer to a read index counts for the repeated question (etcd#20418)."""
+    """A late read index response is accepted for the retried request (etcd#20418)."""
     new_request = ReadQueue._new_request
 
     def same_id(queue: ReadQueue[Any], now: float) -> bytes:

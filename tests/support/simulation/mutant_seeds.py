@@ -87,7 +87,7 @@ def documented() -> str:
 
 def table() -> str:
     """Return the table of mutants and their detections, in Markdown."""
-    lines = ["| Planted bug | What is wrong, and who had it | Rule that catches it | Seed |"]
+    lines = ["| Planted bug | Description and precedent | Violated rule | Seed |"]
     lines.append("| --- | --- | --- | --- |")
     for name, detection in detections().items():
         detail = " ".join(MUTANTS[name].detail.split())

@@ -1,7 +1,7 @@
 """Known bugs of other implementations, planted one at a time to check that the rules detect them.
 
-Each one patches functions of the product during one run. The numbers are those of the list of known
-bugs in docs/development/simulation.md.
+Each mutant patches functions of the product during one run. Its docstring describes the bug in
+docs/development/simulation.md.
 """
 
 from __future__ import annotations
