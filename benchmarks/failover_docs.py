@@ -8,7 +8,7 @@ from typing import Final
 
 from benchmarks import pages
 from benchmarks.failover_targets import CLIENTS as TARGET_CLIENTS
-from benchmarks.failover_targets import targets_table
+from benchmarks.failover_targets import measurements_table
 from benchmarks.other_clients.comparison import OWN
 from etcd_pinwheel.benchmarks.failover import claim_tables, observations
 from etcd_pinwheel.benchmarks.failover.benchmark import CHART_FILE, Benchmark
@@ -39,7 +39,7 @@ def write_docs(benchmark: Benchmark, folder: Path = pages.PAGES) -> Path:
         texts = {"claims": _claims(plan, results)}
     elif plan.clients == TARGET_CLIENTS:
         page = "routing"
-        texts = {f"targets-{server}": targets_table(results).markdown()}
+        texts = {f"targets-{server}": measurements_table(results).markdown()}
     elif not plan.clients[0].reads:
         texts = {"clients": _clients(plan, results), "clients-summary": _sentence(plan, results)}
     else:

@@ -79,4 +79,10 @@ def targets_table(results: Results) -> Table:
     return Table("", ("Measure", f"`{BASELINE.name}`", f"`{DEFAULT.name}`", "Target"), rows)
 
 
+def measurements_table(results: Results) -> Table:
+    """Return the measurements of ``targets_table`` without the limits, for the docs."""
+    table = targets_table(results)
+    return Table("", table.header[:-1], [row[:-1] for row in table.rows])
+
+
 _RATIO: Final[Callable[[Sequence[float]], str]] = Measure("", "x", lambda _: None).median_and_range
