@@ -65,7 +65,8 @@ def test_the_page_runs(
 
 
 def test_the_page_has_all_options() -> None:
-    assert pages.options("tooz.md") == set(NAMES)
+    ignored = {"api_version"}  # only the section on migrating mentions it
+    assert pages.options("tooz.md") == set(NAMES) - ignored
 
 
 # URLs
