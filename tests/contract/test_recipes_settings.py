@@ -203,6 +203,15 @@ def test_users(etcd):
         assert user.releases == {"app/default": number}
 
 
+def test_an_instance_reports_its_labels(etcd):
+    etcd.releases("app").publish({"size": 1})
+    with etcd.settings("app", labels={"zone": "东", "shard": 7}):
+        prefix = "settings/app/default/instances/"
+        eventually(lambda: etcd.range(prefix, prefix=True).kvs)
+        (report,) = etcd.range(prefix, prefix=True)
+        assert json.loads(report.value)["labels"] == {"zone": "东", "shard": "7"}
+
+
 def test_cache_file(etcd, connect, proxy, tmp_path):
     path = tmp_path / "settings.json"
     etcd.releases("app").publish({"size": 1})

@@ -500,11 +500,12 @@ class AsyncLiveSettings(Generic[M]):
             events.settings_doubtful(f"settings of {self._own}", reason)
 
     def _report_entries(self, lease_id: int) -> Entries:
-        """Return the status report: this instance's name and the releases that it runs."""
+        """Return the status report: this instance's name, labels and releases."""
         fields = {
             "instance": self._options.instance,
             "releases": dict(self.releases),
             "source": self._source,
             "trouble": self.last_error,
+            "labels": {str(name): str(value) for name, value in self._options.labels.items()},
         }
         return {f"{self._own.instances}{lease_id:x}": to_json(fields)}
