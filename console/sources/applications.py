@@ -1,7 +1,8 @@
-"""Which applications have settings, which release is in force, and who uses it."""
+"""The applications that have settings, their active releases and their running instances."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -20,66 +21,80 @@ from .source import Source, together
 
 ALL_SETTINGS: Final = KeyRange.prefix(f"{ROOT}/".encode())
 MAX_LAYERS: Final = 1_000
-"""How many applications and environments are looked for."""
+"""The maximum number of application and environment pairs to scan for."""
 
 
 @dataclass(frozen=True, slots=True)
 class Active:
-    """Which releases are in force, as far as that can be read."""
+    """A layer's active release and canaries."""
 
     pointer: Pointer = field(default_factory=Pointer)
     trouble: str = ""
-    """Why it cannot be read."""
+    """The error, if the pointer key cannot be read."""
+
+
+@dataclass(frozen=True, slots=True)
+class Report(SettingsUser):
+    """The status that a running instance reports."""
+
+    layer: Layer
+    """The instance's own application and environment."""
+    labels: Mapping[str, str] | None
+    """None if its client is too old to report labels."""
+
+    @classmethod
+    def parse(cls, layer: Layer, data: bytes) -> Report:
+        """Parse a report that is stored under a layer's prefix. Raises SettingsError."""
+        status = SettingsUser.from_json(data)
+        stored = json.loads(data).get("labels")
+        labels = {k: str(v) for k, v in stored.items()} if isinstance(stored, dict) else None
+        return cls(status.instance, status.releases, status.source, status.trouble, layer, labels)
 
 
 class SettingsKeys:
-    """What the keys under ``settings/`` say, apart from the releases themselves. No I/O."""
+    """The pointers and instance reports under ``settings/``, without the releases. No I/O."""
 
     def __init__(self) -> None:
         self.layers: dict[Layer, Active] = {}
-        self.reports: dict[bytes, SettingsUser] = {}
-        """What each running instance has said last, by its key."""
+        self.reports: dict[bytes, Report] = {}
+        """The latest report of each running instance, by key."""
 
     def put(self, kv: KeyValue) -> None:
-        """Take what a key says."""
+        """Apply a put."""
         layer = layer_of(kv.key)
         if layer is None:
             return
         self.layers.setdefault(layer, Active())
         if kv.key == layer.pointer.encode():
-            self.layers[layer] = _in_force(kv.value)
+            self.layers[layer] = _parse_pointer(kv.value)
         elif kv.key.startswith(layer.instances.encode()):
             with suppress(SettingsError):
-                self.reports[kv.key] = SettingsUser.from_json(kv.value)
+                self.reports[kv.key] = Report.parse(layer, kv.value)
 
     def delete(self, key: bytes) -> None:
-        """Take that a key is gone."""
+        """Apply a deletion."""
         self.reports.pop(key, None)
         layer = layer_of(key)
         if layer is not None and key == layer.pointer.encode():
             self.layers[layer] = Active()
 
-    def instances(self) -> Mapping[Layer, Sequence[SettingsUser]]:
-        """Return the running instances that use the settings of each application.
-
-        They are its own ones, and those of other environments and applications that inherit them.
-        """
-        found: dict[Layer, list[SettingsUser]] = {}
-        for key, user in self.reports.items():
-            parts = {each for name in user.releases if (each := _layer_named(name)) is not None}
-            own = layer_of(key)
-            for layer in parts | ({own} if own else set()):
-                found.setdefault(layer, []).append(user)
+    def instances(self) -> Mapping[Layer, Sequence[Report]]:
+        """Return the running instances that use each layer, including those that inherit it."""
+        found: dict[Layer, list[Report]] = {}
+        for report in self.reports.values():
+            used = {each for name in report.releases if (each := _parse_layer(name)) is not None}
+            for layer in used | {report.layer}:
+                found.setdefault(layer, []).append(report)
         return found
 
     def consumers_of(self, layer: Layer) -> Sequence[Layer]:
         """Return the applications and environments whose instances use these settings."""
-        own = (layer_of(key) for key, user in self.reports.items() if str(layer) in user.releases)
-        return [each for each in dict.fromkeys(own) if each is not None]
+        reports = (each for each in self.reports.values() if str(layer) in each.releases)
+        return list(dict.fromkeys(report.layer for report in reports))
 
 
 def layer_of(key: bytes) -> Layer | None:
-    """Return whose settings a key belongs to; None: it belongs to none."""
+    """Return the layer that a key belongs to, if any."""
     with suppress(UnicodeDecodeError):
         root, *names = key.decode().split("/", 3)
         if root == ROOT and len(names) == 3 and names[2].startswith(_KINDS):
@@ -90,12 +105,12 @@ def layer_of(key: bytes) -> Layer | None:
 _KINDS: Final = ("current", "instances/", "releases/")
 
 
-def _layer_named(name: str) -> Layer | None:
+def _parse_layer(name: str) -> Layer | None:
     app, slash, env = name.partition("/")
     return Layer(app, env) if slash else None
 
 
-def _in_force(value: bytes) -> Active:
+def _parse_pointer(value: bytes) -> Active:
     try:
         return Active(Pointer.from_json(value))
     except SettingsError as error:
@@ -105,15 +120,15 @@ def _in_force(value: bytes) -> Active:
 async def read_settings_keys(
     etcd: Reader, parts: Iterable[KeyRange], revision: int = 0
 ) -> tuple[SettingsKeys, int]:
-    """Read the keys of all applications, as of one revision, and return that, too.
+    """Read all pointers and reports at one revision, and return them with that revision.
 
-    It never reads a release, which may be large, and not more than a key of any other folder.
+    The scan skips releases, which may be large, and reads only one key of each unrelated prefix.
     """
     found = SettingsKeys()
     for part in parts:
-        position, looks = part.start, 0
-        while position < part.end and looks < MAX_LAYERS:
-            looks += 1
+        position, requests = part.start, 0
+        while position < part.end and requests < MAX_LAYERS:
+            requests += 1
             page = await etcd.range(position, part.end, limit=1, keys_only=True, revision=revision)
             revision = revision or page.revision
             if not page.kvs:
@@ -125,7 +140,7 @@ async def read_settings_keys(
 async def _read_layer(
     etcd: Reader, found: SettingsKeys, key: bytes, part: KeyRange, revision: int
 ) -> bytes:
-    """Read the settings that a key belongs to, and return where the next ones may begin."""
+    """Read the layer that a key belongs to, and return the key at which the scan continues."""
     layer = layer_of(key)
     if layer is None:
         return _after_foreign(key)
@@ -139,16 +154,16 @@ async def _read_layer(
 
 
 def _after_foreign(key: bytes) -> bytes:
-    """Return where settings may begin after a key that belongs to none, or is in their folder."""
-    folder = b"/".join(key.split(b"/")[:3]) + b"/"
-    if not key.startswith(folder):
+    """Return the first possible settings key after an unrelated key."""
+    prefix = b"/".join(key.split(b"/")[:3]) + b"/"
+    if not key.startswith(prefix):
         return key + b"\0"
-    places = (folder + kind.encode() for kind in _KINDS)
-    return next((place for place in places if place > key), prefix_end(folder))
+    starts = (prefix + kind.encode() for kind in _KINDS)
+    return next((start for start in starts if start > key), prefix_end(prefix))
 
 
 class Applications(Source):
-    """The keys of all applications' settings that a person may read, as they become."""
+    """A live copy of the pointers and instance reports that the user may read."""
 
     def __init__(self, etcd: Reader, notes: Notes, readable: Sequence[KeyRange]) -> None:
         super().__init__(etcd, notes)
@@ -174,7 +189,7 @@ class Applications(Source):
                     self.changed()
 
     async def _forget_empty(self, layers: Iterable[Layer]) -> None:
-        """Forget applications that have nothing left."""
+        """Remove the layers that have no keys left."""
         for layer in layers:
             prefix = layer.prefix.encode()
             if self.keys.layers.get(layer) == Active() and not await self.etcd.count(
@@ -184,5 +199,5 @@ class Applications(Source):
 
 
 def readable_settings(readable: Iterable[KeyRange]) -> Sequence[KeyRange]:
-    """Return the settings among the keys that a person may read."""
+    """Return the parts of the readable ranges that lie under ``settings/``."""
     return [part for each in readable if (part := each.part(ALL_SETTINGS)) is not None]

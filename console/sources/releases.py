@@ -1,4 +1,4 @@
-"""The releases of an application's settings."""
+"""The release history of one application and environment."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from .source import Source, together
 
 MAX_LISTED: Final = 200
 MAX_BYTES: Final = 64 << 20
-"""How much is read to list them: their values are in the way."""
-FIRST_BYTES: Final = 8 << 20
-"""After so much pages are told what there is so far."""
-PART_BYTES: Final = 2 << 20
-FIRST_COUNT: Final = 4
-KEPT: Final = 4
-"""How many releases are kept with their values."""
+"""The read budget for the list. etcd cannot return a release's metadata without its values."""
+EARLY_RESULT_BYTES: Final = 8 << 20
+"""After this many bytes, open pages get the partial list."""
+BATCH_BYTES: Final = 2 << 20
+FIRST_BATCH_SIZE: Final = 4
+MAX_CACHED: Final = 4
+"""The number of releases that are cached with their values."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,13 +33,13 @@ class ReleaseSummary:
 
     number: int
     revision: int
-    """The one that has created it."""
+    """The revision that wrote the release."""
     author: str = ""
     comment: str = ""
     seconds: float | None = None
-    """When it was published, since 1970; None: it does not say."""
+    """The publication time as a Unix timestamp, or None if the release has no valid time."""
     trouble: str = ""
-    """Why it cannot be read."""
+    """The error, if the release cannot be read."""
 
     @classmethod
     def of(cls, kv: KeyValue, release: Release) -> ReleaseSummary:
@@ -47,43 +47,43 @@ class ReleaseSummary:
         return cls(release.number, kv.mod_revision, release.author, release.comment, seconds)
 
 
-def _seconds(written: str) -> float | None:
+def _seconds(timestamp: str) -> float | None:
     try:
-        return datetime.fromisoformat(written).timestamp()
+        return datetime.fromisoformat(timestamp).timestamp()
     except (ValueError, OverflowError):
         return None
 
 
 class Releases(Source):
-    """Lists an application's latest releases, and has the values of those that are looked at."""
+    """A live list of the latest releases, with a cache of recently viewed values."""
 
     def __init__(self, etcd: Reader, notes: Notes, layer: Layer) -> None:
         super().__init__(etcd, notes)
         self._layer = layer
         self._listed: dict[int, ReleaseSummary] = {}
-        self._kept: dict[int, Release] = {}
-        """The one that was looked at last at the end."""
+        self._cache: dict[int, Release] = {}
+        """Ordered from least to most recently used."""
 
     @property
     def listed(self) -> Mapping[int, ReleaseSummary]:
-        """The releases that were read so far, by their numbers."""
+        """The releases that have been read so far, by number."""
         return self._listed
 
     async def get(self, number: int) -> Release:
-        """Return a release with its values. Raises SettingsError if there is none."""
-        release = self._kept.pop(number, None)
+        """Return a release with its values. Raises SettingsError if it is missing or unreadable."""
+        release = self._cache.pop(number, None)
         if release is None:
             found = await self.etcd.get(self._layer.release(number))
             if found is None:
                 raise SettingsError(f"{self._layer} has no release {number}")
             release = Release.from_json(number, found.value)
-        self._kept[number] = release
-        while len(self._kept) > KEPT:
-            del self._kept[next(iter(self._kept))]
+        self._cache[number] = release
+        while len(self._cache) > MAX_CACHED:
+            del self._cache[next(iter(self._cache))]
         return release
 
     async def follow(self) -> None:
-        self._listed, self._kept = {}, {}
+        self._listed, self._cache = {}, {}
         found = await self.etcd.range(self._layer.pointer)
         try:
             latest = Pointer.from_json(found[0].value if found.kvs else None).latest
@@ -99,31 +99,31 @@ class Releases(Source):
                 for event in batch.events:
                     number = self._layer.release_number(event.key)
                     self._listed.pop(number, None)
-                    self._kept.pop(number, None)
+                    self._cache.pop(number, None)
                     if event.type is EventType.PUT:
-                        self._take(event.kv)
+                        self._add(event.kv)
                 if batch.events:
                     self.changed()
 
     async def _read_earlier(self, last: int) -> None:
-        """Read the releases in parts, the latest first, until there are enough."""
+        """Read releases in batches, newest first, until a limit is reached."""
         size = read = 0
         while last > 0 and len(self._listed) < MAX_LISTED and read < MAX_BYTES:
-            count = max(1, min(PART_BYTES // size, MAX_LISTED)) if size else FIRST_COUNT
+            count = max(1, min(BATCH_BYTES // size, MAX_LISTED)) if size else FIRST_BATCH_SIZE
             first = max(1, last - count + 1)
             end = self._layer.release(last).encode() + b"\0"
             page = await self.etcd.range(self._layer.release(first).encode(), end)
             for kv in page:
                 if self._layer.release_number(kv.key) not in self._listed:
-                    self._take(kv)
+                    self._add(kv)
             size = max((len(kv.value) for kv in page), default=size)
             read += sum(len(kv.value) for kv in page)
             last = first - 1
-            if read > FIRST_BYTES:
+            if read > EARLY_RESULT_BYTES:
                 self.changed()
         self.changed()
 
-    def _take(self, kv: KeyValue) -> None:
+    def _add(self, kv: KeyValue) -> None:
         number = self._layer.release_number(kv.key)
         try:
             listed = ReleaseSummary.of(kv, Release.from_json(number, kv.value))

@@ -1,11 +1,12 @@
-"""Settings: which release is in force, who runs it, and how to publish the next one."""
+"""The Settings screen: releases, the instances that run them, and publishing."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Canary, Layer, Pointer
@@ -22,102 +23,110 @@ from ...sources.applications import (
 )
 from ...sources.history import History
 from ...sources.releases import Releases, ReleaseSummary
-from ...timeline import Timeline
+from ...timeline import Mark, Timeline
 from ...view_context import ViewContext
 from . import actions, management
-from .described import description_of
-from .instances import Reports, canary_size, groups, thin_band, title, troubles
+from .described import Description, description_of
+from .instance_list import instance_list
+from .instances import Reports, canary_size, groups, problems, release_counts, title
 from .lanes import bands, marks
 from .merging import applications, parse_layer
 from .preview import preview
+from .redaction import masked_messages
 from .rows import Change, changes, rows
 
-MAX_LISTED: Final = 50
-"""How many releases are listed."""
-MAX_AT_ONCE: Final = 50
-"""Of more applications only the chosen one is read at a moment of the past: a hand that moves along
-the line asks many times a second."""
-MAX_FOLDERS: Final = 8
-"""From how many applications and environments the line of time takes instances."""
-MAX_CHANGES: Final = 3
+MAX_RELEASES: Final = 50
+MAX_PAST_LAYERS: Final = 50
+"""With more layers, a view of the past reads only the selected one, because dragging the timeline
+sends many requests per second."""
+MAX_TIMELINE_LAYERS: Final = 8
+"""The number of applications and environments whose instances appear in the timeline."""
+MAX_CANARY_CHANGES: Final = 3
+
+ValuesByRelease: TypeAlias = Mapping[int, Mapping[str, Any]]
 
 
 @dataclass(frozen=True, slots=True)
-class Tried:
-    """A trial, for the page."""
+class CanarySummary:
+    """A canary and its differences from the active release."""
 
     release: int
     labels: Mapping[str, str]
     percent: float
     count: int
-    """How many instances it is for."""
+    """The number of instances in the canary."""
     changes: Sequence[Change]
-    """The first differences from the release for all."""
     more: int
-    """How many others there are."""
+    """The number of changes that are not listed."""
 
 
 async def view(context: ViewContext, thing: str) -> View:
-    """Show an application in an environment, and list all others."""
+    """Show one application in one environment, and list all others."""
     now = await applications(context)
-    layers = _sorted({*now.layers, *_with_models(context, now)})
+    layers = sorted({*now.layers, *_unpublished(context, now)}, key=lambda it: (it.app, it.env))
     if not layers:
         return {"title": [say("settings.none")], "apps": [], "timeline": Timeline()}
-    layer = _chosen(thing, layers)
-    then = now if context.moment.is_now else await _then(context, now, layer)
-    users, in_force = then.instances(), then.layers.get(layer, Active())
-    pointer = in_force.pointer
-    here = users.get(layer, ())
+    layer = _selected(thing, layers)
+    keys = now if context.moment.is_now else await _past_keys(context, now, layer)
+    reports, active = keys.instances(), keys.layers.get(layer, Active())
+    pointer, instances = active.pointer, reports.get(layer, ())
     environments = Counter(each.app for each in layers)
-    env = layer.env if environments[layer.app] > 1 else ""
+    description = description_of(context.models.get(layer.app))
     releases = await context.use(Releases, layer)
-    listed = _listed(releases, context.revision)
+    history = _history(releases, context.revision)
+    values = await _deployed_values(releases, pointer)
+    troubles = problems(instances)
+    listing = instance_list(instances, layer, pointer, context.options)
+    messages = [
+        *(each.comment for each in history),
+        *(str(error) for *_, error in troubles),
+        *(row.error for row in (listing.rows if listing else ())),
+    ]
+    masked = masked_messages(messages, values.values(), description)
     present = await context.present()
     return {
-        "title": title(layer, env, in_force, here),
+        "title": title(layer, layer.env if environments[layer.app] > 1 else "", active, instances),
         "thing": str(layer),
-        "apps": [_application(each, environments, then, users) for each in layers],
+        "apps": [_application(each, environments, keys, reports) for each in layers],
         "release": pointer.release,
         "present": now.layers.get(layer, Active()).pointer.release,
-        "trouble": in_force.trouble,
-        "count": len(here),
-        "groups": groups(here, layer, pointer),
+        "trouble": active.trouble,
+        "count": len(instances),
+        "groups": groups(instances, layer, pointer),
+        "instances": listing,
         "trials": [
-            await _tried(context, releases, layer, pointer, each, here)
+            _summary(each, canary_size(each, instances, layer), pointer, values, description)
             for each in reversed(pointer.trials)
         ],
-        "troubles": troubles(here, layer),
-        "releases": listed[:MAX_LISTED],
-        "earlier": listed[MAX_LISTED].number if len(listed) > MAX_LISTED else 0,
-        "checked": description_of(context.models.get(layer.app)) is not None,
+        "troubles": troubles,
+        "releases": history[:MAX_RELEASES],
+        "earlier": history[MAX_RELEASES].number if len(history) > MAX_RELEASES else 0,
+        "masked": masked,
+        "checked": description is not None,
         "may_write": KeyRange.prefix(layer.prefix.encode()).is_within(present.writable),
-        "timeline": await _timeline(context, now, layer, listed, pointer),
+        "timeline": await _timeline(context, now, layer, marks(history, pointer, masked)),
     }
 
 
-def _with_models(context: ViewContext, keys: SettingsKeys) -> Sequence[Layer]:
-    """Return the applications that have a model, but no settings yet."""
+def _unpublished(context: ViewContext, keys: SettingsKeys) -> Sequence[Layer]:
+    """Return the applications that have a model but no keys yet."""
     known = {layer.app for layer in keys.layers}
     return [Layer(app, DEFAULT_ENV) for app in context.models if app not in known]
 
 
-def _sorted(layers: set[Layer]) -> Sequence[Layer]:
-    return sorted(layers, key=lambda layer: (layer.app, layer.env))
-
-
-def _chosen(thing: str, layers: Sequence[Layer]) -> Layer:
-    """Return what the page asks for: an application, perhaps with its environment, or the first."""
+def _selected(thing: str, layers: Sequence[Layer]) -> Layer:
+    """Resolve ``app/env`` or ``app`` to a layer. An empty name selects the first layer."""
     if "/" in thing:
         return parse_layer(thing)
     found = (layer for layer in layers if layer.app == thing or not thing)
     return next(found, None) or parse_layer(f"{thing}/{DEFAULT_ENV}")
 
 
-async def _then(context: ViewContext, now: SettingsKeys, layer: Layer) -> SettingsKeys:
-    """Return what the keys said at the moment that is looked at."""
+async def _past_keys(context: ViewContext, now: SettingsKeys, layer: Layer) -> SettingsKeys:
+    """Read the pointers and instance reports at the selected revision."""
     present = await context.present()
     readable = readable_settings(present.readable)
-    if len(now.layers) > MAX_AT_ONCE:
+    if len(now.layers) > MAX_PAST_LAYERS:
         own = KeyRange.prefix(layer.prefix.encode())
         readable = [part for each in readable if (part := each.part(own)) is not None]
     return (await read_settings_keys(context.etcd, readable, context.revision))[0]
@@ -127,66 +136,63 @@ def _application(
     layer: Layer,
     environments: Mapping[str, int],
     keys: SettingsKeys,
-    users: Mapping[Layer, Reports],
+    reports: Mapping[Layer, Reports],
 ) -> Mapping[str, Any]:
-    """Return what the list of applications shows of one."""
-    in_force = keys.layers.get(layer, Active())
+    """Return a layer's entry in the application list."""
+    pointer = keys.layers.get(layer, Active()).pointer
     return {
         "thing": str(layer),
         "app": layer.app,
         "env": layer.env if environments[layer.app] > 1 else "",
-        "release": in_force.pointer.release if layer in keys.layers else None,
-        "trial": in_force.pointer.trials[-1].release if in_force.pointer.trials else 0,
-        "band": thin_band(users, layer, in_force.pointer),
+        "release": pointer.release if layer in keys.layers else None,
+        "trial": pointer.trials[-1].release if pointer.trials else 0,
+        "band": release_counts(reports, layer, pointer),
     }
 
 
-def _listed(releases: Releases, revision: int) -> Sequence[ReleaseSummary]:
-    """Return the releases that there were at a revision, the latest one first; 0: now."""
+def _history(releases: Releases, revision: int) -> Sequence[ReleaseSummary]:
+    """Return the releases that existed at a revision, newest first. Revision 0 means now."""
     found = (each for each in releases.listed.values() if not revision or each.revision <= revision)
     return sorted(found, key=lambda release: -release.number)
 
 
-async def _tried(
-    context: ViewContext,
-    releases: Releases,
-    layer: Layer,
+async def _deployed_values(releases: Releases, pointer: Pointer) -> ValuesByRelease:
+    """Return the values of the active release and the canaries, except unreadable ones."""
+    found: dict[int, Mapping[str, Any]] = {}
+    for number in (pointer.release, *(canary.release for canary in pointer.trials)):
+        with suppress(SettingsError):
+            found[number] = (await releases.get(number)).values if number else {}
+    return found
+
+
+def _summary(
+    canary: Canary,
+    count: int,
     pointer: Pointer,
-    trial: Canary,
-    users: Reports,
-) -> Tried:
-    description = description_of(context.models.get(layer.app))
-    try:
-        before = (await releases.get(pointer.release)).values if pointer.release else {}
-        differ = changes(before, (await releases.get(trial.release)).values, description)
-    except SettingsError:
-        differ = ()
-    count = canary_size(trial, users, layer)
-    first, more = differ[:MAX_CHANGES], len(differ[MAX_CHANGES:])
-    return Tried(trial.release, trial.labels, trial.percent, count, first, more)
+    values: ValuesByRelease,
+    description: Description | None,
+) -> CanarySummary:
+    before, after = values.get(pointer.release), values.get(canary.release)
+    changed = () if before is None or after is None else changes(before, after, description)
+    listed, more = changed[:MAX_CANARY_CHANGES], len(changed[MAX_CANARY_CHANGES:])
+    return CanarySummary(canary.release, canary.labels, canary.percent, count, listed, more)
 
 
 async def _timeline(
-    context: ViewContext,
-    keys: SettingsKeys,
-    layer: Layer,
-    releases: Sequence[ReleaseSummary],
-    pointer: Pointer,
+    context: ViewContext, keys: SettingsKeys, layer: Layer, release_marks: Sequence[Mark]
 ) -> Timeline:
-    """Return a band for each instance, and a mark for each release."""
-    folders = dict.fromkeys([layer, *keys.consumers_of(layer)])
+    """Return a timeline with a band for each instance."""
+    consumers = dict.fromkeys([layer, *keys.consumers_of(layer)])
     histories = [
-        await context.use(History, KeyRange.prefix(folder.instances.encode()))
-        for folder in list(folders)[:MAX_FOLDERS]
+        await context.use(History, KeyRange.prefix(each.instances.encode()))
+        for each in list(consumers)[:MAX_TIMELINE_LAYERS]
     ]
     progress = [each.progress for each in histories if each.progress is not None]
-    shown, count = (
-        bands([each.versions for each in histories], layer),
-        len(keys.instances().get(layer, ())),
-    )
+    shown = bands([each.versions for each in histories], layer)
+    count = len(keys.instances().get(layer, ()))
     return Timeline(
         bands=shown,
-        marks=marks(releases, pointer),
+        marks=release_marks,
         label=say("settings.who-runs", count),
         empty=[] if shown or progress or count else say("settings.nobody"),
         since=max(each.versions.since for each in histories),
@@ -200,10 +206,10 @@ SCREEN: Final = Screen(
     previews={"preview": preview, **management.PREVIEWS},
     actions={
         "publish": actions.publish,
-        "back": actions.back,
-        "widen": actions.widen,
-        "end": actions.end,
-        "again": actions.again,
+        "back": actions.roll_back,
+        "widen": actions.resize_canary,
+        "end": actions.end_canary,
+        "again": actions.resume_canary,
         "promote": actions.promote,
         **management.ACTIONS,
     },

@@ -1,15 +1,18 @@
-"""What speaks against a change of settings. No I/O."""
+"""Warnings and validation errors for a change of settings. No I/O."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from typing import Any, Final
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.model import StoredModel, model_adapter
 from ....client.recipes.configuration.values import below, is_reference
 from ...sentences import Sentence, say
+from .described import description_of
+from .redaction import redact
 from .typed import ABSENT, kind_of, leaves, split_path
 
 MAX_PROBLEMS: Final = 100
@@ -17,21 +20,21 @@ MAX_PROBLEMS: Final = 100
 
 @dataclass(frozen=True, slots=True)
 class Remark:
-    """Something to know about a value before it is published."""
+    """A warning or validation error that the user sees before publishing."""
 
     path: str
-    """The setting; empty: all of them."""
+    """The setting's path, or an empty string for the release as a whole."""
     text: Sentence
     stops: bool = True
-    """Whether it cannot be published like this."""
+    """Whether it prevents publishing."""
 
 
 def change_warnings(
     before: Mapping[str, Any], after: Mapping[str, Any], *, checked: bool
 ) -> list[Remark]:
-    """Return what deserves a second look, given all settings by their paths.
+    """Warn about risky changes between two sets of settings, both flattened by path.
 
-    ``checked``: a model says which names and types are right.
+    ``checked`` means that a model validates names and types, so they need no warnings.
     """
     found = []
     for path, old in before.items():
@@ -48,28 +51,36 @@ def change_warnings(
 
 
 def model_errors(
-    model: type[Any], own: Mapping[str, Any], everything: Mapping[str, Any], paths: Iterable[str]
+    model: type[Any], own: Mapping[str, Any], effective: Mapping[str, Any], paths: Iterable[str]
 ) -> list[Remark]:
-    """Return what the program's model refuses.
+    """Validate settings against the application's model.
 
-    ``own``: the settings to publish. ``everything``: what the instances get, merged with what they
-    inherit. ``paths``: the settings that people see, to which the remarks belong.
+    Args:
+        model: The application's model.
+        own: The values to publish.
+        effective: ``own`` merged with the values that it inherits.
+        paths: The paths of the rows on the page, to which errors are attached.
     """
     stored = StoredModel(model)
     try:
-        stored.check(everything)
-        stored.check_names(own, everything)
+        stored.check(effective)
+        stored.check_names(own, effective)
     except SettingsError as error:
         rows = {split_path(path): path for path in paths}
+
+        def quote(message: str) -> Sentence:  # a custom validator's message may contain the value
+            return say("settings.model-says", redact(message, [effective], description_of(model)))
+
         found = [
-            Remark(_row_of(each["loc"], rows), _reason(each)) for each in _errors(model, everything)
+            Remark(_row_of(each["loc"], rows), _reason(each) or quote(each["msg"]))
+            for each in islice(_errors(model, effective), MAX_PROBLEMS)
         ]
-        return found[:MAX_PROBLEMS] or [Remark("", say("settings.model-says", str(error)))]
+        return found or [Remark("", quote(str(error)))]
     return []
 
 
 def _errors(model: type[Any], values: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
-    """Yield pydantic's errors, without those about references to secrets."""
+    """Yield pydantic's errors, except those about secret references."""
     try:
         model_adapter(model).validate_python(values)
     except Exception as error:  # a model's own code may raise anything
@@ -78,9 +89,9 @@ def _errors(model: type[Any], values: Mapping[str, Any]) -> Iterator[Mapping[str
                 yield each
 
 
-def _row_of(place: Sequence[str | int], rows: Mapping[Sequence[str], str]) -> str:
-    """Return the setting that an error is about: the whole of a list, for one of its elements."""
-    names = tuple(map(str, place))
+def _row_of(location: Sequence[str | int], rows: Mapping[Sequence[str], str]) -> str:
+    """Return the path of an error's row. An error in a list item belongs to the list's row."""
+    names = tuple(map(str, location))
     for length in range(len(names), 0, -1):
         lowercase = tuple(name.lower() for name in names[:length])  # as from a .env file
         if (path := rows.get(names[:length], rows.get(lowercase))) is not None:
@@ -91,18 +102,18 @@ def _row_of(place: Sequence[str | int], rows: Mapping[Sequence[str], str]) -> st
     return path
 
 
-def _reason(error: Mapping[str, Any]) -> Sentence:
-    """Say what is wrong in the page's words, or else in pydantic's."""
+def _reason(error: Mapping[str, Any]) -> Sentence | None:
+    """Return the page's own message for a pydantic error, if it has one."""
     kind, context = error["type"], error.get("ctx", {})
     if kind in _LIMITS:
         name, field = _LIMITS[kind]
         limit = context[field]
         return say(name, int(limit) if limit == int(limit) else limit)
-    if kind in _PLAIN:
-        return say(_PLAIN[kind])
+    if kind in _MESSAGES:
+        return say(_MESSAGES[kind])
     if "expected" in context:
         return say("settings.one-of", str(context["expected"]).replace("'", ""))
-    return say("settings.model-says", error["msg"])
+    return None
 
 
 _LIMITS: Final = {
@@ -113,7 +124,7 @@ _LIMITS: Final = {
     "string_too_long": ("settings.letters-at-most", "max_length"),
     "string_too_short": ("settings.letters-at-least", "min_length"),
 }
-_PLAIN: Final = {
+_MESSAGES: Final = {
     "missing": "settings.missing",
     "int_parsing": "settings.no-number",
     "int_type": "settings.no-number",
@@ -130,13 +141,13 @@ def all_remarks(
     before: Mapping[str, Any],
     after: Mapping[str, Any],
     model: type[Any] | None,
-    everything: Iterable[Mapping[str, Any]],
+    effective: Iterable[Mapping[str, Any]],
 ) -> list[Remark]:
-    """Return all that speaks against a change. ``everything``: what instances get, in each env."""
+    """Return all warnings and errors. ``effective`` has the merged values per environment."""
     old, new = leaves(before), leaves(after)
     found = change_warnings(old, new, checked=model is not None)
     if model is not None:
-        for each in everything:
-            refused = model_errors(model, after, each, old | new)
-            found += [remark for remark in refused if remark not in found]
+        for each in effective:
+            errors = model_errors(model, after, each, old | new)
+            found += [remark for remark in errors if remark not in found]
     return found

@@ -1,4 +1,4 @@
-"""What a program's own model says of its settings: labels, units, limits and choices. No I/O.
+"""Labels, units, limits, choices and secrets from an application's settings model. No I/O.
 
 ::
 
@@ -8,54 +8,56 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias
 
 from ....client.recipes.configuration.values import Section, below
 from ....client.recipes.mirroring.decoding import adapter
 from ...sentences import Sentence, say
-from .typed import Kind, Typed, split_path
+from .typed import InvalidValue, Kind, Typed, split_path
 
-LONGEST_LABEL: Final = 60
-"""A longer description stands below the label."""
-DEEPEST: Final = 8
-"""Models may contain themselves."""
+MAX_LABEL_LENGTH: Final = 60
+"""A longer description is shown as help text instead of as the label."""
+MAX_NESTING: Final = 8
+"""The depth at which recursive models are no longer expanded into rows."""
 MAX_CHOICES: Final = 200
+_HIDDEN_DEFAULT: Final = "**********"
+"""pydantic's placeholder for a ``SecretStr`` default."""
 
 Schema: TypeAlias = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
 class Described:
-    """What is known of a setting, for people."""
+    """The model's metadata for one setting."""
 
     label: str = ""
-    """Empty: only its path is known."""
+    """Empty if only the path is known."""
     help: str = ""
     unit: str = ""
     kind: Kind | None = None
-    """None: any."""
+    """None if the model allows any kind."""
     choices: Sequence[Typed] = ()
     limits: Sentence = field(default_factory=list)
     default: Typed | None = None
-    """What the program takes if it is not set; None: nothing."""
+    """The value that the application uses if the setting is missing, if any."""
 
 
 NOTHING: Final = Described()
 
 
 class Description:
-    """All that a model says of its settings."""
+    """The metadata of all settings in a model's JSON schema."""
 
     def __init__(self, schema: Schema) -> None:
         self._definitions: Schema = schema.get("$defs", {})
         self._root = schema
         self.settings: Mapping[str, Described] = dict(self._described(schema))
-        """The settings that the model names, by their paths."""
+        """The settings that the model declares, by path."""
 
     def of(self, path: str) -> Described:
-        """Return what is known of any setting, those that a model allows by pattern included."""
+        """Return the metadata of any setting, including an entry of a free-form mapping."""
         if (found := self.settings.get(path)) is not None:
             return found
         schema, name = self._root, ""
@@ -67,41 +69,80 @@ class Description:
             schema = within
         return self._describe(name, schema, has_name=False)
 
+    def is_secret(self, path: str) -> bool:
+        """Return whether a setting is, contains or is part of a ``writeOnly`` field.
+
+        pydantic marks ``SecretStr`` and ``SecretBytes`` fields as ``writeOnly``.
+        """
+        try:
+            names = split_path(path)
+        except InvalidValue:
+            return False
+        schemas = self._variants([self._root])
+        for name in names:
+            schemas = self._variants(child for each in schemas for child in _fields(each, name))
+            if any(each.get("writeOnly") for each in schemas):
+                return True
+        return any(each.get("writeOnly") for each in self._variants(schemas, with_contents=True))
+
+    def _variants(self, schemas: Iterable[object], *, with_contents: bool = False) -> list[Schema]:
+        """Expand references and unions. ``with_contents`` also descends into fields and items."""
+        found: dict[int, Schema] = {}  # by identity, because a model may be recursive
+        pending = list(schemas)
+        while pending:
+            schema = pending.pop()
+            if not isinstance(schema, Mapping) or id(schema) in found:
+                continue
+            found[id(schema)] = schema
+            pending.append(self._definition(schema))
+            pending += [each for key in ("anyOf", "oneOf", "allOf") for each in schema.get(key, ())]
+            if with_contents:
+                pending += [*_fields(schema), schema.get("items"), *schema.get("prefixItems", ())]
+        return list(found.values())
+
+    def _definition(self, schema: Schema) -> Schema | None:
+        """Return the definition that a schema refers to, if any."""
+        return self._definitions.get(schema.get("$ref", "").rpartition("/")[2])
+
     def _described(
         self, schema: Schema, path: str = "", depth: int = 0
     ) -> Iterator[tuple[str, Described]]:
         for name, each in self._resolved(schema).get("properties", {}).items():
             here = below(path, name)
-            if self._resolved(each).get("properties") and depth < DEEPEST:
+            if isinstance(defaults := schema.get("default"), Mapping) and name in defaults:
+                # The default of a whole section overrides the defaults of its fields
+                each = {**each, "default": defaults[name]}
+            if self._resolved(each).get("properties") and depth < MAX_NESTING:
                 yield from self._described(each, here, depth + 1)
             else:
                 yield here, self._describe(name, each)
 
     def _resolved(self, schema: Schema) -> Schema:
-        """Return a schema with what it refers to, and without the choice of null."""
+        """Inline a schema's reference, and unwrap an optional type."""
         if "$ref" in schema:
-            schema = {**self._definitions.get(schema["$ref"].rpartition("/")[2], {}), **schema}
+            schema = {**(self._definition(schema) or {}), **schema}
         options = [each for each in schema.get("anyOf", ()) if each.get("type") != "null"]
         return {**self._resolved(options[0]), **schema} if len(options) == 1 else schema
 
     def _describe(self, name: str, schema: Schema, *, has_name: bool = True) -> Described:
-        said, resolved = str(schema.get("description", "")).strip(), self._resolved(schema)
+        help_text, resolved = str(schema.get("description", "")).strip(), self._resolved(schema)
         title = str(schema.get("title", ""))
         plain = name.replace("_", " ")
         label = plain[:1].upper() + plain[1:] if has_name else ""
         if title and title != name.replace("_", " ").title():
             label = title
-        elif said and len(said) <= LONGEST_LABEL and "\n" not in said:
-            label, said = said.removesuffix("."), ""
+        elif help_text and len(help_text) <= MAX_LABEL_LENGTH and "\n" not in help_text:
+            label, help_text = help_text.removesuffix("."), ""
         choices = resolved.get("enum", ())[:MAX_CHOICES]
+        default = schema.get("default", _HIDDEN_DEFAULT)
         return Described(
             label,
-            said,
+            help_text,
             str(resolved.get("unit", "")),
             self._kind(resolved),
             tuple(map(Typed.of, choices)),
             _limits(resolved),
-            Typed.of(schema["default"]) if "default" in schema else None,
+            None if default == _HIDDEN_DEFAULT else Typed.of(default),
         )
 
     def _kind(self, schema: Schema) -> Kind | None:
@@ -120,8 +161,22 @@ _KINDS: Final[Mapping[str, Kind]] = {
 }
 
 
+def _fields(schema: Schema, name: str | None = None) -> list[object]:
+    """Return the schemas of an object's fields: those that may apply to a name, or else all.
+
+    Names match in any case, as they do for pydantic-settings models.
+    """
+    declared = [
+        each
+        for key, each in schema.get("properties", {}).items()
+        if name is None or key.lower() == name.lower()
+    ]
+    free_form = [schema.get("additionalProperties"), *schema.get("patternProperties", {}).values()]
+    return declared if declared and name is not None else declared + free_form
+
+
 def _limits(schema: Schema) -> Sentence:
-    """Say between what a number has to be."""
+    """Describe the allowed range of a number."""
     low, high = schema.get("minimum"), schema.get("maximum")
     if low is not None and high is not None:
         return say("settings.between", low, high)
@@ -134,13 +189,13 @@ _descriptions: Final[dict[Any, Description]] = {}
 
 
 def description_of(model: type[Any] | None) -> Description | None:
-    """Return what a model says of its settings; None: there is no model that names any."""
+    """Return a model's metadata, or None if there is no model that declares settings."""
     if model in (None, dict, Section):
         return None
     if model not in _descriptions:
         try:
             schema = adapter(model).json_schema()
-        except RuntimeError:  # JSON has no schema for one of its types; it still checks the values
+        except RuntimeError:  # a type has no JSON schema, but the model still validates
             schema = {}
         _descriptions[model] = Description(schema)
     return _descriptions[model]

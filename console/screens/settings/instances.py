@@ -1,4 +1,4 @@
-"""Who runs which release. No I/O."""
+"""Summaries of the releases that instances run. No I/O."""
 
 from __future__ import annotations
 
@@ -6,70 +6,72 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
-from typing import Final
+from typing import Final, TypeAlias
 
 from ....client.recipes.configuration.release import Canary, Layer, Pointer, SettingsUser
 from ...sentences import Sentence, say
 from ...sources.applications import Active
 
 MAX_NAMED: Final = 60
-"""Of more instances the band shows only how many there are."""
-MAX_TROUBLES: Final = 5
-MAX_NAMES: Final = 3
+"""The largest fleet for which the release bar shows each instance."""
+MAX_PROBLEMS: Final = 5
+MAX_NAMES_PER_PROBLEM: Final = 3
 
-Reports = Sequence[SettingsUser]
+Reports: TypeAlias = Sequence[SettingsUser]
 
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """Instances that run the same release."""
+    """The instances that run the same release."""
 
     release: int | None
-    """None: none of these settings."""
+    """None if they run no release of this application and environment."""
     count: int
     names: Sequence[str]
 
 
-def groups(users: Reports, layer: Layer, pointer: Pointer) -> list[Group]:
-    """Return who runs what: trials first, then the release for all, then what is behind."""
-    order = [*(trial.release for trial in reversed(pointer.trials)), pointer.release]
+def groups(reports: Reports, layer: Layer, pointer: Pointer) -> list[Group]:
+    """Group instances by release: canaries first, then the active release, then all others."""
+    order = [*(canary.release for canary in reversed(pointer.trials)), pointer.release]
 
-    def place(user: SettingsUser) -> tuple[int, int, str]:
-        release = release_of(user, layer)
+    def sort_key(report: SettingsUser) -> tuple[int, int, str]:
+        release = release_of(report, layer)
         rank = order.index(release) if release in order else len(order)
-        return rank, -(release or 0), user.instance
+        return rank, -(release or 0), report.instance
 
     found = []
-    for release, some in groupby(sorted(users, key=place), lambda user: release_of(user, layer)):
-        names = [user.instance for user in some]
-        found.append(Group(release, len(names), names if len(users) <= MAX_NAMED else ()))
+    ordered = sorted(reports, key=sort_key)
+    for release, group in groupby(ordered, lambda report: release_of(report, layer)):
+        names = [report.instance for report in group]
+        found.append(Group(release, len(names), names if len(reports) <= MAX_NAMED else ()))
     return found
 
 
-def release_of(user: SettingsUser, layer: Layer) -> int | None:
-    """Return which release of these settings an instance runs; None: none."""
-    return user.releases.get(str(layer))
+def release_of(report: SettingsUser, layer: Layer) -> int | None:
+    """Return the release of a layer that an instance runs, if any."""
+    return report.releases.get(str(layer))
 
 
-def canary_size(trial: Canary, users: Reports, layer: Layer) -> int:
-    """Return how many instances a trial is for.
+def canary_size(canary: Canary, reports: Reports, layer: Layer) -> int:
+    """Return the number of instances in a canary.
 
-    Instances do not report their labels. So of a trial with labels those count that run it.
+    Older clients do not report their labels, so a canary with labels counts the instances that
+    already run its release.
     """
-    if trial.labels:
-        return sum(release_of(user, layer) == trial.release for user in users)
-    return sum(trial.includes(user.instance, {}) for user in users)
+    if canary.labels:
+        return sum(release_of(report, layer) == canary.release for report in reports)
+    return sum(canary.includes(report.instance, {}) for report in reports)
 
 
-def percent_for(release: int, users: Reports, wanted: int) -> float:
-    """Return the percentage of a trial that includes so many of these instances.
+def percent_for(release: int, reports: Reports, wanted: int) -> float:
+    """Return the percentage at which a release's canary includes ``wanted`` instances.
 
-    Those that share a name take part together, so there may be more.
+    Instances with the same name join a canary together, so it may include more.
     """
 
     def count(percent: float) -> int:
-        trial = Canary(release, {}, percent)
-        return sum(trial.includes(user.instance, {}) for user in users)
+        canary = Canary(release, {}, percent)
+        return sum(canary.includes(report.instance, {}) for report in reports)
 
     low, high = 0.0, 100.0
     for _ in range(40):
@@ -79,53 +81,57 @@ def percent_for(release: int, users: Reports, wanted: int) -> float:
     return next((each for each in rounded if count(each) == count(high)), high)
 
 
-def inherits_of(users: Reports, app: str) -> tuple[str, ...]:
-    """Return the applications whose settings the instances of this one inherit, as they report."""
+def inherits_of(reports: Reports, app: str) -> tuple[str, ...]:
+    """Return the applications that ``app`` inherits from, according to its instances."""
     found: dict[str, None] = {}
-    for user in users:
-        found |= dict.fromkeys(name.partition("/")[0] for name in user.releases)
+    for report in reports:
+        found |= dict.fromkeys(name.partition("/")[0] for name in report.releases)
     return tuple(name for name in found if name != app)
 
 
-def title(layer: Layer, env: str, in_force: Active, users: Reports) -> list[Sentence]:
-    """Say which release is in force, and then what is notable. ``env``: empty: the only one."""
-    count, pointer = len(users), in_force.pointer
-    if in_force.trouble:
+def title(layer: Layer, env: str, active: Active, reports: Reports) -> list[Sentence]:
+    """Return the headline: the active release, followed by the state of the rollout.
+
+    ``env`` is empty if the application has only one environment.
+    """
+    count, pointer = len(reports), active.pointer
+    if active.trouble:
         return [say("settings.unknown", layer.app, env)]
     first = say("settings.uses", layer.app, env, pointer.release)
     if not pointer.release:
         first = say("settings.no-release", layer.app, env)
     if pointer.trials:
-        trial = pointer.trials[-1]
-        tried = canary_size(trial, users, layer)
-        return [first, say("settings.tried", trial.release, tried, count)]
+        canary = pointer.trials[-1]
+        size = canary_size(canary, reports, layer)
+        return [first, say("settings.tried", canary.release, size, count)]
     if not pointer.release:
-        others = sum(bool(user.releases) for user in users)
-        return [first, say("settings.without", count, others)]
-    stuck = sum(bool(user.trouble) or user.source != "etcd" for user in users)
-    late = sum(
-        release_of(user, layer) != pointer.release and not user.trouble and user.source == "etcd"
-        for user in users
-    )
-    if late:
-        return [first, say("settings.to-take", late, count)]
-    return [first, [] if stuck else say("settings.all-run", count)]
+        inheriting = sum(bool(report.releases) for report in reports)
+        return [first, say("settings.without", count, inheriting)]
+    healthy = [report for report in reports if not _has_problem(report)]
+    if pending := sum(release_of(report, layer) != pointer.release for report in healthy):
+        return [first, say("settings.to-take", pending, count)]
+    return [first, say("settings.all-run", count) if len(healthy) == count else []]
 
 
-def troubles(users: Reports, layer: Layer) -> list[Sentence]:
-    """Say who could not use the release in force, and why; and who runs on something else."""
+def _has_problem(report: SettingsUser) -> bool:
+    return bool(report.trouble) or report.source != "etcd"
+
+
+def problems(reports: Reports) -> list[Sentence]:
+    """Name the instances that rejected a release or use a fallback, grouped by their error."""
     found: dict[tuple[str, str], list[str]] = {}
-    for user in sorted(users, key=lambda user: user.instance):
-        if user.trouble or user.source != "etcd":
-            what = user.source if user.source in ("copy", "defaults") else "kept"
-            found.setdefault((what, user.trouble), []).append(user.instance)
-    sorted_by_size = sorted(found.items(), key=lambda item: -len(item[1]))
+    for report in sorted(filter(_has_problem, reports), key=lambda report: report.instance):
+        kind = report.source if report.source in ("copy", "defaults") else "kept"
+        found.setdefault((kind, report.trouble), []).append(report.instance)
+    largest_first = sorted(found.items(), key=lambda item: -len(item[1]))
     return [
-        say(f"settings.{what}", names[:MAX_NAMES], len(names), why)
-        for (what, why), names in sorted_by_size[:MAX_TROUBLES]
+        say(f"settings.{kind}", names[:MAX_NAMES_PER_PROBLEM], len(names), error)
+        for (kind, error), names in largest_first[:MAX_PROBLEMS]
     ]
 
 
-def thin_band(users: Mapping[Layer, Reports], layer: Layer, pointer: Pointer) -> list[list[object]]:
-    """Return how many run which release, for a list of applications."""
-    return [[each.release, each.count] for each in groups(users.get(layer, ()), layer, pointer)]
+def release_counts(
+    reports: Mapping[Layer, Reports], layer: Layer, pointer: Pointer
+) -> list[list[object]]:
+    """Return ``[release, instance count]`` pairs for the application list."""
+    return [[each.release, each.count] for each in groups(reports.get(layer, ()), layer, pointer)]

@@ -1,39 +1,39 @@
-"""Which instance ran which release when, along the line of time. No I/O."""
+"""The timeline of the releases that each instance ran. No I/O."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Final
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.release import Layer, Pointer, SettingsUser
-from ...sentences import Sentence, say
+from ...sentences import say
 from ...sources.releases import ReleaseSummary
 from ...sources.versions import Versions
 from ...timeline import Mark, Run
 from .instances import release_of
 
 MAX_BANDS: Final = 36
-"""Of more instances some are shown: the line has no room for all."""
+"""The number of instances that fit in the timeline. A larger fleet is sampled."""
 MAX_RUNS: Final = 200
 
 
 def bands(histories: Iterable[Versions], layer: Layer) -> list[list[Run]]:
-    """Return what each instance ran, from the history of its reports.
+    """Return one band of releases per instance, from the history of its reports.
 
-    After a restart an instance reports under another key, but with the same name.
+    A restarted instance reports under a new key, so reports are grouped by instance name.
     """
     changes = sorted(_changes(histories, layer), key=lambda change: change[0])
     found = [
-        _runs([change[1:] for change in of_one])
-        for _, of_one in groupby(changes, key=lambda change: change[0])
+        _runs([change[1:] for change in group])
+        for _, group in groupby(changes, key=lambda change: change[0])
     ]
     found = [runs for runs in found if any(run.release is not None for run in runs)]
     found.sort(key=lambda runs: -(runs[-1].release or 0))
-    living = [runs for runs in found if runs[-1].release is not None]
-    shown = found if len(found) <= MAX_BANDS else living or found
+    running = [runs for runs in found if runs[-1].release is not None]
+    shown = found if len(found) <= MAX_BANDS else running or found
     step = max(1, math.ceil(len(shown) / MAX_BANDS))
     return shown[::step]
 
@@ -41,7 +41,7 @@ def bands(histories: Iterable[Versions], layer: Layer) -> list[list[Run]]:
 def _changes(
     histories: Iterable[Versions], layer: Layer
 ) -> Iterable[tuple[str, int, bytes, int | None]]:
-    """Yield who reported what: the instance, the revision, the key, and the release, if any."""
+    """Yield the instance name, revision, key and release of each report or deletion."""
     for versions in histories:
         for key in versions:
             name = ""
@@ -49,16 +49,16 @@ def _changes(
                 release = None
                 if version.value is not None:
                     try:
-                        user = SettingsUser.from_json(version.value)
-                    except SettingsError:  # a very long one, of which only the beginning is kept
+                        report = SettingsUser.from_json(version.value)
+                    except SettingsError:  # the history truncates very long values
                         continue
-                    name, release = user.instance, release_of(user, layer)
+                    name, release = report.instance, release_of(report, layer)
                 if name:
                     yield name, version.revision, key, release
 
 
 def _runs(changes: Iterable[tuple[int, bytes, int | None]]) -> list[Run]:
-    """Return the releases that one instance ran, one after the other."""
+    """Return the releases that one instance ran, in order."""
     alive: dict[bytes, int] = {}
     runs: list[Run] = []
     for revision, key, release in sorted(changes, key=lambda change: change[0]):
@@ -71,13 +71,14 @@ def _runs(changes: Iterable[tuple[int, bytes, int | None]]) -> list[Run]:
     return runs[-MAX_RUNS:]
 
 
-def marks(releases: Collection[ReleaseSummary], pointer: Pointer) -> Sequence[Mark]:
-    """Return a mark for each release."""
-    tried = {trial.release for trial in pointer.trials}
-    return [Mark(each.revision, _about(each, is_tried=each.number in tried)) for each in releases]
-
-
-def _about(release: ReleaseSummary, *, is_tried: bool) -> Sentence:
-    return say(
-        "settings.mark-trial" if is_tried else "settings.mark", release.number, release.comment
-    )
+def marks(
+    releases: Collection[ReleaseSummary], pointer: Pointer, masked: Mapping[str, str]
+) -> Sequence[Mark]:
+    """Return a mark for each release. ``masked`` replaces the comments that contain secrets."""
+    canaries = {canary.release for canary in pointer.trials}
+    found = []
+    for each in releases:
+        name = "settings.mark-trial" if each.number in canaries else "settings.mark"
+        comment = masked.get(each.comment, each.comment)
+        found.append(Mark(each.revision, say(name, each.number, comment)))
+    return found

@@ -1,4 +1,4 @@
-"""What the settings of an application are merged from, as far as it can be read."""
+"""The layers that an application's settings are merged from. Unreadable layers are skipped."""
 
 from __future__ import annotations
 
@@ -15,27 +15,27 @@ from ...view_context import ViewContext
 from .instances import inherits_of
 
 
-def parse_layer(thing: str) -> Layer:
-    """Return the application and environment of a name like ``billing/prod``."""
-    app, _, env = thing.partition("/")
+def parse_layer(name: str) -> Layer:
+    """Parse a name such as ``billing/prod``. Raises InvalidArgument."""
+    app, _, env = name.partition("/")
     return layers(app, env, ())[-1]
 
 
 async def applications(context: ViewContext) -> SettingsKeys:
-    """Return what the keys of all applications say now."""
+    """Return the current pointers and instance reports of all applications."""
     present = await context.present()
     return (await context.use(Applications, tuple(present.readable))).keys
 
 
 async def values_of(context: ViewContext, layer: Layer, number: int) -> Mapping[str, Any]:
-    """Return the values of a release; 0: none. Raises SettingsError if it cannot be read."""
+    """Return a release's values, or none for release 0. Raises SettingsError if unreadable."""
     if not number:
         return {}
     return (await (await context.use(Releases, layer)).get(number)).values
 
 
 async def values_or_empty(context: ViewContext, layer: Layer, number: int) -> Mapping[str, Any]:
-    """Return the same; of a release that cannot be read nothing, so that it can be replaced."""
+    """Return a release's values. An unreadable release counts as empty, so it can be replaced."""
     try:
         return await values_of(context, layer, number)
     except SettingsError:
@@ -43,16 +43,16 @@ async def values_or_empty(context: ViewContext, layer: Layer, number: int) -> Ma
 
 
 async def inherited(context: ViewContext, keys: SettingsKeys, layer: Layer) -> Mapping[str, Any]:
-    """Return the values that hold where the application's own release says nothing."""
+    """Return the values that apply where the layer's own release sets none."""
     return merged(await _parts(context, keys, layer, layer, None))
 
 
 async def effective_values(
     context: ViewContext, keys: SettingsKeys, layer: Layer, own: Mapping[str, Any]
 ) -> Sequence[Mapping[str, Any]]:
-    """Return all that instances would get if these were the application's own values.
+    """Return the merged settings that instances would get if the layer had the values ``own``.
 
-    What is for all environments is looked at in each that exists.
+    For the default environment, the result has one entry per environment that inherits from it.
     """
     envs = [layer.env]
     if layer.env == DEFAULT_ENV:
@@ -68,14 +68,14 @@ async def _parts(
     own: Layer,
     values: Mapping[str, Any] | None,
 ) -> list[Mapping[str, Any]]:
-    """Return what the settings of ``target`` are merged from, with other ``values`` of ``own``."""
+    """Return the values of each layer of ``target``, with ``values`` in place of ``own``'s."""
     inherits = inherits_of(keys.instances().get(own, ()), own.app)
     found: list[Mapping[str, Any]] = []
     for each in layers(target.app, target.env, inherits):
         if each == own:
             found += [] if values is None else [values]
             continue
-        in_force = keys.layers.get(each, Active())
+        active = keys.layers.get(each, Active())
         with suppress(SettingsError, InvalidArgument):
-            found.append(await values_of(context, each, in_force.pointer.release))
+            found.append(await values_of(context, each, active.pointer.release))
     return found

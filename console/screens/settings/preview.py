@@ -1,4 +1,4 @@
-"""What would change, and what speaks against it, while somebody edits."""
+"""The live preview of a draft: its changes, warnings and validation errors."""
 
 from __future__ import annotations
 
@@ -15,17 +15,18 @@ from ...view_context import ViewContext
 from .checks import Remark, all_remarks
 from .described import description_of
 from .merging import applications, effective_values, parse_layer, values_or_empty
+from .redaction import is_secret
 from .rows import changes
 from .typed import ABSENT, InvalidValue, apply_changes, split_path, typed
 
 MAX_CHANGES: Final = 100
-"""How many changes are listed; their number is told, too."""
+"""The number of changes to list. The response also has their total count."""
 
 
 def read_changes(sent: Mapping[str, object]) -> tuple[dict[str, Any], list[Remark]]:
-    """Return the values that the page has sent, by path, and what is none."""
+    """Parse a draft's changes. Return the valid values by path, and an error for each other one."""
     values: dict[str, Any] = {}
-    misfits = []
+    invalid = []
     for path, fields in sent.items():
         try:
             new = typed(fields)
@@ -35,35 +36,37 @@ def read_changes(sent: Mapping[str, object]) -> tuple[dict[str, Any], list[Remar
                 check_depth([value], MAX_DEPTH - levels + 1)
             values[path] = value
         except TooDeep:
-            misfits.append(Remark(path, say("settings.too-deep", MAX_DEPTH)))
-        except InvalidValue as misfit:
-            misfits.append(Remark(path, misfit.why))
-    return values, misfits
+            invalid.append(Remark(path, say("settings.too-deep", MAX_DEPTH)))
+        except InvalidValue as error:
+            invalid.append(Remark(path, error.why))
+    return values, invalid
 
 
 async def preview(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
-    """Return what publishing these changes would do. Nothing is written.
+    """Return the effect of publishing ``changes`` on top of the release ``base``, without writing.
 
-    ``base``: the release that they were made from. If another one is in force by now, its own
-    changes are told, too.
+    If another release has become active in the meantime, the response includes its changes too.
     """
     layer, base = parse_layer(fields.text("thing")), fields.number("base")
     model = context.models.get(layer.app)
     description = description_of(model)
     keys = await applications(context)
     before = await values_or_empty(context, layer, base)
-    new, remarks = read_changes(fields.mapping("changes"))
+    sent = fields.mapping("changes")
+    new, remarks = read_changes(sent)
     after = apply_changes(before, new)
-    all_values = await effective_values(context, keys, layer, after)
-    remarks += all_remarks(before, after, model, all_values)
-    differ = changes(before, after, description)
+    effective = await effective_values(context, keys, layer, after)
+    remarks += all_remarks(before, after, model, effective)
+    changed = changes(before, after, description)
     labels = {remark.path: description.of(remark.path).label for remark in remarks if description}
     return {
-        "changes": differ[:MAX_CHANGES],
-        "count": len(differ),
+        "changes": changed[:MAX_CHANGES],
+        "count": len(changed),
         "remarks": remarks,
         "labels": labels,
         "stops": sum(remark.stops for remark in remarks),
+        # Judge the text, because a value that does not parse may still contain a secret
+        "secrets": {path: is_secret(path, description, each) for path, each in sent.items()},
         "newer": await _newer(context, keys, fields, new),
     }
 
@@ -71,7 +74,7 @@ async def preview(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
 async def _newer(
     context: ViewContext, keys: SettingsKeys, fields: Fields, new: Mapping[str, Any]
 ) -> Mapping[str, Any] | None:
-    """Return the release that has come into force meanwhile, and what it has changed."""
+    """Return the release that became active after the draft was started, with its changes."""
     layer, base = parse_layer(fields.text("thing")), fields.number("base")
     number = keys.layers.get(layer, Active()).pointer.release
     if number == base:

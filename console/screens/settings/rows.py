@@ -1,4 +1,4 @@
-"""Settings as rows: what people read, compare and edit."""
+"""Settings as the rows that the page shows, compares and edits."""
 
 from __future__ import annotations
 
@@ -11,25 +11,28 @@ from ....client.recipes.configuration.values import differences
 from ...view_context import ViewContext
 from .described import NOTHING, Described, Description, description_of
 from .merging import applications, inherited, parse_layer, values_of, values_or_empty
+from .redaction import is_secret
 from .typed import ABSENT, Typed, leaves
 
-SHORT: Final = 200
-"""How many letters of a value a list of changes has."""
+MAX_CHANGE_LENGTH: Final = 200
+"""The number of characters of each value in a list of changes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A setting, and what it is in a release."""
+    """A setting and its value in a release."""
 
     path: str
     about: Described | None
-    """None: there is no model."""
+    """None if the application has no model."""
     value: Typed | None
-    """None: the release does not have it."""
+    """None if the release does not set it."""
     before: Typed | None
-    """What it is in the release to compare with, if there is one."""
+    """The value in the release that is being compared, if any."""
     inherited: Typed | None
-    """What holds as long as the release does not have it."""
+    """The value that applies if the release does not set it."""
+    secret: bool
+    """Whether the page masks the values until the user reveals them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,12 +44,13 @@ class Change:
     unit: str
     before: Typed | None
     after: Typed | None
+    secret: bool
 
 
 async def rows(context: ViewContext, thing: str) -> Mapping[str, Any]:
-    """Read the settings of the ``release``, and what they are in the one that is given as ``with``.
+    """Read the rows of the option ``release``, compared with the release in the option ``with``.
 
-    They are not in the view, as they may be long, and never change.
+    Rows are not part of the live view, because they may be large and a release never changes.
     """
     layer = parse_layer(thing)
     description = description_of(context.models.get(layer.app))
@@ -59,31 +63,32 @@ async def rows(context: ViewContext, thing: str) -> Mapping[str, Any]:
         before = await values_or_empty(context, layer, other) if other else {}
     except SettingsError as error:
         return {"rows": [], "trouble": str(error)}
-    below = (
+    fallback = (
         await inherited(context, await applications(context), layer)
         if context.moment.is_now
         else {}
     )
-    return {"rows": rows_of(values, before, below, description), "trouble": ""}
+    return {"rows": rows_of(values, before, fallback, description), "trouble": ""}
 
 
 def rows_of(
     values: Mapping[str, Any],
     before: Mapping[str, Any],
-    below: Mapping[str, Any],
+    fallback: Mapping[str, Any],
     description: Description | None,
 ) -> Sequence[Row]:
-    """Return a row for each setting: first those that the model names, in its order."""
-    own, old, inherits = leaves(values), leaves(before), leaves(below)
+    """Return a row for each setting, starting with the model's fields in their declared order."""
+    own, old, inherits = leaves(values), leaves(before), leaves(fallback)
     named = description.settings if description else {}
     paths = dict.fromkeys([*named, *sorted(own | old | inherits)])
     found = []
     for path in paths:
         if path in named and any(each.startswith(f"{path}.") for each in own):
-            continue  # the model allows any names within it, and they have rows of their own
+            continue  # a free-form mapping, whose entries have their own rows
         about = description.of(path) if description else None
-        texts = [_typed(each, path) for each in (own, old, inherits)]
-        found.append(Row(path, about, *texts))
+        value, compared, inherited_value = (_typed(each, path) for each in (own, old, inherits))
+        secret = is_secret(path, description, *(each.get(path) for each in (own, old, inherits)))
+        found.append(Row(path, about, value, compared, inherited_value, secret))
     return found
 
 
@@ -94,14 +99,15 @@ def _typed(settings: Mapping[str, Any], path: str) -> Typed | None:
 def changes(
     before: Mapping[str, Any], after: Mapping[str, Any], description: Description | None
 ) -> Sequence[Change]:
-    """Return what differs, in a few words each, in the order of the rows."""
-    order = {path: place for place, path in enumerate(description.settings if description else ())}
+    """Return the settings that differ, in row order and with long values truncated."""
+    order = {path: index for index, path in enumerate(description.settings if description else ())}
     found = []
     for each in differences(before, after, ABSENT):
         about = description.of(each.path) if description else NOTHING
-        texts = [
-            None if value is ABSENT else Typed.of(value).short(SHORT)
+        old, new = [
+            None if value is ABSENT else Typed.of(value).short(MAX_CHANGE_LENGTH)
             for value in (each.before, each.after)
         ]
-        found.append(Change(each.path, about.label, about.unit, *texts))
+        secret = is_secret(each.path, description, each.before, each.after)
+        found.append(Change(each.path, about.label, about.unit, old, new, secret))
     return sorted(found, key=lambda change: order.get(change.path, len(order)))

@@ -1,7 +1,7 @@
-"""Values as people see and type them, and back. No I/O.
+"""Conversion between setting values and the text of their form fields. No I/O.
 
-The page gets and sends texts, each with its kind: in JavaScript 1.0 would become 1, and long
-numbers others.
+The page receives and sends each value as text with a kind, because JavaScript would turn 1.0 into 1
+and round large integers.
 """
 
 from __future__ import annotations
@@ -17,19 +17,19 @@ from ....nesting import MAX_DEPTH, TooDeep, parse_json
 from ...sentences import Sentence, say
 
 Kind: TypeAlias = Literal["text", "number", "switch", "lines", "json", "none"]
-"""``lines``: a list of texts, one on each line; ``none``: JSON's null; ``json``: anything else."""
+"""``lines`` is a list of strings, one per line. ``none`` is null. ``json`` is any other value."""
 KINDS: Final = get_args(Kind)
 
 ABSENT: Final = object()
-"""Stands for a setting that is not there."""
+"""The sentinel for a missing setting."""
 
-_WHOLE: Final = re.compile(r"[-+]?\d{1,1000}")
-_FRACTION: Final = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?")
-_QUOTED: Final = json.JSONDecoder()
+_INTEGER: Final = re.compile(r"[-+]?\d{1,1000}")
+_FLOAT: Final = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?")
+_DECODER: Final = json.JSONDecoder()
 
 
 class InvalidValue(ValueError):
-    """A text that is no value of its kind."""
+    """Text that cannot be parsed as a value of its kind, or as a path."""
 
     def __init__(self, why: Sentence) -> None:
         super().__init__(why)
@@ -38,7 +38,7 @@ class InvalidValue(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Typed:
-    """A value as text."""
+    """A value as text, with the kind that says how to parse it."""
 
     kind: Kind
     text: str
@@ -57,12 +57,12 @@ class Typed:
             return cls("lines", "\n".join(value))
         return cls("json", json.dumps(value, ensure_ascii=False, indent=2))
 
-    def short(self, most: int) -> Typed:
-        """Return the beginning of a long one, to be read."""
-        return Typed(self.kind, f"{self.text[:most]}…") if len(self.text) > most else self
+    def short(self, length: int) -> Typed:
+        """Truncate the text for display."""
+        return Typed(self.kind, f"{self.text[:length]}…") if len(self.text) > length else self
 
     def value(self) -> Any:
-        """Return what it stands for. Raises Misfit."""
+        """Parse the text. Raises InvalidValue."""
         match self.kind:
             case "text":
                 return self.text
@@ -75,7 +75,7 @@ class Typed:
             case "lines":
                 return [line for line in self.text.split("\n") if line]
         try:
-            return parse_json(self.text, parse_constant=_no_constant)
+            return parse_json(self.text, parse_constant=_reject_constant)
         except TooDeep:
             raise InvalidValue(say("settings.too-deep", MAX_DEPTH)) from None
         except ValueError:
@@ -87,19 +87,19 @@ def _is_line(value: object) -> bool:
 
 
 def _number(text: str) -> int | float:
-    if _WHOLE.fullmatch(text):
+    if _INTEGER.fullmatch(text):
         return int(text)
-    if not _FRACTION.fullmatch(text) or abs(float(text)) == float("inf"):
+    if not _FLOAT.fullmatch(text) or abs(float(text)) == float("inf"):
         raise InvalidValue(say("settings.no-number"))
     return float(text)
 
 
-def _no_constant(name: str) -> None:
-    raise ValueError(f"JSON has no {name}")
+def _reject_constant(name: str) -> None:
+    raise ValueError(f"{name} is not valid JSON")
 
 
 def kind_of(value: object) -> str:
-    """Return what a program takes a value for; a list stays a list, whatever is in it."""
+    """Return a value's type as an application sees it. All lists have the same type."""
     kind = Typed.of(value).kind
     if kind in ("lines", "json"):
         return "section" if isinstance(value, Mapping) else "list"
@@ -107,7 +107,7 @@ def kind_of(value: object) -> str:
 
 
 def typed(fields: object) -> Typed | None:
-    """Return what the page has sent for a setting; None: it is to be removed. Raises Misfit."""
+    """Parse a ``[kind, text]`` pair, or None for a removed setting. Raises InvalidValue."""
     if fields is None:
         return None
     match fields:
@@ -117,12 +117,12 @@ def typed(fields: object) -> Typed | None:
 
 
 def leaves(values: Mapping[str, Any]) -> dict[str, Any]:
-    """Return all settings by their paths, e.g. ``db.pool_size``."""
+    """Flatten nested settings into a mapping by path, such as ``db.pool_size``."""
     return {each.path: each.after for each in differences({}, values, ABSENT)}
 
 
 def split_path(path: str) -> Sequence[str]:
-    """Return the names that lead to a setting. One with dots is in quotes, as in TOML."""
+    """Split a path into names. As in TOML, a name that contains dots is quoted."""
     return tuple(_names(path))
 
 
@@ -131,7 +131,7 @@ def _names(path: str) -> Iterator[str]:
     while True:
         if path.startswith('"', position):
             try:
-                name, position = _QUOTED.raw_decode(path, position)
+                name, position = _DECODER.raw_decode(path, position)
             except ValueError:
                 raise InvalidValue(say("settings.no-path", path)) from None
         else:
@@ -146,7 +146,7 @@ def _names(path: str) -> Iterator[str]:
 
 
 def apply_changes(values: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
-    """Return values with some changes by path; ABSENT removes a setting."""
+    """Return a copy of the values with changes applied by path. ABSENT removes a setting."""
     result = _copy(values)
     for path, value in changes.items():
         if value is ABSENT:
@@ -158,14 +158,14 @@ def apply_changes(values: Mapping[str, Any], changes: Mapping[str, Any]) -> dict
 
 
 def _copy(values: Mapping[str, Any]) -> dict[str, Any]:
-    """Return values whose sections can be changed."""
+    """Copy the nested sections, but not the values in them."""
     return {
         name: _copy(each) if isinstance(each, Mapping) else each for name, each in values.items()
     }
 
 
 def _remove(section: dict[str, Any], names: Sequence[str]) -> None:
-    """Remove a setting, and the sections that have nothing else."""
+    """Remove a setting, and any section that becomes empty as a result."""
     first, *rest = names
     if not rest:
         section.pop(first, None)

@@ -13,8 +13,8 @@ from etcd_pinwheel.console.screens.settings.instances import (
     groups,
     inherits_of,
     percent_for,
+    problems,
     title,
-    troubles,
 )
 from etcd_pinwheel.console.screens.settings.lanes import MAX_BANDS, bands
 from etcd_pinwheel.console.sentences import say
@@ -78,7 +78,7 @@ def test_without_a_release_the_title_says_what_instances_use():
 def test_instances_with_the_same_trouble_are_named_together():
     users = [user(f"{n}", 1, trouble="size: too many") for n in range(5)]
     users += [user("x", 1, source="copy", trouble="etcd is away"), user("y", source="defaults")]
-    assert troubles(users, SHOP) == [
+    assert problems(users) == [
         say("settings.kept", ["0", "1", "2"], 5, "size: too many"),
         say("settings.copy", ["x"], 1, "etcd is away"),
         say("settings.defaults", ["y"], 1, ""),
