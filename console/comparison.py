@@ -1,4 +1,4 @@
-"""What differs between two texts, line by line. No I/O."""
+"""Line-based diffs of two texts. No I/O."""
 
 from __future__ import annotations
 
@@ -11,45 +11,58 @@ from typing import Any, Final, TypeAlias
 from .values import json_in
 
 MAX_LINES: Final = 2_000
-"""More lines, besides those that both begin and end with, are not compared one by one."""
+"""The most lines to align, not counting a common start and end. Beyond it, all count as changed."""
 CONTEXT_LINES: Final = 3
 GAP: Final = "⋯"
 
 Line: TypeAlias = tuple[str, str]
-"""A sign and a line: ``-`` only before, ``+`` only after, a space in both."""
+"""A sign and a line. The sign is ``-`` if removed, ``+`` if added, and a space if unchanged."""
 
 
 def compare(before: str, after: str) -> list[Line]:
-    """Return the lines of both texts, each with its sign: only before, only after, or in both.
+    """Return the lines of both texts, each marked as removed, added or unchanged.
 
-    JSON objects are compared by name. So each old line stands above its new one, and neither their
-    order nor a comma makes a difference, unless nothing else does.
+    JSON objects are compared by property, which puts each old value above its new one and ignores
+    order and commas. They are compared by line if only their formatting differs, or if their
+    trailing whitespace does. An added or removed final newline is an empty last line.
     """
     old, new = json_in(before), json_in(after)
-    if isinstance(old, dict) and isinstance(new, dict) and _written(old) != _written(new):
+    if (
+        isinstance(old, dict)
+        and isinstance(new, dict)
+        and _serialize(old) != _serialize(new)
+        and _trailing_whitespace(before) == _trailing_whitespace(after)
+    ):
         return [(" ", "{"), *_by_name(old, new, "  "), (" ", "}")]
     return list(_by_line(_lines(before), _lines(after)))
 
 
 def around_changes(lines: Sequence[Line]) -> list[Line]:
-    """Leave out long runs of lines that are in both texts; a line with dots stands for each."""
+    """Replace each long run of unchanged lines with a single ``GAP`` line."""
     near: set[int] = set()
     for position, (sign, _) in enumerate(lines):
         if sign != " ":
             near.update(range(position - CONTEXT_LINES, position + CONTEXT_LINES + 1))
-    found: list[Line] = []
+    kept: list[Line] = []
     for position, line in enumerate(lines):
         if position in near:
-            found.append(line)
-        elif not found or found[-1] != (" ", GAP):
-            found.append((" ", GAP))
-    return found
+            kept.append(line)
+        elif not kept or kept[-1] != (" ", GAP):
+            kept.append((" ", GAP))
+    return kept
+
+
+def _trailing_whitespace(text: str) -> tuple[list[str], bool, str]:
+    """Return the blanks that end lines, whether any line ends in CRLF, and the text's blank end."""
+    lines = text.replace("\r\n", "\n").split("\n")
+    blanks = [blank for line in lines if (blank := line[len(line.rstrip()) :])]
+    return blanks, "\r\n" in text, text[len(text.rstrip()) :]
 
 
 def _by_name(before: Mapping[str, Any], after: Mapping[str, Any], indent: str) -> Iterator[Line]:
     for name in dict.fromkeys([*before, *after]):
         label = f"{indent}{json.dumps(name, ensure_ascii=False)}: "
-        old, new = ([_written(each[name])] if name in each else [] for each in (before, after))
+        old, new = ([_serialize(each[name])] if name in each else [] for each in (before, after))
         if old == new:
             yield " ", label + old[0]
         elif isinstance(before.get(name), dict) and isinstance(after.get(name), dict):
@@ -61,20 +74,20 @@ def _by_name(before: Mapping[str, Any], after: Mapping[str, Any], indent: str) -
             yield from (("+", label + value) for value in new)
 
 
-def _written(value: object) -> str:
+def _serialize(value: object) -> str:
     return json.dumps(value, ensure_ascii=False, sort_keys=True)
 
 
 def _by_line(before: Sequence[str], after: Sequence[str]) -> Iterator[Line]:
-    begin = _common(before, after)
-    end = _common(before[begin:][::-1], after[begin:][::-1])
-    old, new = before[begin : len(before) - end], after[begin : len(after) - end]
-    yield from _signed(" ", before[:begin])
+    start = _common_length(before, after)
+    end = _common_length(before[start:][::-1], after[start:][::-1])
+    old, new = before[start : len(before) - end], after[start : len(after) - end]
+    yield from _signed(" ", before[:start])
     if len(old) > MAX_LINES or len(new) > MAX_LINES:
         yield from _signed("-", old)
         yield from _signed("+", new)
     else:
-        # Without "autojunk" 2,000 lines like "}" would take minutes
+        # Without autojunk, 2,000 identical lines such as "}" would take minutes.
         for kind, a, b, c, d in SequenceMatcher(None, old, new, autojunk=True).get_opcodes():
             if kind == "equal":
                 yield from _signed(" ", old[a:b])
@@ -92,5 +105,5 @@ def _signed(sign: str, lines: Iterable[str]) -> Iterator[Line]:
     return ((sign, line) for line in lines)
 
 
-def _common(one: Sequence[str], other: Sequence[str]) -> int:
+def _common_length(one: Sequence[str], other: Sequence[str]) -> int:
     return sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(one, other, strict=False)))

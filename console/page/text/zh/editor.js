@@ -27,4 +27,8 @@ export default {
   'editor.problem': ({ cause, message }) => `：${CAUSES[cause] ?? message}`,
   'editor.no-highlighting': '文本或其中某一行过长，已关闭语法高亮。',
   'editor.not-loaded': '代码编辑器加载失败，已改用纯文本框。刷新页面可重试。',
+  'diff.spaces': (count) => `末尾有 ${count} 个空格`,
+  'diff.tabs': (count) => `末尾有 ${count} 个制表符`,
+  'diff.returns': (count) => `${count} 个回车符`,
+  'diff.newline': '换行符',
 };
