@@ -1,4 +1,4 @@
-"""Certificates for tests, signed by an authority of the test's own."""
+"""Certificates for tests, signed by a temporary CA."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ def sign(
     dns: str | None = None,
     key: PrivateKey | None = None,
 ) -> Signed:
-    """Make a certificate for an address, or for a name of DNS; an authority when ``by`` is None.
+    """Create a certificate for an IP address or DNS name, or a CA if ``by`` is None.
 
-    It says what RFC 5280 wants it to say: since Python 3.13, ``ssl`` refuses others.
+    It has the extensions that RFC 5280 requires, because ``ssl`` enforces them since Python 3.13.
     """
     goes_by: x509.GeneralName = x509.IPAddress(ipaddress.ip_address(address))
     if dns is not None:

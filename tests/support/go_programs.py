@@ -1,4 +1,4 @@
-"""Go programs of the tests, built with the packages of etcd that Debian has."""
+"""Go programs for tests, built with Debian's etcd packages."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PACKAGES = Path("/usr/share/gocode")
 
 
 def needs_go(package: str, debian: str) -> pytest.MarkDecorator:
-    """Skip a test where Go or a package is missing; ``debian`` is the one that has it."""
+    """Skip a test if Go or a package is missing. ``debian`` names the Debian package to install."""
     missing = shutil.which("go") is None or not (PACKAGES / "src" / package).exists()
     return pytest.mark.skipif(missing, reason=f"needs golang-go and {debian}")
 
@@ -23,7 +23,7 @@ needs_etcd_for_go = needs_go("go.etcd.io/etcd/clientv3", "golang-etcd-server-dev
 
 
 def built(name: str, folder: Path, sources: Path = SOURCES) -> Path:
-    """Build the program of one source file; the first one takes half a minute."""
+    """Build a program from one source file. The first build takes half a minute."""
     environ = {
         **os.environ,
         "GOPATH": str(PACKAGES),

@@ -1,4 +1,4 @@
-"""A Java program of the examples that calls etcd over gRPC, built with what Debian has."""
+"""The Java gRPC example, built with Debian's packages."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ PROTOS = ("authpb", "etcdserverpb", "membershippb", "mvccpb")
 ANNOTATION = (
     "package javax.annotation; public @interface Generated { String value(); String comments(); }"
 )
-"""What the plugin's classes name, and the JDK has no longer."""
+"""Source that the generated classes refer to, but that the JDK no longer includes."""
 
 
 def built_over_grpc(source: Path, folder: Path) -> list[str]:
-    """Build a program with the classes for etcd's services, and return what starts it."""
+    """Build a program with the classes for etcd's services, and return its command."""
     plugin = shutil.which("grpc_java_plugin")
     if plugin is None or not all(jar.exists() for jar in NEEDED):
         libraries = "libgrpc-java, libperfmark-java, libprotobuf-java"
@@ -53,7 +53,7 @@ def built_over_grpc(source: Path, folder: Path) -> list[str]:
     protos = [ROOT / "src" / "etcd_pinwheel" / "protos" / f"{name}.proto" for name in PROTOS]
     options = (
         f"--plugin=protoc-gen-grpc-java={plugin}",
-        f"--java_out=lite:{made}",  # which compiles in a third of the time
+        f"--java_out=lite:{made}",  # cuts the compile time to a third
         f"--grpc-java_out=lite:{made}",
     )
     subprocess.run(["protoc", f"-I{ROOT / 'src'}", *options, *protos], check=True, timeout=30)

@@ -1,4 +1,4 @@
-"""What tests do with clusters that have members of both kinds."""
+"""Flags and checks for clusters of both etcd and bundled members."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .waiting import wait_until
 SECONDS = 60
 ROOT = {"username": "root", "password": "secret"}
 QUICK = ("--strict-reconfig-check=false", "--election-timeout=1000")
-"""Members can be changed at once, not only after five seconds."""
+"""Flags that allow membership changes immediately, instead of after five seconds."""
 STEADY = ("--strict-reconfig-check=false", "--election-timeout=3000")
 """Like ``QUICK``, but a briefly descheduled member causes no election. The minimum TTL is 5 s."""
 
@@ -24,7 +24,7 @@ def client_of(member: AnyMember, **settings) -> Client:
 
 
 def enable_auth(member: AnyMember) -> None:
-    """Add the user ``ROOT``, and ask for users from now on."""
+    """Add the user ``ROOT``, and enable authentication."""
     with client_of(member) as client:
         client.auth.add_user("root", ROOT["password"])
         client.auth.grant_role("root", "root")
@@ -43,7 +43,7 @@ def let_lead(cluster: LocalCluster, member: AnyMember, **login: str) -> None:
 
 
 def assert_alike(cluster: LocalCluster, **login: str) -> None:
-    """Wait until all members are at one revision and compaction; their hashes must be equal."""
+    """Wait until all members have the same revision and compaction, and compare their hashes."""
     found = []
     with Client(cluster.endpoints, timeout=20, **login) as client:
 

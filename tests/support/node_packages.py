@@ -1,4 +1,4 @@
-"""What the tests run with Node, from npm."""
+"""Installation of the npm packages that tests run with Node."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ SECONDS = 100.0
 
 
 def with_etcd3(folder: Path) -> Path:
-    """Install etcd3 in a folder, and return what ``NODE_PATH`` has to name."""
+    """Install etcd3 in a directory, and return the value for ``NODE_PATH``."""
     return with_packages(folder, "etcd3@1.1.2")
 
 
 def with_packages(folder: Path, *packages: str) -> Path:
-    """Install packages in a folder, and return where they are; skip the test if that fails."""
+    """Install packages in a directory and return their location, or skip the test on failure."""
     if shutil.which("npm") is None:
         pytest.skip("needs node and npm")
     options = ("--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline")

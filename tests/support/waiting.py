@@ -1,4 +1,4 @@
-"""How tests wait for what happens in the background, and see what is left."""
+"""Polling for background work, and checks for leftover connections."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 
 
 def wait_until(true: Callable[[], bool], seconds: float = 10.0) -> bool:
-    """Wait for what happens in the background and is told nowhere."""
+    """Poll for a condition that no event reports."""
     latest = time.monotonic() + seconds
     while not true():
         if time.monotonic() > latest:
@@ -22,7 +22,7 @@ def wait_until(true: Callable[[], bool], seconds: float = 10.0) -> bool:
 
 
 def sockets() -> set[Any]:
-    """This process's network connections; those of other tests' clients may come and go."""
+    """Return this process's network connections, which can include those of other tests."""
     return {(c.fd, c.laddr, c.raddr) for c in psutil.Process().net_connections("all")}
 
 

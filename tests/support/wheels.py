@@ -1,4 +1,4 @@
-"""Builds the wheel that users install, and says what it must contain."""
+"""Build the distributions, and list the files that an installation must contain."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A driver that keeps the contract, and checks at every step that the policy keeps it, too."""
+"""A balancer driver for tests, which checks the policy's contract at every step."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 
 HEALTHY = Health(serving=True)
 SOON = 0.001
-"""How late timers fire, in seconds."""
+"""The delay with which timers fire, in seconds."""
 
 
 class Driver:
@@ -41,7 +41,7 @@ class Driver:
         self.wanted: set[str] = set()
         self.connected: set[str] = set()
         self.open_picks: list[str] = []
-        """Picks without a ``done`` so far."""
+        """The picks that have not had a ``done`` yet."""
         self.probes: list[str] = []
         self.wake_at: float | None = None
         self.last_pin: str | None = None
@@ -60,7 +60,7 @@ class Driver:
         self.send(Connected(endpoint))
 
     def connect_all(self) -> None:
-        """Connect every endpoint that the policy wants connected, until it wants no other."""
+        """Connect the endpoints that the policy requests, until it requests no more."""
         while waiting := sorted(self.wanted - self.connected):
             self.connect(waiting[0])
 
@@ -76,7 +76,7 @@ class Driver:
         self.send(Probed(self.probes.pop(0), health))
 
     def pass_time(self, seconds: float) -> None:
-        """Let time pass. A timer that is due fires, and must not be set to the present again."""
+        """Advance the clock and fire a due timer, which must then be rescheduled for later."""
         self.now += seconds
         for _ in range(2):
             if self.wake_at is None or self.wake_at > self.now:
@@ -109,7 +109,7 @@ class Driver:
     def picked(
         self, need: Consistency = Consistency.ANY_MEMBER, tried: Sequence[str] = ()
     ) -> str | None:
-        """Pick, and call ``done`` at once."""
+        """Pick, and call ``done`` immediately."""
         picked = self.pick(need, tried)
         if picked is not None:
             self.done(picked)
@@ -162,11 +162,11 @@ def settled(policy: str, *endpoints: str, seed: int = 0) -> Driver:
     return driver
 
 
-# What holds for the model of each generation at any time
+# Invariants of the clientv3 models
 
 
 def keeps_all_and_picks_any(driver: Driver) -> None:
-    """The rule: a call finds an endpoint as long as any is connected."""
+    """Check that a call finds an endpoint as long as any is connected."""
     assert driver.wanted == set(driver.endpoints)
     for need in Consistency:
         for tried in ((), driver.endpoints, driver.endpoints * 2):
@@ -174,7 +174,7 @@ def keeps_all_and_picks_any(driver: Driver) -> None:
 
 
 def keeps_all_and_picks_one(driver: Driver) -> None:
-    """An exception to fairness: all calls go to the pin as long as it is connected."""
+    """Check that all calls go to the pinned endpoint as long as it is connected."""
     keeps_all_and_picks_any(driver)
     pin = driver.picked()
     assert pin == driver.pinned()
@@ -185,7 +185,7 @@ def keeps_all_and_picks_one(driver: Driver) -> None:
 
 
 def keeps_one_and_picks_it(driver: Driver) -> None:
-    """An exception to fairness and to the rule that any connected endpoint is picked."""
+    """Check that one endpoint is pinned and picked, unless all connected ones are ejected."""
     pin = driver.picked()
     assert pin == driver.pinned()
     if pin is not None:

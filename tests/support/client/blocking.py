@@ -20,7 +20,7 @@ if sys.platform != "win32":
 
 
 class LoopThread:
-    """An event loop that runs in a thread of its own, for driving an AsyncClient from a test."""
+    """An event loop on a dedicated thread, for driving an AsyncClient from a test."""
 
     def __init__(self, new_loop: NewLoop = asyncio.new_event_loop) -> None:
         self.loop = new_loop()
@@ -28,7 +28,7 @@ class LoopThread:
         self._thread.start()
 
     def do(self, work: Callable[[], Any]) -> Any:
-        """Call ``work`` on the loop and await what it returns, if that can be awaited."""
+        """Call ``work`` on the loop, and await its result if that is awaitable."""
 
         async def done() -> Any:
             result = work()
@@ -37,7 +37,7 @@ class LoopThread:
         return asyncio.run_coroutine_threadsafe(done(), self.loop).result()
 
     def tasks(self) -> set[asyncio.Task[Any]]:
-        """What is left on the loop."""
+        """Return the loop's unfinished tasks."""
 
         async def others() -> set[asyncio.Task[Any]]:
             return asyncio.all_tasks() - {asyncio.current_task()}  # type: ignore[arg-type]
@@ -52,7 +52,7 @@ class LoopThread:
 
 @cache
 def _has_coroutines(kind: type) -> bool:
-    """Whether objects of a type are of the client and have coroutine methods."""
+    """Return whether a type belongs to the client and has coroutine methods."""
     return "etcd_pinwheel" in str(kind.__module__) and any(
         inspect.iscoroutinefunction(member) or name in ("commit", "status", "list", "grant")
         for name, member in inspect.getmembers(kind, callable)
@@ -61,7 +61,7 @@ def _has_coroutines(kind: type) -> bool:
 
 
 class Blocked:
-    """An object with coroutine methods, used as if they were blocking."""
+    """A blocking wrapper for an object with coroutine methods."""
 
     def __init__(self, inner: Any, thread: LoopThread) -> None:
         self._inner = inner

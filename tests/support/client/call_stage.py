@@ -34,7 +34,7 @@ CUT_SHORT = AttemptFailed(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
 
 
 class NoWorld:
-    """Opens nothing; says so."""
+    """A runtime that records opens and closes without connecting."""
 
     def __init__(self) -> None:
         self.opened: list[str] = []
@@ -55,7 +55,7 @@ class NoWorld:
 
 
 class Stage:
-    """A client's inside, with the test for a runtime."""
+    """A client's core, with the test as its runtime."""
 
     def __init__(self, *urls: str, ready: Sequence[str] | None = None) -> None:
         self.now = 1000.0
@@ -78,7 +78,7 @@ class Stage:
         self.channel.subchannel_changed(self.channel.subchannel(url), state, reason)
 
     def play(self, flow: Flow[Any], outcomes: Callable[[int, Send], Any]) -> Any:
-        """Run a flow; each Send gets what ``outcomes`` answers, or raises it."""
+        """Run a flow. ``outcomes`` returns the response of each Send, or its exception."""
         try:
             step: Step = next(flow)
             while True:

@@ -22,11 +22,11 @@ from .virtual_loop import fresh_loop
 JOB = b"job/"
 QUEUE = LockQueue(JOB)
 LONGEST_PAUSE_SECONDS = 1.0
-"""Longer timers are limits of the program's, and do not pass by themselves."""
+"""Longer timers are the application's timeouts, which fire only if the test advances the clock."""
 
 
 class Candidate:
-    """A claim of a client of its own, whose steps the test lets happen."""
+    """One client's claim, which the test advances step by step."""
 
     def __init__(
         self,
@@ -38,7 +38,7 @@ class Candidate:
         queue: LockQueue = QUEUE,
         beside: Candidate | None = None,
     ) -> None:
-        """``beside``: the claim of the same client whose lease it is on, too."""
+        """Create a candidate. With ``beside``, it shares that candidate's client and lease."""
         self.store = store
         self.loop = store.loop = store.loop or fresh_loop()
         self.core = beside.core if beside else StoreStreams(store, self.loop)
@@ -46,12 +46,12 @@ class Candidate:
         self.queue = queue
         self.key_name = queue.key_of(lease_id)
         self.unanswered: EtcdError = ConnectionLost("...", code=Code.UNAVAILABLE)
-        """The error of a request that was carried out and not answered."""
+        """The error for a request that was applied but whose response was lost."""
         self.waits = False
-        """Whether what is done in the background waits until the test calls ``work``."""
+        """Whether background work waits until the test calls ``work``."""
         self._work: asyncio.Task[Any] | None = None
         self.given = beside.given if beside else None
-        """The lease that lives on."""
+        """The caller's lease, which outlives the claim."""
         if not own_lease and self.given is None:
             grant = flows.lease(self.core.caller, TTL, id=lease_id)
             self.given = AsyncLease(self.core, grant)
@@ -61,7 +61,7 @@ class Candidate:
         timeout = None if wait == math.inf else wait
         self.claim = AsyncLeadership(self.core, queue, b"v", ttl, self.given, timeout)
 
-    # What the test does with it
+    # Actions
 
     def start(self) -> None:
         if not self.claim._begun and not self.busy:
@@ -72,13 +72,13 @@ class Candidate:
             self._begin(self.claim.__aexit__(None, None, None))
 
     def run(self, work: Coroutine[Any, Any, Any]) -> None:
-        """Begin some work of its own, which ``advance`` continues."""
+        """Start a coroutine for this candidate, which ``advance`` continues."""
         self._begin(work)
 
     def advance(self, *, answered: bool = True) -> bool:
-        """Answer its request, or let its wait go on; return False if there is nothing to do.
+        """Respond to the pending request or continue a wait. Return False if there is neither.
 
-        ``answered`` False: the connection breaks after the request was carried out.
+        With ``answered=False``, the connection breaks after the request is applied.
         """
         if not self.busy:
             return False
@@ -92,31 +92,31 @@ class Candidate:
         return True
 
     def fail(self, error: EtcdError) -> None:
-        """Let its request fail before it was carried out."""
+        """Fail the pending request without applying it."""
         if request := self.request:
             self.core.fail(request, error)
             self._go_on()
 
     def cancel(self) -> None:
-        """Interrupt it where it waits."""
+        """Cancel the candidate's task."""
         if self._work is not None and self.busy:
             self._work.cancel()
             self._go_on()
 
     def deliver(self) -> None:
-        """Deliver the deletion of its key, if the store has one."""
+        """Deliver the delete event for the candidate's key, if the store has one."""
         for watch in self.own_watches:
             self.core.watches.deliver(watch)
         self._go_on()
 
     def compact(self) -> None:
-        """End the watch of its key because of a compaction."""
+        """Cancel the watch on the candidate's key because of a compaction."""
         for watch in self.own_watches:
             self.core.watches.end(watch, compacted=self.store.revision)
         self._go_on()
 
     def expire(self) -> None:
-        """Let the server say that its lease is gone."""
+        """Report the candidate's lease as expired."""
         self.store.revoke(self.lease_id)
         machine, pump = self.core.for_leases()
         answer = LeaseKeepAliveResponse(ID=self.lease_id, TTL=0)
@@ -124,9 +124,9 @@ class Candidate:
         self._go_on()
 
     def work(self, *failures: EtcdError) -> int:
-        """Do what is waiting in the background; return how many requests that took.
+        """Run the pending background work, and return the number of requests that it sent.
 
-        The first ones fail with these errors.
+        The first requests fail with ``failures``.
         """
         count, left = 0, list(failures)
         while self.core.runtime.is_at_work:
@@ -140,7 +140,7 @@ class Candidate:
                 break
         return count
 
-    # What the test sees
+    # Observed state
 
     @property
     def busy(self) -> bool:
@@ -148,7 +148,7 @@ class Candidate:
 
     @property
     def ended_by(self) -> BaseException | None:
-        """Why it has ended, if it was not released."""
+        """The error that ended the claim, if it was not released."""
         if self._work is None or not self._work.done():
             return None
         return asyncio.CancelledError() if self._work.cancelled() else self._work.exception()
@@ -159,7 +159,7 @@ class Candidate:
 
     @property
     def is_leading(self) -> bool:
-        """Whether it believes that it leads, and its condition is true in the store."""
+        """Whether the candidate considers itself the leader, and its condition holds."""
         if not self.claim._holds or self.claim._key.is_gone:
             return False
         kv = self.store.keys.get(self.claim.key)
@@ -167,12 +167,12 @@ class Candidate:
 
     @property
     def is_leaving(self) -> bool:
-        """Whether it has begun to leave the queue."""
+        """Whether the candidate has started to leave the queue."""
         return bool(self.claim._lost)
 
     @property
     def request(self) -> Request | None:
-        """Its own request that waits for an answer."""
+        """The candidate's pending request."""
         requests = self.core.runtime.requests
         return next((each for each in requests if self._is_own(each.task)), None)
 
@@ -186,7 +186,7 @@ class Candidate:
         return [each._task for each in self.core._running]
 
     def sweep(self, seconds: float) -> None:
-        """Let the client's sweeper work for some time."""
+        """Run the client's sweeper for ``seconds``."""
         end = self.loop.now + seconds
         while True:
             self.work()
@@ -199,19 +199,19 @@ class Candidate:
 
     @property
     def background(self) -> list[Request]:
-        """The requests that its client makes in the background."""
+        """The client's pending background requests."""
         runtime = self.core.runtime
         return [each for each in runtime.requests if each.task in runtime.background]
 
     @property
     def own_watches(self) -> list[Any]:
-        """What tells it that its key was deleted."""
+        """The watches on the candidate's key."""
         watches = self.core.watches.watches.values()
         return [each for each in watches if each.start == self.key_name]
 
     @property
     def watches_ahead(self) -> list[Any]:
-        """What tells it that those ahead of it are gone."""
+        """The watches on the keys ahead of the candidate."""
         watches = self.core.watches.watches.values()
         return [each for each in watches if each.start != self.key_name]
 
@@ -233,14 +233,14 @@ class Candidate:
 
 
 def on_one_lease(store: Store, count: int, *, wait: float = math.inf) -> list[Candidate]:
-    """Make candidates of one client, on one lease that is kept alive for all of them."""
+    """Return candidates that share one client and one lease."""
     one = Candidate(store, 1, own_lease=False, wait=wait)
     others = (Candidate(store, 1, own_lease=False, wait=wait, beside=one) for _ in range(count - 1))
     return [one, *others]
 
 
 def settle(candidates: list[Candidate]) -> None:
-    """Advance all candidates until each waits or is done."""
+    """Advance all candidates until each is waiting or done."""
     active = True
     while active:
         steps = [candidate.advance() for candidate in candidates]

@@ -1,4 +1,4 @@
-"""A fake store that answers requests at once, by etcd's rules. No network."""
+"""An in-memory fake store that responds immediately, following etcd's rules."""
 
 from __future__ import annotations
 
@@ -58,13 +58,13 @@ class Store:
     gone: set[int] = field(default_factory=set)
     """Leases that were revoked, or have expired."""
     loop: Any = None
-    """What its clients run on."""
+    """The event loop of the store's clients."""
 
     def __post_init__(self) -> None:
         forget_store_revision()  # as a new Client does, because the revisions start again
 
     def answer(self, request: Message) -> Message:
-        """Carry out a request."""
+        """Apply a request, and return the response."""
         if isinstance(request, RangeRequest):
             return self.range(request)
         if isinstance(request, LeaseGrantRequest):
@@ -168,7 +168,7 @@ class Store:
 
 
 class StoreCall:
-    """A client's Call whose flows yield their requests, for the test to answer."""
+    """A client's Call whose flows yield their requests to the test."""
 
     receive_limited = False
     timeout_seconds = 5.0

@@ -1,4 +1,4 @@
-"""A way to a member that forgets connections, as NAT does, or leads there from another address."""
+"""A TCP proxy that can forget connections like a NAT gateway, or give a member another address."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from tests.support.tcp_server import TcpServer
 
 
 class Forwarder(TcpServer):
-    """Forwards connections to ``target``, a host:port; a context manager.
+    """A context manager that forwards connections to ``target``, a host:port.
 
-    ``listener``: where they come from, instead of a host and port.
+    With ``listener``, it accepts connections on that socket instead of a host and port.
     """
 
     def __init__(

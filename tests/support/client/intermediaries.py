@@ -31,7 +31,7 @@ def _accepts(port: int) -> bool:
 
 
 class Tunnel(TcpServer):
-    """An HTTP proxy that connects to where it is asked to, and records that."""
+    """An HTTP CONNECT proxy that records the requested targets."""
 
     def __init__(self, answer: bytes = b"HTTP/1.1 200 OK\r\n\r\n") -> None:
         self.asked: list[bytes] = []

@@ -1,6 +1,6 @@
-"""A program for a mount namespace of its own, in which /etc/hosts is the test's.
+"""A program that runs in a private mount namespace, where the test controls /etc/hosts.
 
-Its arguments: the face, and the addresses of two members. What it prints is what the test expects.
+The arguments are the client API and the addresses of two members. The test checks the output.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def member_of(client, endpoint):
 
 
 def move(connect: Any, first: str, second: str) -> None:
-    """Replace the member behind a name by another one, at another address."""
+    """Point a host name at another member with another address."""
     point_to("127.0.0.1")
     with Forwarder(first, "127.0.0.1") as way:
         port = int(way.endpoint.rpartition(":")[2])
@@ -37,14 +37,14 @@ def move(connect: Any, first: str, second: str) -> None:
         before = member_of(client, f"{NAME}:{port}")
     point_to("127.0.0.2")
     with Forwarder(second, "127.0.0.2", port):
-        client.get("k")  # a read, which is repeated if the old connection takes it along
+        client.get("k")  # a read, which is retried if the old connection loses it
         after = member_of(client, f"{NAME}:{port}")
         client.put("k", "v")
     print("moved", before != after)
 
 
 def share(connect: Any, first: str, second: str) -> None:
-    """Have a name lead to two members, as that of a headless service does."""
+    """Resolve one name to two members, like a headless service."""
     point_to("127.0.0.1", "127.0.0.2")
     with Forwarder(first, "127.0.0.1") as one:
         port = int(one.endpoint.rpartition(":")[2])
@@ -56,7 +56,7 @@ def share(connect: Any, first: str, second: str) -> None:
             print("members", len(asked), "connections each", max(one.accepted, other.accepted))
             in_use = one if member_of(connect(first), first) in asked else other
             in_use.close()
-            client.get("k")  # a read, which is repeated if the closed connection takes it along
+            client.get("k")  # a read, which is retried if the closed connection loses it
             print("and then the other", member_of(client, f"{NAME}:{port}") not in asked)
 
 

@@ -1,4 +1,4 @@
-"""Observations of a healthy cluster, for tests to change what they are about."""
+"""Observations of a healthy cluster, which tests modify."""
 
 from dataclasses import replace
 
@@ -11,7 +11,7 @@ MIB = 1 << 20
 
 
 def endpoint(number, **facts):
-    """Return a member's endpoint; its status has the facts that it knows."""
+    """Return a member's endpoint, with these facts in its status."""
     own = {name: facts.pop(name) for name in list(facts) if name in EndpointFacts.__slots__}
     header = Header(facts.pop("cluster", 1), number, 50, 2)
     status = Status(

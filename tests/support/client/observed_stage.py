@@ -20,7 +20,7 @@ from tests.support.client.call_stage import Stage
 
 
 class Records(Observer):
-    """Keeps the calls that it is told of, each with its code."""
+    """An observer that records each call with its status code."""
 
     def __init__(self) -> None:
         self.calls: list[tuple[CallRecord, Code]] = []
@@ -30,7 +30,7 @@ class Records(Observer):
 
 
 class ObservedStage(Stage):
-    """A client's inside with an observer; each request takes a second."""
+    """A client's core with an observer. Each request takes one second."""
 
     def __init__(
         self, *urls: str, credentials: Credentials | None = None, tracing: Any = None, **ready: Any

@@ -1,4 +1,4 @@
-"""Runs a program whose member restarts in the middle."""
+"""Run a program and restart its member midway."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from etcd_pinwheel.server_stub.local import LocalMember
 
 
 def played(program: str, member: LocalMember | None, *arguments: str) -> str:
-    """Run a program, and return what it prints, errors included.
+    """Run a program, and return its stdout and stderr.
 
-    When it prints ``restart``, the member is restarted; then the program is sent a line.
+    When the program prints ``restart``, restart the member and then send the program a line.
     """
     command = [sys.executable, "-W", "ignore", "-c", program, *arguments]
     with subprocess.Popen(

@@ -1,4 +1,4 @@
-"""A client whose runtime and clock are played by the test, without sockets."""
+"""A client whose runtime and clock the test controls, without sockets."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def answer_checks(flow: Flow[Any], then: Callable[[Any], None]) -> bool:
 
 
 class IdleWorld:
-    """Opens nothing, and never answers a probe."""
+    """A runtime that opens no connections and never responds to a probe."""
 
     def __init__(self) -> None:
         self.open_links: list[Subchannel] = []
@@ -93,7 +93,7 @@ class Scene:
         self.bring_up()
 
     def bring_up(self) -> None:
-        """Connect whatever is wished to be."""
+        """Connect every endpoint that the balancer has requested."""
         for subchannel in list(self.runtime.open_links):
             self.channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
 

@@ -1,4 +1,4 @@
-"""A balancer and a runtime that do as the test says, and write down what they are told."""
+"""A scripted balancer and runtime that record their calls."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Scripted:
 
 
 class Runtime:
-    """Writes down what is wished; flows are run with Status answered at once."""
+    """A runtime that records requested actions, and responds to Status immediately."""
 
     transport_name = "scripted"
 

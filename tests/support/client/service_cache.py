@@ -25,5 +25,5 @@ def copied(path: Path) -> list[str]:
 
 
 def shown(instances: Any) -> str:
-    """The ids; stale ones in brackets."""
+    """Return the instance IDs, with stale ones in brackets."""
     return " ".join(f"({name})" if each.stale else name for name, each in sorted(instances.items()))

@@ -1,4 +1,4 @@
-"""A client's streams over a fake store: the test decides when a request or an event arrives."""
+"""A client's streams on a fake store, where the test controls when messages arrive."""
 
 from __future__ import annotations
 
@@ -31,17 +31,17 @@ TTL = 1000
 
 @dataclass(eq=False)
 class Request:
-    """A request that waits for the test to answer it."""
+    """A request that waits for the test to respond."""
 
     message: Message
     answer: asyncio.Future[Message]
     task: Any
-    """What has sent it."""
+    """The task that sent the request."""
 
 
 @dataclass(eq=False)
 class ServedWatch:
-    """A watch, as the server knows it."""
+    """The server's state of a watch."""
 
     id: int
     start: bytes
@@ -50,7 +50,7 @@ class ServedWatch:
     deletions_only: bool
 
     def next_events(self, store: Store) -> list[tuple[int, Event]]:
-        """Return the events of the next revision that it wants."""
+        """Return the events of the watch's next revision."""
         news = [(at, event) for at, event in store.history if self._wants(at, event)]
         return [(at, event) for at, event in news if at == news[0][0]]
 
@@ -60,7 +60,7 @@ class ServedWatch:
 
 
 class StorePump(AsyncPump[Any, Any]):
-    """Answers a machine as the server does; it sends events when the test delivers them."""
+    """A pump that responds like a server, and sends events when the test delivers them."""
 
     def __init__(self, runtime: Any, call: Any, rpc: Any, machine: Any, store: Store) -> None:
         super().__init__(runtime, call, rpc, machine, ())
@@ -68,7 +68,7 @@ class StorePump(AsyncPump[Any, Any]):
         self._loop = runtime.loop
         self.watches: dict[int, ServedWatch] = {}
         self.created: list[bytes] = []
-        """The key of each watch so far."""
+        """The key of each watch that was created."""
 
     def report(self, event: Callable[[float], Any]) -> None:
         self._loop.call_soon(self.update, event)
@@ -80,7 +80,7 @@ class StorePump(AsyncPump[Any, Any]):
         self.watches.clear()
 
     def _wake_at(self, moment: float | None) -> None:
-        """Leases do not end by time here."""
+        """Ignore timers, because leases never expire by themselves here."""
 
     def _send(self, message: Any) -> None:
         if isinstance(message, LeaseKeepAliveRequest):
@@ -104,12 +104,12 @@ class StorePump(AsyncPump[Any, Any]):
         self.respond(WatchResponse(watch_id=watch.id, created=True))
 
     def end(self, watch: ServedWatch, compacted: int = 0) -> None:
-        """End a watch, because of a compaction if there was one."""
+        """Cancel a watch, reporting the compaction at ``compacted`` if that is set."""
         del self.watches[watch.id]
         self.respond(WatchResponse(watch_id=watch.id, canceled=True, compact_revision=compacted))
 
     def deliver(self, watch: ServedWatch) -> bool:
-        """Send the next revision that a watch wants; return False if there is none yet."""
+        """Send a watch its next revision. Return False if there is none yet."""
         if not (events := watch.next_events(self._store)):
             return False
         watch.next_revision = events[0][0] + 1
@@ -123,7 +123,7 @@ class StorePump(AsyncPump[Any, Any]):
 
 @dataclass(eq=False)
 class StoreRuntime:
-    """Runs flows whose requests wait for the test."""
+    """A runtime whose requests wait for the test."""
 
     store: Store
     loop: VirtualLoop
@@ -133,7 +133,7 @@ class StoreRuntime:
 
     @property
     def is_at_work(self) -> bool:
-        """Whether something is done in the background."""
+        """Whether any background work is in progress."""
         return bool(self.background)
 
     def begin(self) -> None:
@@ -189,15 +189,15 @@ class StoreStreams(AsyncCore):
 
     @property
     def watches(self) -> StorePump:
-        """What serves its watches."""
+        """The pump of the watch stream."""
         pump = self.for_watches(require_leader=True)[1]
         assert isinstance(pump, StorePump)
         return pump
 
-    # What the test lets happen
+    # Actions
 
     def answer(self, request: Request, *, lost: EtcdError | None = None) -> None:
-        """Carry out a request; ``lost``: the connection breaks before its answer."""
+        """Apply a request and respond. With ``lost``, the connection breaks instead."""
         self.runtime.requests.remove(request)
         try:
             answer = self.runtime.store.answer(request.message)
@@ -211,7 +211,7 @@ class StoreStreams(AsyncCore):
         self.runtime.loop.settle()
 
     def fail(self, request: Request, error: EtcdError) -> None:
-        """Let a request fail that was not carried out."""
+        """Fail a request without applying it."""
         self.runtime.requests.remove(request)
         request.answer.set_exception(error)
         self.runtime.loop.settle()

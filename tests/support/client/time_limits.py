@@ -18,12 +18,12 @@ def alarm() -> None:
 
 
 class TimeLimit(Exception):
-    """What a handler raises."""
+    """The exception that the handler raises."""
 
 
 @pytest.fixture
 def on_alarm() -> Iterator[Callable[[Callable[[], Any]], None]]:
-    """Sets what the program does at SIGALRM."""
+    """Yield a function that sets the SIGALRM handler."""
     before = signal.getsignal(signal.SIGALRM)
 
     def handle(action: Callable[[], Any]) -> None:

@@ -1,4 +1,4 @@
-"""The bundled server's store behind a network that loses, delays and repeats what is sent."""
+"""The bundled server's store behind a network that drops, delays and duplicates requests."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _FIELDS = {
 
 
 class Fate(Enum):
-    """What happens to an attempt: is it carried out, and what is the sender's answer?"""
+    """The outcome of an attempt: whether it is applied, and what the client receives."""
 
     ANSWERED = auto()
     NOT_SENT = auto()
@@ -55,17 +55,17 @@ class Fate(Enum):
     LOST = auto()
     LOST_AND_LATE = auto()
     DELAYED = auto()
-    """Its sender sees a broken connection; it is carried out later."""
+    """The client sees a broken connection, and the request is applied later."""
     DELAYED_AND_FOREIGN = auto()
-    """Likewise, but what its sender hears is nothing that an etcd says."""
+    """Like ``DELAYED``, but the client gets an error that is not one of etcd's."""
     DONE_AND_DELAYED = auto()
-    """It is carried out, its sender hears that it broke, and a copy of it is still on its way."""
+    """The request is applied, the client sees a broken connection, and a duplicate is in flight."""
     DOUBLED = auto()
-    """It is answered, and a copy of it is still on its way: no transport of grpc's does that."""
+    """The client gets the response, and a duplicate is in flight. No gRPC transport does this."""
     FULL = auto()
-    """The store has no room for it. This and the next are fates of what may put."""
+    """The store is full. This and ``DONE_AND_FULL`` apply only to requests that can put."""
     DONE_AND_FULL = auto()
-    """It is carried out, and then answered as if it had been refused because the store is full."""
+    """The request is applied, but the client gets the error for a full store."""
 
 
 _HEARD = {
@@ -102,7 +102,7 @@ _ON_ITS_WAY = {
 
 
 class UnreliableStore:
-    """A store that does what its test decides about each attempt."""
+    """A store where the test decides the outcome of each attempt."""
 
     def __init__(self) -> None:
         backend = MemoryBackend()
@@ -119,7 +119,7 @@ class UnreliableStore:
         self.on_their_way: list[InternalRaftRequest] = []
 
     def serve(self, send: Send, fate: Fate) -> Any:
-        """Take an attempt in, and say what its sender hears."""
+        """Process an attempt, and return what the client receives."""
         request = _entry(send.rpc, send.request)
         if fate in {Fate.FULL, Fate.DONE_AND_FULL} and not _takes_room(request):
             fate = Fate.ANSWERED
@@ -129,7 +129,7 @@ class UnreliableStore:
         return _HEARD.get(fate, answer)
 
     def arrive(self, position: int, *, stays: bool = False) -> None:
-        """Let something arrive that was on its way; ``stays``: and a copy of it later."""
+        """Deliver a request that is in flight. With ``stays``, a duplicate remains in flight."""
         place = position % len(self.on_their_way)
         request = self.on_their_way[place] if stays else self.on_their_way.pop(place)
         try:
@@ -145,7 +145,7 @@ class UnreliableStore:
         return kvs[0] if kvs else None
 
     def end_leases(self) -> None:
-        """Let all leases expire, with their keys."""
+        """Expire all leases and delete their keys."""
         for lease in self._lessor.leases():
             self.apply(InternalRaftRequest(lease_revoke={"ID": lease.id}))
 
@@ -162,7 +162,7 @@ class UnreliableStore:
 
 
 def _takes_room(request: InternalRaftRequest | None) -> bool:
-    """Whether a full store refuses it. Before 3.5.7 that was every transaction."""
+    """Return whether a full store rejects the request. Before 3.5.7, it rejects every Txn."""
     return request is not None and not request.HasField("delete_range")
 
 

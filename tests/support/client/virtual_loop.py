@@ -1,4 +1,4 @@
-"""An event loop on virtual time: it never waits, and runs only when a test says so."""
+"""An event loop on virtual time, which never sleeps and runs only when a test drives it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 class VirtualLoop(asyncio.SelectorEventLoop):
-    """Time stands still until a test lets it pass."""
+    """An event loop whose clock advances only when the test advances it."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -29,7 +29,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         self._until = 0.0
         self._errors: list[BaseException] = []
         self._unfinished: set[asyncio.Task[Any]] = set()
-        """Kept here, or Python might collect what a test has left waiting."""
+        """Strong references, so that tasks that a test left waiting are not garbage-collected."""
         super().__init__(_Selector(self))
         self.set_exception_handler(self._note)
 
@@ -44,18 +44,18 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         return task
 
     def settle(self) -> None:
-        """Run all tasks until each waits for something."""
+        """Run all tasks until each one is blocked."""
         self.pass_time(0.0)
 
     def pass_time(self, seconds: float) -> None:
-        """Run all that is due within so many seconds."""
+        """Run everything that is due within ``seconds``."""
         self._until = self.now + seconds
         self.run_forever()
         if self._errors:
             raise self._errors.pop()
 
     def skip_pause(self, most_seconds: float = math.inf) -> bool:
-        """Let time pass until the next timer is due; return False if none is that soon."""
+        """Advance to the next timer. Return False if none is due that soon."""
         timers = [timer.when() for timer in self._scheduled if not timer.cancelled()]  # type: ignore[attr-defined]
         if not timers or min(timers) - self.now > most_seconds:
             return False
@@ -63,7 +63,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         return True
 
     def complete(self, work: Coroutine[Any, Any, T]) -> T:
-        """Run some work to its end, for as long as that takes."""
+        """Run a coroutine to completion, advancing the clock as needed."""
         task = self.create_task(work)
         self.settle()
         while not task.done():
@@ -74,7 +74,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         self._errors.append(context.get("exception") or AssertionError(context["message"]))
 
     def start_over(self) -> None:
-        """End all tasks that are left."""
+        """Cancel all remaining tasks."""
         while self._unfinished:
             for task in list(self._unfinished):
                 task.cancel()
@@ -84,7 +84,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         self.random.seed(0)
 
     def has_nothing_to_do(self, seconds: float | None) -> None:
-        """Go on to the next timer, or stop; ``seconds``: how far it is, None: there is none."""
+        """Advance to the next timer, which is ``seconds`` away (None: no timer), or stop."""
         if seconds is None or self.now + seconds > self._until:
             self.now = self._until
             self.stop()
@@ -93,7 +93,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
 
 
 class _Selector(selectors.SelectSelector):
-    """Tells the loop when it would wait."""
+    """A selector that notifies the loop instead of blocking."""
 
     def __init__(self, loop: VirtualLoop) -> None:
         super().__init__()
@@ -124,7 +124,7 @@ def seed_jitter(patch: pytest.MonkeyPatch) -> None:
 
 
 def fresh_loop() -> VirtualLoop:
-    """Return a loop without tasks: always the same one, since a test may need hundreds."""
+    """Return a loop without tasks. The loop is reused, because a test may need hundreds."""
     loop = _loop_of_this_process()
     loop.start_over()
     return loop

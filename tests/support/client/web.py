@@ -1,4 +1,4 @@
-"""Pages that a test's own web server serves."""
+"""An HTTP client for the web servers that tests start."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import urllib.request
 
 
 def answer_of(address: str) -> str | None:
-    """Return the text of a page; None: there is none yet."""
+    """Return the body of a page, or None if the server is not ready."""
     try:
         with urllib.request.urlopen(f"http://{address}", timeout=30) as answer:
             return str(answer.read().decode())

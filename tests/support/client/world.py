@@ -1,4 +1,4 @@
-"""A client whose members, clock and background work are played by the test."""
+"""A client whose members, clock and background work the test controls."""
 
 from dataclasses import dataclass
 from math import inf

@@ -1,13 +1,13 @@
-"""Checks histories of clients for strict serializability: could one store have given all answers?
+"""A strict serializability checker for client histories.
 
-Every answer of etcd has the store's revision. So the order of successful operations is known: by
-revision, and a write before the reads that saw it. What remains to be checked is:
+Every etcd response has the store's revision, so the order of successful operations is known: by
+revision, with a write before the reads that saw it. Two properties remain to be checked:
 
-- Every revision has one write, and replaying the writes gives exactly the answers seen.
-- The order agrees with real time: an operation that began after another one ended is not before it.
+- Every revision has one write, and replaying the writes reproduces the responses.
+- The order agrees with real time: an operation never precedes one that ended before it began.
 
 Only writes with an unknown outcome need a search. For each revision that no known write explains,
-each of them is tried, depth first.
+the checker tries each of them, depth first.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ MAX_STEPS = 1_000_000
 
 
 class Violation(AssertionError):
-    """No store could have given these answers; the text says where."""
+    """The history is not strictly serializable. The message says where."""
 
 
 class Undecided(Exception):
-    """The search was stopped: too many concurrent writes with an unknown outcome."""
+    """The search gave up, because too many concurrent writes have an unknown outcome."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,16 +40,16 @@ class WatchedRevision:
 
 @dataclass(frozen=True, slots=True)
 class CompactedHistory:
-    """A watch got an error because the history before a revision is compacted."""
+    """A watch was canceled because the history before a revision is compacted."""
 
     until: int
 
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """A request of a client, with its times and its answer.
+    """A client's request, with its start and end times and its response.
 
-    If the outcome is unknown, there is no revision and no return time: the operation may take
+    If the outcome is unknown, there is no revision and no end time. The operation may then take
     effect at any time after the call, or never.
     """
 
@@ -58,7 +58,7 @@ class Operation:
     called: float
     returned: float = inf
     revision: int = 0
-    """The store's revision in the answer."""
+    """The revision in the response header."""
     outcome: Outcome = None
 
     @property
@@ -67,7 +67,7 @@ class Operation:
 
     @property
     def wrote(self) -> bool:
-        """Whether the answer implies that it created a revision."""
+        """Whether the response implies that the operation created a revision."""
         return self.is_known and _wrote(self.request, self.outcome)
 
 
@@ -113,7 +113,7 @@ def explain(
     start_revision: int,
     received: Iterable[WatchedRevision] = (),
 ) -> Timeline:
-    """Find an order in which one store gives these answers; raises ``Violation``, ``Undecided``.
+    """Find a serial order that explains the responses, or raise ``Violation`` or ``Undecided``.
 
     `start` is the state at `start_revision`, before the first operation. `received` is what watches
     of all keys saw. It shows which write with an unknown outcome created a revision.
@@ -154,7 +154,7 @@ def _may_be_stale(operation: Operation) -> bool:
 
 
 class _Search:
-    """A depth-first search: only revisions of unknown writes have several candidates."""
+    """A depth-first search. Only the revisions of unknown writes have several candidates."""
 
     def __init__(
         self,
@@ -261,13 +261,13 @@ class _Search:
                 raise Violation(f"{operation} should have been answered {expected}")
 
     def _note(self, revision: int, reason: str) -> None:
-        """Remember why the search stopped at its last revision."""
+        """Record why the search stopped at its last revision."""
         if revision > self._deepest[0] or (revision == self._deepest[0] and reason):
             self._deepest = revision, reason or "no write made it"
 
 
 def _deadlines(known: Sequence[Operation], first: int, last: int) -> dict[int, float]:
-    """Return when the write of each revision must have been called: before it was seen."""
+    """Return the latest start time for each revision's write, which is when it was first seen."""
     deadlines: dict[int, float] = {}
     seen: dict[int, float] = defaultdict(lambda: inf)
     for operation in known:

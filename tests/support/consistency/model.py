@@ -1,6 +1,6 @@
-"""A model of the store: the effect and the answer of each request.
+"""A model of the store, which computes the effect and the response of each request.
 
-States are immutable dictionaries; a request returns a new one.
+States are immutable dictionaries, and a request returns a new one.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class Read:
 
     at: int = 0
     serializable: bool = False
-    """Whether any member may answer from its own state."""
+    """Whether any member may respond from its local state."""
 
 
 Request: TypeAlias = Put | Delete | Txn | Read
@@ -84,7 +84,7 @@ class Change:
 
     @property
     def is_whole(self) -> bool:
-        """Whether `before` is complete: etcd omits it if it is compacted."""
+        """Whether `before` is complete. etcd omits it after a compaction."""
         created = self.after is not None and self.after.version == 1
         return (self.before is None) == created
 

@@ -1,7 +1,7 @@
-"""Checks the events of a watch against the history.
+"""A checker for the events of a watch.
 
-They must be ordered, unique, atomic and reliable: every revision that changed a watched key is
-received once, in order, as a whole, without gaps.
+Events must be ordered, unique, atomic and reliable. Every revision that changed a watched key is
+received once, in order and complete.
 """
 
 from __future__ import annotations

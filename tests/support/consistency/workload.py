@@ -1,7 +1,7 @@
 """A workload of clients on a few keys, which records all operations.
 
-There is one client bound to each member, and clients that know all members, with a watch for each.
-The client's error for a failed call decides how it is recorded: as not done, or as unknown.
+One client is bound to each member, and others use all members. Each has a watch. A failed call is
+recorded as not applied or as unknown, depending on the client's error.
 """
 
 from __future__ import annotations
@@ -43,10 +43,10 @@ MIN_KNOWN: Final = 50
 
 
 class Workload:
-    """A context manager that runs the load; call ``check`` afterwards.
+    """A context manager that runs the load. Call ``check`` afterward.
 
-    With a ``policy`` of a client's balancer, all clients know all members. ``login``: the name and
-    password with which all of them call.
+    With a balancing ``policy``, all clients use all members. ``login`` is their user name and
+    password.
     """
 
     def __init__(
@@ -83,7 +83,7 @@ class Workload:
         return self
 
     def __exit__(self, *_: object) -> None:
-        """Stop the load; the cluster must work again. The watches end at the last revision."""
+        """Stop the load, once the cluster has recovered. The watches end at the last revision."""
         self._stopping.set()
         try:
             for thread in self._working:
@@ -113,9 +113,9 @@ class Workload:
         assert is_enough, f"too few operations for a meaningful test: {self.known}"
 
     def check(self, compacted: int = 0) -> Timeline:
-        """Raise ``Violation`` unless one store could have given all answers.
+        """Raise ``Violation`` unless the history is strictly serializable.
 
-        `compacted` is the highest revision at which the history was compacted meanwhile.
+        `compacted` is the highest revision at which the store was compacted during the run.
         """
         received = [
             seen
@@ -154,7 +154,7 @@ class Workload:
 
 
 class _Worker:
-    """One client, which makes one call after the other."""
+    """A client that makes sequential calls."""
 
     def __init__(
         self,
@@ -209,7 +209,7 @@ class _Worker:
         except OutcomeUnknown:
             self.operations.append(Operation(self.name, request, called))
         except (NotSent, Refused):
-            pass  # the client says that it had no effect: the checker detects it if it had
+            pass  # reported as not applied, which the checker verifies
         else:
             returned = time.monotonic()
             operation = Operation(self.name, request, called, returned, revision, outcome)
@@ -287,7 +287,7 @@ class _Watcher:
         self._must_end = threading.Event()
 
     def end_at(self, revision: int) -> None:
-        """End after this revision; 0: at once."""
+        """Stop after this revision, or immediately for 0."""
         self._end = revision
         self._deadline = time.monotonic() + TIMEOUT_SECONDS
         self._must_end.set()

@@ -1,4 +1,4 @@
-"""A way to a member that loses the answer to a write."""
+"""A proxy that drops the response to a write."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from etcd_pinwheel import Client
 
 
 class AnswerLoser:
-    """Forwards connections to the client's member, one after the other; a context manager."""
+    """A context manager that forwards connections to the client's member, one at a time."""
 
     def __init__(self, etcd: Client) -> None:
         self._etcd = etcd
@@ -21,10 +21,10 @@ class AnswerLoser:
         self._awaited: tuple[str, int] | None = None
         self.endpoint = f"127.0.0.1:{self._listener.getsockname()[1]}"
         self.lost = 0
-        """How many answers it has lost."""
+        """The number of dropped responses."""
 
     def lose_answer(self, key: str) -> None:
-        """Cut the connection once the key has changed, before anything more reaches the caller."""
+        """Cut the connection once the key has changed, before the response reaches the caller."""
         self._awaited = key, self._mod_revision(key)
 
     def _mod_revision(self, key: str) -> int:

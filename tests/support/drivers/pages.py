@@ -13,7 +13,7 @@ ADDRESSES = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"
 
 
 def block(page: str, language: str, endpoints: Iterable[str]) -> str:
-    """Return a page's only block in a language as it stands, but with these endpoints."""
+    """Return a page's only block in a language, with these endpoints substituted."""
     text = read_page(INTEGRATION_DOCS, f"integrations/{page}")
     [code] = re.findall(rf"^```{language}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
     code = code.replace(ADDRESSES, ",".join(endpoints))

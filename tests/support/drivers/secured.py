@@ -11,7 +11,7 @@ from tests.support.certificates import Signed
 
 @dataclass(frozen=True)
 class Secured:
-    """A real etcd with TLS, that knows the user "driver" and asks for a certificate."""
+    """A real etcd that requires a client certificate and has the user "driver"."""
 
     endpoint: str
     ca: Path

@@ -1,7 +1,7 @@
-"""PyTorch for the processor, in an environment of its own under ``.venvs/``.
+"""A CPU-only PyTorch in a separate environment under ``.venvs/``.
 
-It is conda-forge's build, since the package index's wheel for Linux needs CUDA's libraries. Run
-this module to create it ahead of the tests.
+It is conda-forge's build, because PyPI's Linux wheel needs the CUDA libraries. Run this module to
+create the environment ahead of the tests.
 """
 
 from __future__ import annotations
@@ -19,21 +19,21 @@ from tests.support.paths import ROOT
 
 HOME = ENVIRONMENTS / "torch"
 PACKAGES = ("pytorch=2.13=cpu_generic*", f"python={sysconfig.get_python_version()}")
-"""With our release of Python, so that it can import what is installed for the tests."""
+"""The Python version matches ours, so that it can import the tests' packages."""
 REQUIREMENTS = ["python-etcd==0.4.5"]
-"""What torch's own back ends for etcd need."""
+"""The dependencies of PyTorch's built-in etcd backends."""
 
 
 class TorchUnavailable(Exception):
-    """The environment could not be created; the text says why."""
+    """The environment could not be created. The message gives the reason."""
 
 
 def programs() -> Path:
-    """Return the folder of ``torchrun`` and ``python``, which is created if necessary."""
+    """Return the directory of ``torchrun`` and ``python``, creating it if necessary."""
     ENVIRONMENTS.mkdir(exist_ok=True)
     contents, made_from = "\n".join([*PACKAGES, *REQUIREMENTS]), HOME / "made-from.txt"
     with (ENVIRONMENTS / "torch.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # other workers may want it at the same time
+        fcntl.flock(lock, fcntl.LOCK_EX)  # other workers may need it concurrently
         if not made_from.exists() or made_from.read_text() != contents:
             _create()
             made_from.write_text(contents)
@@ -55,7 +55,7 @@ def _create() -> None:
 
 
 def variables() -> dict[str, str]:
-    """Return an environment in which torch finds this package, and stays on the loopback."""
+    """Return environment variables with which torch finds this package and uses only loopback."""
     ours = ROOT / "src", sysconfig.get_path("purelib")
     return os.environ | {
         "PATH": os.pathsep.join([str(programs()), os.environ["PATH"]]),

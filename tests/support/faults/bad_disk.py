@@ -1,4 +1,4 @@
-"""Damages the store of a bundled member without a trace."""
+"""Silent corruption of a bundled member's store."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
 
 
 def change_a_value(member: AnyMember) -> None:
-    """Do to the store of a stopped member what a bad disk does: change the key balance."""
+    """Change the value of the key "balance" in a stopped member's store, as a bad disk might."""
     backend = LmdbBackend(member.data_dir / "data" / "member" / "snap" / "db")
     for key, record in backend.range(Bucket.KEY, b""):
         stored = KeyValue.FromString(record)

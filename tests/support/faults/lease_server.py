@@ -1,4 +1,4 @@
-"""A gRPC server for leases with the behaviour of other etcd releases; it has no clock."""
+"""A gRPC lease server without a clock, which imitates other etcd releases."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ FOR_EVER = 9_223_372_036
 
 
 class LeaseServer:
-    """Grants leases of 5 seconds and renews them on request."""
+    """A server that grants 5-second leases and renews them on request."""
 
     def __init__(self) -> None:
         self.denied: set[int] = set()
@@ -66,7 +66,7 @@ class LeaseServer:
         return LeaseGrantResponse(ID=next(self._ids), TTL=TTL)
 
     def _time_to_live(self, request: Any, _context: Any) -> LeaseTimeToLiveResponse:
-        """As a leader that has just been elected, before 3.4.32 and 3.5.14."""
+        """Respond like a newly elected leader before 3.4.32 and 3.5.14."""
         return LeaseTimeToLiveResponse(ID=request.ID, TTL=FOR_EVER, grantedTTL=TTL)
 
     def _keep_alive(self, requests: Any, context: Any) -> Iterator[LeaseKeepAliveResponse]:
@@ -79,7 +79,7 @@ class LeaseServer:
 
 @contextmanager
 def lease_server() -> Iterator[LeaseServer]:
-    """The server, within a ``with``."""
+    """Run a lease server for the duration of the block."""
     server = LeaseServer()
     server._server.start()
     try:

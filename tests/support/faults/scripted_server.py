@@ -1,7 +1,7 @@
 """An HTTP/2 server that follows a script, frame by frame, and counts its requests.
 
-It does what a gRPC server never does, or only at moments that a test cannot hit, to every
-connection and every request, as a :class:`Script` says.
+It reproduces behavior that a gRPC server never shows, or shows only in races that a test cannot
+trigger. One :class:`Script` applies to every connection and request.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ MAX_STREAM_ID: Final = 2**31 - 1
 REFUSED_STREAM: Final = 7
 
 Frames = Callable[[int], bytes]
-"""Returns the frames that answer the request of a stream."""
+"""A function that returns the response frames for a stream ID."""
 End = Callable[[socket.socket], None]
 
 
@@ -34,7 +34,7 @@ def frame(kind: int, stream_id: int = 0, payload: bytes = b"", flags: int = 0) -
 
 
 def goaway(last_stream_id: int | None, code: int = 0, text: bytes = b"") -> Frames:
-    """Return a GOAWAY after this last stream; None: after the requesting one."""
+    """Return a GOAWAY with this last stream ID. None stands for the requesting stream."""
 
     def make(stream_id: int) -> bytes:
         last = stream_id if last_stream_id is None else last_stream_id
@@ -48,7 +48,7 @@ def reset(code: int) -> Frames:
 
 
 def headers(*fields: tuple[str, str], ended: bool = False) -> Frames:
-    """Return a header block; never indexed, so that it is valid on every connection."""
+    """Return a header block. It is never indexed, so that it is valid on every connection."""
     flags = END_HEADERS | (END_STREAM if ended else 0)
     return lambda stream_id: frame(HEADERS, stream_id, Encoder().encode(list(fields)), flags)
 
@@ -88,18 +88,17 @@ def stay(connection: socket.socket) -> None:
 
 @dataclass(frozen=True)
 class Script:
-    """What the server does with every connection and request."""
+    """The server's behavior for every connection and request."""
 
     says: tuple[Frames, ...] = ()
-    """The frames that answer a complete request."""
+    """The frames to send in response to a complete request."""
     then: End = stay
     greets: bool = True
-    """Whether it begins with its settings, as every HTTP/2 server does."""
+    """Whether the server starts by sending its SETTINGS, as HTTP/2 requires."""
     at_first: End = stay
-    """What it does with a new connection before reading a request. Unless it is ``stay``, nothing
-    follows."""
+    """The action on a new connection, before reading a request. Only ``stay`` continues."""
     except_first: tuple[Frames, ...] | None = None
-    """The answer to the first request instead; None: the same answer."""
+    """A different response for the first request, if it is not None."""
 
 
 class ScriptedServer:
@@ -210,7 +209,7 @@ def scripted(script: Script) -> Iterator[ScriptedServer]:
 
 @contextmanager
 def black_hole() -> Iterator[str]:
-    """Return an endpoint without connections: its queue is full, so that SYNs are dropped."""
+    """Yield an endpoint that never accepts, because its backlog is full and SYNs are dropped."""
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
         listener.listen(0)

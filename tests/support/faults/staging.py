@@ -1,4 +1,4 @@
-"""Three members as processes, and faults of one of them during a client's calls."""
+"""A three-process cluster, and faults to inject into a member during a client's calls."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ PINNED: Final = POLICIES[:2]
 
 
 def new_cluster(make: str = "ours", *, election_ms: int = 500) -> LocalCluster:
-    """Return three members, ours or real etcds, which can be cut off from each other."""
+    """Return a cluster of three bundled or etcd members that supports partitions."""
     flags = ("--unsafe-no-fsync", f"--election-timeout={election_ms}")
     if make == "etcd":
         # Pre-vote is off by default in 3.4, where a member that resumes then forces an election
@@ -39,10 +39,10 @@ def restore_cluster(cluster: LocalCluster) -> None:
 
 
 def settle(cluster: LocalCluster, without: AnyMember | None = None) -> int:
-    """Wait until all members, or all except one, follow the same leader; return its term.
+    """Wait until all members except `without` follow the same leader, and return the term.
 
-    A majority may follow a new leader before the last member knows it. That one refuses or loses
-    writes.
+    A majority can follow a new leader before the last member knows of it. That member would reject
+    or lose writes.
     """
     asked = {each.name for each in cluster if each is not without}
     found: list[int] = []
@@ -61,7 +61,7 @@ def settle(cluster: LocalCluster, without: AnyMember | None = None) -> int:
 
 
 def eventually(true: Callable[[], bool], what: str, seen: Callable[[], object] = str) -> None:
-    """Wait until `true` returns True; on a timeout, fail with `seen`."""
+    """Wait until `true` returns True. On a timeout, fail with `seen`."""
     latest = time.monotonic() + SOON
     while not true():
         assert time.monotonic() < latest, f"not in {SOON} s: {what}; {seen()}"
@@ -74,7 +74,7 @@ class Stage:
 
     cluster: LocalCluster
     proxies: dict[str, FaultProxy] = field(default_factory=dict)
-    """By the members' names; empty if clients connect directly."""
+    """The proxies by member name. Empty if clients connect directly."""
 
     @property
     def endpoints(self) -> list[str]:
@@ -104,7 +104,7 @@ class Stage:
                 with Client([leader.endpoint]) as client:
                     try:
                         client.maintenance.move_leader(target, timeout=SOON)
-                    except EtcdError:  # it lagged, or the leader had just changed
+                    except EtcdError:  # the member lagged, or the leader had just changed
                         return False
             return leader is member
 
@@ -112,7 +112,7 @@ class Stage:
         settle(self.cluster)
 
     def writer(self, struck: AnyMember | None = None) -> Client:
-        """Return a client of all members except `struck`, without proxies."""
+        """Return a client that connects directly to all members except the faulted one."""
         return Client([each.endpoint for each in self.cluster if each is not struck], timeout=SOON)
 
 
@@ -128,7 +128,7 @@ def behind_proxies(cluster: LocalCluster) -> Iterator[Stage]:
 
 @dataclass(frozen=True)
 class Fault:
-    """A fault of one member, and its end."""
+    """A fault of one member, and how to undo it."""
 
     name: str
     strike: Callable[[Stage, AnyMember], object]
@@ -136,7 +136,7 @@ class Fault:
     of_leader: bool = False
     proxied: bool = False
     drops: bool = False
-    """Whether it ends the member's connections."""
+    """Whether the fault closes the member's connections."""
 
 
 def _start(_: Stage, member: AnyMember) -> None:
@@ -175,7 +175,7 @@ def settings_of(policy: str, **more: Any) -> dict[str, Any]:
 
 
 def warm(client: Any, policy: str) -> None:
-    """Use a client, and wait until it has the connections that its policy wants."""
+    """Use a client, and wait until it has all the connections of its policy."""
 
     def is_written() -> bool:
         try:
@@ -190,7 +190,7 @@ def warm(client: Any, policy: str) -> None:
     count = 1 if policy == "pinned_single" else len(client.endpoints)
 
     def views() -> Collection[EndpointView]:
-        """Return the current views: a mapping from ``endpoints`` does not change later."""
+        """Return the current views, because ``endpoints`` returns a snapshot."""
         return client.endpoints.values()  # type: ignore[no-any-return]
 
     eventually(
@@ -213,6 +213,6 @@ def pin_of(client: Any) -> str:
 
 
 def stream_of(client: Any) -> str:
-    """Return the endpoint that serves a stream; empty if there is none."""
+    """Return the endpoint that serves a stream, or an empty string."""
     urls = [str(url) for url, view in client.endpoints.items() if view.streams]
     return urls[0] if len(urls) == 1 else ""

@@ -12,7 +12,7 @@ _PAGE_BYTES = 4096
 
 
 def wal_of(member: AnyMember) -> Path:
-    """Return the log's directory of a member of this server."""
+    """Return the WAL directory of a bundled member."""
     return member.data_dir / "data" / "member" / "wal"
 
 

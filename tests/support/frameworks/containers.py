@@ -1,7 +1,7 @@
-"""What Docker and the kubelet do with an image, as far as the pages need it, in Linux namespaces.
+"""A minimal imitation of Docker and the kubelet in Linux namespaces, for the docs' examples.
 
 The base image is this machine's ``/usr``, its Python and the tests' libraries, all read-only. The
-network is a bridge without a way out, and names come from a hosts file alone.
+network is an isolated bridge, and names resolve only through a hosts file.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ TOOLS = ("unshare", "nsenter", "mount", "chroot", "ip")
 CLONE_NEWNET = 0x40000000
 BASE_ENVIRON = {"PATH": "/opt/python/bin:/usr/bin:/bin", "HOME": "/"}
 OFFLINE = {"PIP_NO_INDEX": "1", "PIP_NO_BUILD_ISOLATION": "0"}  # pip reads this 0 as "none"
-"""pip builds and installs the package, and has to find what that requires among the libraries."""
+"""Make pip build and install the package offline, with the libraries that are already installed."""
 
 
 def why_not() -> str:
-    """Say why containers cannot be made here; empty if they can."""
+    """Return why containers cannot run here, or an empty string if they can."""
     if missing := [tool for tool in TOOLS if shutil.which(tool) is None]:
         return f"containers need {', '.join(missing)}"
     if os.geteuid() != 0:
@@ -50,7 +50,7 @@ def why_not() -> str:
 
 
 class Image:
-    """A folder that a Dockerfile was carried out in. Unknown instructions are errors."""
+    """A directory built from a Dockerfile. Unknown instructions are errors."""
 
     def __init__(self, root: Path, dockerfile: str, context: Path) -> None:
         self.root = root
@@ -108,7 +108,7 @@ class Image:
         mounts: Mapping[str, Path] | None = None,
         read_only: bool = False,
     ) -> list[str]:
-        """Return what runs a command as process 1. ``mounts`` are writable, by their place."""
+        """Return the arguments that run a command as PID 1, with writable ``mounts`` by path."""
         system = ["/usr", "/bin", "/lib", "/lib64", "/etc/ld.so.cache", sys.base_prefix]
         base = {each: Path(each) for each in system if Path(each).exists()}
         base["/opt/libraries"] = Path(sysconfig.get_path("purelib"))
@@ -132,14 +132,14 @@ class Image:
         return ["unshare", "--mount", "--pid", "--fork", "sh", "-ec", script]
 
     def entry(self, root: str, command: Sequence[str], environ: Mapping[str, str]) -> list[str]:
-        """Return what becomes a command: as the image's user, with no other variables."""
+        """Return the arguments that exec a command as the image's user, in a clean environment."""
         variables = [f"{name}={value}" for name, value in {**BASE_ENVIRON, **environ}.items()]
         inside = ["/usr/bin/env", "-i", "-C", self.workdir, *variables, *command]
         return ["chroot", f"--userspec={self.user}", "--groups=", root, *inside]
 
 
 def copy_clone(target: Path) -> None:
-    """Copy what a fresh clone has, less what pip does not look at."""
+    """Copy the files of a fresh clone that pip needs."""
     others = (".*", "__pycache__", "*.egg-info")
     folders = {"build", "dist", "results", "tests", "docs", "examples"}
 
@@ -151,7 +151,7 @@ def copy_clone(target: Path) -> None:
 
 
 class Container:
-    """A running command of an image, at an address of its own."""
+    """A command running in an image, with a dedicated IP address."""
 
     def __init__(
         self, parent: subprocess.Popen[bytes], image: Image, environ: Mapping[str, str], host: str
@@ -165,7 +165,7 @@ class Container:
         return self._parent.poll() is None
 
     def run(self, command: Sequence[str]) -> subprocess.CompletedProcess[str]:
-        """Run another command in it, as a health check is."""
+        """Run another command in the container, like a health check."""
         enter = ["nsenter", f"--target={self.process.pid}", "--net", "--mount", "--pid"]
         inside = self._image.entry(str(self._image.root), command, self._environ)
         return subprocess.run(
@@ -173,13 +173,13 @@ class Container:
         )
 
     def stop(self, number: int = signal.SIGTERM) -> int:
-        """Send process 1 a signal from outside, and return its exit code."""
+        """Send PID 1 a signal from outside, and return its exit code."""
         with suppress(psutil.NoSuchProcess):
             self.process.send_signal(number)
         return self._parent.wait(SOON)
 
     def assert_confined(self) -> None:
-        """It is process 1 and not root, and its root is read-only."""
+        """Assert that the command is PID 1, is not root, and has a read-only root file system."""
         assert f"NSpid:\t{self.process.pid}\t1\n" in self._status()
         assert set(self.process.uids()) == {10001}
         assert "Read-only file system" in self.run(["touch", "/app/file"]).stderr
@@ -189,7 +189,7 @@ class Container:
 
 
 class Node:
-    """Starts containers, which reach each other and the thread that has made this."""
+    """A host for containers, which can reach each other and the thread that created the node."""
 
     def __init__(self, folder: Path, stack: ExitStack) -> None:
         self._folder, self._stack = folder, stack
@@ -200,12 +200,12 @@ class Node:
         _configure("b0", "10.0.0.1", before="link add name b0 type bridge")
 
     def publish(self, names: Mapping[str, str]) -> None:
-        """Let names resolve to these addresses from now on, in all containers."""
+        """Make names resolve to these addresses in all containers."""
         self._names |= names
         self._hosts.write_text("".join(f"{host} {name}\n" for name, host in self._names.items()))
 
     def volume(self, name: str, mode: int, group: int = 0) -> Path:
-        """Return a folder of root's, the same for the same name."""
+        """Return the root-owned directory of a named volume."""
         folder = self._folder / name
         folder.mkdir(exist_ok=True)
         os.chown(folder, 0, group)
@@ -214,7 +214,7 @@ class Node:
 
     @property
     def next_host(self) -> str:
-        """The address that the next container gets: one that none has had."""
+        """The address of the next container. Addresses are never reused."""
         return f"10.0.0.{self._started + 2}"
 
     def start(
@@ -225,7 +225,7 @@ class Node:
         mounts: Mapping[str, Path],
         read_only: bool,
     ) -> Container:
-        """Start a container. It prints where the test does."""
+        """Start a container that shares the test's output."""
         host, link = self.next_host, f"v{self._started}"
         self._started += 1
         launcher = image.launcher(
@@ -242,7 +242,7 @@ class Node:
         container = Container(parent, image, environ, host)
         self._stack.callback(container.stop, signal.SIGKILL)
         subprocess.run(["ip", "link", "set", link, "master", "b0", "up"], check=True)
-        # Until then a health check would find the mounts half made
+        # Until then, a health check would find the mounts incomplete
         assert wait_until(lambda: not container.is_running() or _has_entered(container), SOON)
         return container
 

@@ -25,13 +25,13 @@ class Page:
         self.files = {name[1]: code for code in self.blocks if (name := FILE_NAME.match(code))}
 
     def write_files(self, folder: Path) -> None:
-        """Put the blocks that name a file in place; one that exists gets the block at its end."""
+        """Write the blocks that name a file. A block is appended if its file exists."""
         for name, code in self.files.items():
             with (folder / name).open("a") as file:
                 file.write(code)
 
     def command(self, part: str) -> str:
-        """Return the one command, indented or within a sentence, that has these words."""
+        """Return the only indented or inline command that contains these words."""
         indented, inline = commands_of(self._text)
         (found,) = [each for each in indented if part in each] or [
             each for each in inline if part in each

@@ -1,4 +1,4 @@
-"""Runs a page's commands as a user's shell would."""
+"""A shell that runs a page's commands as a user would."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def get(address: str, path: str = "/", timeout: float = SOON) -> tuple[int, str]:
-    """Return the status and the text of a page; the status is 0 without an answer."""
+    """Return the HTTP status and body. The status is 0 if the server does not respond."""
     try:
         with _DIRECT.open(f"http://{address}{path}", timeout=timeout) as answer:
             return answer.status, answer.read().decode()
@@ -33,14 +33,14 @@ def get(address: str, path: str = "/", timeout: float = SOON) -> tuple[int, str]
 
 
 class Shell:
-    """A folder, with the tests' programs in the ``PATH`` and the address of etcd in a variable."""
+    """A working directory, with the tests' programs on the ``PATH`` and etcd's address set."""
 
     def __init__(self, folder: Path, endpoint: str) -> None:
         self.folder = folder
         self.environ = {
             **os.environ,
             "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
-            "HOME": str(folder),  # for what gunicorn and IPython keep there
+            "HOME": str(folder),  # gunicorn and IPython store files there
             "ETCD_PINWHEEL_ENDPOINTS": endpoint,
             "ETCD_PINWHEEL_TRANSPORT": "http2",  # the default; grpcio has other rules for forks
             "PYTHONUNBUFFERED": "1",
@@ -49,11 +49,11 @@ class Shell:
 
     @property
     def log(self) -> str:
-        """What the started programs have written."""
+        """The output of the started programs."""
         return (self.folder / "log").read_text()
 
     def run(self, command: str, **environ: str) -> str:
-        """Run a command that has to succeed without a complaint; return what it prints."""
+        """Run a command that must succeed without warnings, and return its output."""
         ran = subprocess.run(
             ["sh", "-c", command],
             cwd=self.folder,
@@ -69,7 +69,7 @@ class Shell:
 
     @contextmanager
     def start(self, command: str) -> Iterator[subprocess.Popen[bytes]]:
-        """Start a program in a process group of its own, of which nothing is left afterwards."""
+        """Start a program in a new process group, and stop the whole group afterward."""
         with (
             (self.folder / "log").open("a") as log,
             subprocess.Popen(
@@ -91,7 +91,7 @@ class Shell:
 
     @contextmanager
     def serve(self, command: str) -> Iterator[tuple[subprocess.Popen[bytes], str]]:
-        """Start a web server on a free port in place of 8000; yield it and its address."""
+        """Start a web server on a free port instead of 8000, and yield it with its address."""
         ports = ReservedPorts(1)
         address = f"127.0.0.1:{ports.numbers[0]}"
         try:
@@ -102,7 +102,7 @@ class Shell:
             ports.release()
 
     def save_until(self, name: str, old: str, new: str, reloaded: Callable[[], bool]) -> None:
-        """Change a file, and save it until a reloader has seen that: it may not be looking yet."""
+        """Edit a file, and keep saving it until the reloader, which may be starting, notices."""
         file = self.folder / name
         changed = file.read_text().replace(old, new)
         for _ in range(20):
@@ -112,9 +112,11 @@ class Shell:
         raise AssertionError(f"{name} was not reloaded")
 
     def assert_no_complaints(self) -> None:
-        """No program has logged an exception or a warning of Python's."""
+        """Assert that no program has logged an exception or a Python warning."""
         assert "Traceback" not in self.log
-        assert "Warning: " not in self.log.replace("SecurityWarning: ", "")  # Celery's, for root
+        assert "Warning: " not in self.log.replace(
+            "SecurityWarning: ", ""
+        )  # Celery's warning about running as root
 
 
 def stop(process: subprocess.Popen[bytes], number: int = signal.SIGTERM) -> int:

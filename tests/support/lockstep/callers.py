@@ -1,4 +1,4 @@
-"""Callers of five kinds, and a request of each RPC that some of them may not make."""
+"""Five kinds of callers, and a request for each RPC that some of them may not send."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ CALLERS = {
 }
 KEY = b"a1"
 LEASE = 7
-"""Of a key that alice may use, and bob may not."""
+"""The lease of a key that alice may access and bob may not."""
 LEADER = {"name": b"a-election", "key": b"a-election/1", "rev": 1}
 USED: dict[str, dict[str, Any]] = {
     "Range": {"key": KEY},
@@ -61,11 +61,11 @@ USED: dict[str, dict[str, Any]] = {
     "Proclaim": {"leader": LEADER},
     "Resign": {"leader": LEADER},
 }
-"""The requests that say something. Nobody's changes anything that another cell needs."""
+"""The non-empty requests. None of them changes anything that another test case needs."""
 
 
 def secure(pair: Pair) -> None:
-    """Make root, alice who may use keys from a to b, and bob who may use none; ask for users."""
+    """Create root, alice (keys from a to b) and bob (no keys), and enable authentication."""
     may = {"permType": "READWRITE", "key": b"a", "range_end": b"b"}
     for rpc, fields in (
         *((rpcs.AUTH_USER_ADD, {"name": n, "password": n}) for n in ("root", "alice", "bob")),
@@ -79,7 +79,7 @@ def secure(pair: Pair) -> None:
 
 
 def prepare(side: Remote) -> None:
-    """As root, make what the last call may have taken away."""
+    """As root, restore whatever the last call may have removed."""
     side.log_in("root", "root")
     for rpc, fields in (
         (rpcs.LEASE_LEASE_GRANT, {"ID": LEASE, "TTL": 600}),
@@ -92,7 +92,7 @@ def prepare(side: Remote) -> None:
 
 
 def answer(side: Remote, rpc: Rpc[Any, Any], caller: str) -> str:
-    """Return the status of a call; of one that streams, that of its first answer."""
+    """Return the status of a call, or of a stream's first response."""
     prepare(side)
     user = CALLERS[caller]
     side.log_in(user, user)

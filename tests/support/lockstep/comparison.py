@@ -1,4 +1,4 @@
-"""Compares two replies field by field; expected differences are masked."""
+"""Field-by-field comparison of two responses, with expected differences masked."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def deltas(etcd: Message, ours: Message) -> list[Delta]:
 
 
 def _ignore_elapsed_time(left: dict[str, Any], right: dict[str, Any]) -> None:
-    """Allow the remaining TTL of a lease to differ by the time between the two answers."""
+    """Allow a lease's remaining TTL to differ by the time between the two responses."""
     field = REMAINING[1]
     ours, theirs = right.get(field, 0), left.get(field, 0)
     if min(ours, theirs) >= 0 and abs(ours - theirs) <= REMAINING_TOLERANCE_SECONDS:

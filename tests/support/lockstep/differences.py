@@ -37,13 +37,13 @@ class Row:
     etcd_does: str
     ours_does: str
     until: str | None = None
-    """The release since which etcd does as our server does."""
+    """The first etcd release that behaves like the bundled server."""
     request: dict[str, Any] = field(default_factory=dict)
     """Field values or facts that the request must have for the row to apply."""
 
     @property
     def is_current(self) -> bool:
-        """Whether the etcd that is compared with still differs."""
+        """Whether the reference etcd still differs."""
         return self.until is None or not CURRENT.is_since(self.until)
 
     def explains(self, where: str, delta: Delta, request: dict[str, Any]) -> bool:
@@ -65,7 +65,7 @@ def rows() -> tuple[Row, ...]:
 
 
 class Excuses:
-    """Separates known from unknown differences, and records the rows that applied."""
+    """A filter that separates known from unknown differences, and records the matching rows."""
 
     def __init__(self, table: Iterable[Row] | None = None) -> None:
         self.table = tuple(rows() if table is None else table)

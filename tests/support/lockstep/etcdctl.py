@@ -1,4 +1,4 @@
-"""etcd's command line, run with the same arguments against both servers."""
+"""etcdctl, run with the same arguments against both servers."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ MASKED_JSON = {"took", "dbSize", "dbSizeInUse", "raftIndex", "raftAppliedIndex"}
 
 
 def timeout_flags(words: Sequence[str]) -> tuple[str, ...]:
-    """Return generous timeouts for a command, unless it sets a timeout of its own.
+    """Return generous timeout flags, unless the command already sets a timeout.
 
     A busy machine can exceed the defaults, which are 2 s to connect and 5 s for the command.
     """
@@ -53,7 +53,7 @@ def run_one(
     binary: str = ETCDCTL,
     timeout_seconds: float = COMMAND_SECONDS,
 ) -> subprocess.CompletedProcess[str]:
-    """Run etcdctl against one server; ``binary``: that of another release."""
+    """Run etcdctl against one server. ``binary`` selects another release."""
     return subprocess.run(
         [binary, "--endpoints", side.endpoint, *timeout_flags(words), *words],
         input=stdin,

@@ -1,4 +1,4 @@
-"""The answers of a member without a quorum, of etcd and of our server."""
+"""The responses of an etcd member and a bundled member that have no quorum."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ STREAMS = {
 
 @cache
 def answers() -> dict[str, tuple[str, str]]:
-    """Return both answers to each call; computed once per run."""
+    """Return both servers' responses to each call. They are computed once per run."""
     with ThreadPoolExecutor(2) as pool:
         etcd, ours = pool.map(_answers_of, (ETCD, SUBJECT))
     return {asked: (etcd[asked], ours[asked]) for asked in etcd}

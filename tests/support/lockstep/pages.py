@@ -40,7 +40,7 @@ def both(pair: Pair, path: str, method: str = "GET", body: str = "") -> tuple[Pa
 
 
 IMPLEMENTATION_SPECIFIC = (
-    # Of Go's runtime, a gateway that is not in this process, bbolt, and the v2 store.
+    # Metrics of the Go runtime, an out-of-process gateway, bbolt and the v2 store.
     "go_",
     "promhttp_",
     "etcd_grpc_proxy_",
@@ -52,7 +52,7 @@ IMPLEMENTATION_SPECIFIC = (
 
 
 def differing_metrics(pair: Pair) -> list[Delta]:
-    """Return the metrics of etcd that our server lacks or has with another type."""
+    """Return the etcd metrics that the bundled server lacks or exports with another type."""
     etcd, ours = both(pair, "/metrics")
     assert (etcd.status, ours.status) == (200, 200)
     assert etcd.content_type.split(";")[0] == ours.content_type.split(";")[0] == "text/plain"

@@ -1,4 +1,4 @@
-"""A real etcd and our server get the same requests in the same order, and must answer alike."""
+"""A real etcd and the bundled server, which get the same requests and must respond alike."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ SHOWN = 20
 
 
 class Disagreement(AssertionError):
-    """The two servers answered differently, and no known difference explains it."""
+    """The two servers responded differently, and no known difference explains it."""
 
     def __init__(self, what: str, found: Iterable[Delta]) -> None:
         lines = list(map(str, found))
@@ -114,7 +114,7 @@ class Pair:
         yield from self.excuses.unexplained(rpc.name, found, asked, **facts)
 
     def _unexplained_in_txn(self, asked: pb.TxnRequest, etcd: Any, ours: Any) -> Iterator[Delta]:
-        """Compare the answers of the operations, with their requests, then the rest."""
+        """Compare each operation's response, given its request, and then the other fields."""
         branch = asked.success if etcd.succeeded else asked.failure
         if len(branch) == len(etcd.responses) == len(ours.responses):
             for op, theirs, our in zip(branch, etcd.responses, ours.responses, strict=True):
@@ -170,7 +170,7 @@ class Pair:
         self.ours.close()
 
     def on_each(self, do: Callable[[Remote], Any]) -> tuple[Any, Any]:
-        """Call `do` with etcd, then with ours; return both results."""
+        """Call `do` with etcd and then with the bundled server, and return both results."""
         return do(self.etcd), do(self.ours)
 
 

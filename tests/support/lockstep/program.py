@@ -123,7 +123,7 @@ class Run:
             fence.close()
 
     def _compare_hashes(self) -> None:
-        """Compare the hash of every revision; of compacted ones, compactions have left some."""
+        """Compare the hash at every revision, including those that compactions have cached."""
         pair = self._pair
         for revision in range(pair.base_revision, pair.revision + 1):
             pair.call(rpcs.MAINTENANCE_HASH_KV, revision=revision)

@@ -109,11 +109,11 @@ class Remote:
         self._call_seconds = call_seconds
         self.endpoint = endpoint
         self.token = ""
-        """Of the user who calls; :meth:`log_in` gets one."""
+        """The caller's token, which :meth:`log_in` sets."""
         self.channel = grpc.insecure_channel(endpoint, options=OPTIONS)
 
     def log_in(self, name: str, password: str) -> None:
-        """Make all further calls as this user; as nobody if ``name`` is empty."""
+        """Make all further calls as this user, or anonymously if ``name`` is empty."""
         self.token = ""
         if name:
             asked = pb.AuthenticateRequest(name=name, password=password)
@@ -121,7 +121,7 @@ class Remote:
 
     @property
     def of_user(self) -> tuple[tuple[str, str], ...]:
-        """The metadata that says who calls."""
+        """The metadata that identifies the caller."""
         return (("token", self.token),) if self.token else ()
 
     def call(

@@ -1,4 +1,4 @@
-"""The two processes of a pair: a real etcd and our server, with the same flags."""
+"""The two processes of a pair: a real etcd and the bundled server, with the same flags."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ PROGRESS_BY_THE_CLOCK = {
     "etcd_flags": ["--" + PROGRESS if CURRENT.is_since("3.6") else "--experimental-" + PROGRESS],
     "our_flags": ["--" + PROGRESS],
 }
-"""Flags for progress notifications five times a second."""
+"""Flags that send five progress notifications per second."""
 
 
 def wait_for_storage_version(member: LocalMember) -> None:
@@ -55,9 +55,9 @@ def wait_for_storage_version(member: LocalMember) -> None:
 
 
 class Servers:
-    """Both processes and their channels; ``flags`` are for both.
+    """Both processes and their channels. ``flags`` apply to both.
 
-    ``subject``: the server to compare with etcd; ``ETCD``: another etcd, to compare clients.
+    ``subject`` is the server to compare with etcd. Pass ``ETCD`` to compare clients instead.
     """
 
     def __init__(

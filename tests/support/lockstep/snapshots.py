@@ -41,7 +41,7 @@ CURRENT_ETCD = Make(ETCD, (BINARIES / "etcdutl", "snapshot", "restore"))
 
 
 class Server:
-    """A running member, and what is in it."""
+    """A running member and its contents."""
 
     def __init__(self, member: LocalMember) -> None:
         self.member = member
@@ -58,7 +58,7 @@ class Server:
         self.token = (("token", reply.token),)
 
     def contents(self) -> dict[str, object]:
-        """Return what a snapshot keeps: all but the members."""
+        """Return everything that a snapshot preserves, which excludes the members."""
         found = self(rpcs.KV_RANGE, **EVERYTHING)
         newest = found.header.revision
         leases = [each.ID for each in self(rpcs.LEASE_LEASE_LEASES).leases]
@@ -84,7 +84,7 @@ Start = Callable[..., Server]
 
 @pytest.fixture
 def start(tmp_path: Path) -> Iterator[Start]:
-    """Start a server of a make, from a snapshot if one is given."""
+    """Yield a function that starts either kind of server, optionally from a snapshot."""
     with ExitStack() as started:
 
         def start(make: Make, *flags: str, name: str = "old", file: Path | None = None) -> Server:
@@ -123,7 +123,7 @@ def run(*words: object) -> str:
 
 
 def save(server: Server, path: Path) -> Path:
-    """Save a snapshot, and check what etcd's tool reads in it."""
+    """Save a snapshot, and check it with etcd's tool."""
     user = ("--user", ROOT) if server.token else ()
     ended = run_one(
         server.remote, *user, "snapshot", "save", str(path), timeout_seconds=COMMAND_SECONDS

@@ -55,7 +55,7 @@ class Watcher:
     asked: pb.WatchCreateRequest
     start_revision: int
     compacted: bool
-    """Its start is compacted: it gets a cancellation and no event."""
+    """Whether the start revision is compacted, so that the watcher is canceled without events."""
     before: int
     """Number of events of an earlier watcher with the same id."""
     canceled: bool = False
@@ -86,7 +86,7 @@ class WatchPair:
         self.etcd, self.ours = self.pair.on_each(lambda side: side.stream(rpcs.WATCH_WATCH))
 
     def send(self, request: pb.WatchRequest) -> None:
-        """Send a request to both, and wait for both answers."""
+        """Send a request to both servers, and wait for both responses."""
         current, compacted = self.pair.revision, self.pair.compacted_revision
         before = self._events_by_id(self.etcd)
         for stream in (self.etcd, self.ours):
@@ -108,7 +108,7 @@ class WatchPair:
             stream.wait_for(self._all_created, self.pair.settle_seconds)
         answers = [reply for reply in self.etcd.replies if reply.created]
         if len(answers) != self.creates or answers[-1].canceled:
-            return  # refused or not answered: `settle` reports it
+            return  # rejected, or no response: `settle` reports it
         start = asked.start_revision or current + 1
         watch_id = answers[-1].watch_id
         watcher = Watcher(asked, start, start < compacted, before[watch_id])
@@ -134,7 +134,7 @@ class WatchPair:
                         event.prev_kv.CopyFrom(reply.kvs[0])
 
     def _canceled(self, watch_id: int) -> None:
-        """Expect one answer, also from a watcher whose start is compacted."""
+        """Expect one response, even from a watcher whose start revision is compacted."""
         watcher = self.watchers.get(watch_id)
         if watcher and not watcher.canceled:
             watcher.canceled = True
@@ -179,7 +179,7 @@ class WatchPair:
         )
 
     def end(self) -> None:
-        """Cancel every watcher, which flushes whatever came too much, and close the streams."""
+        """Cancel every watcher, which flushes any surplus events, and close the streams."""
         for watch_id, watcher in list(self.watchers.items()):
             if not watcher.canceled:
                 self.send(pb.WatchRequest(cancel_request={"watch_id": watch_id}))
@@ -204,7 +204,7 @@ def _in_range(key: bytes, start: bytes, end: bytes) -> bool:
 
 
 def by_watcher(replies: list[Any]) -> dict[int, list[Any]]:
-    """Split a stream by watcher; between watchers there is no order to rely on."""
+    """Split a stream by watcher, because the order between watchers is unspecified."""
     found: defaultdict[int, list[Any]] = defaultdict(list)
     for reply in replies:
         found[reply.watch_id].append(reply)

@@ -34,13 +34,13 @@ def no_variables(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def own_transport(monkeypatch: pytest.MonkeyPatch) -> None:
-    """For what works only over the client's own HTTP/2, whatever the other tests use."""
+    """Select the built-in HTTP/2 transport, regardless of what other tests use."""
     monkeypatch.setenv("ETCD_PINWHEEL_TRANSPORT", "http2")
 
 
 @pytest.fixture(scope="session")
 def loop_threads() -> Iterator[Callable[[str], LoopThread]]:
-    """The loops of all async clients that are driven as if blocking, one of each kind."""
+    """Provide one shared loop of each kind, for async clients that tests drive as blocking ones."""
     with ExitStack() as stack:
 
         @cache
@@ -56,14 +56,14 @@ def loop_threads() -> Iterator[Callable[[str], LoopThread]]:
 def loop_thread(
     loop_threads: Callable[[str], LoopThread], request: pytest.FixtureRequest
 ) -> LoopThread:
-    """The loop that the test's face names."""
+    """Return the loop that the test's ``face`` selects."""
     is_on_uvloop = request.node.callspec.params["face"] == "uvloop"
     return loop_threads("uvloop" if is_on_uvloop else "asyncio")
 
 
 @pytest.fixture(params=["http2", "grpcio"])
 def transport(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    """What carries the calls of all clients in a test, and in the programs that it starts."""
+    """Select the transport for the test's clients, and for the programs that it starts."""
     if request.param == "grpcio":
         monkeypatch.setenv("ETCD_PINWHEEL_TRANSPORT", "grpcio")
     else:
@@ -75,7 +75,7 @@ def transport(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -
 def connect(
     face: str, transport: str, request: pytest.FixtureRequest
 ) -> Iterator[Callable[..., Any]]:
-    """Make clients of either face, to be used as if blocking; all are closed with the test."""
+    """Provide a factory for blocking or blocking-wrapped clients, which close with the test."""
     with ExitStack() as stack:
         if face == "sync":
 
@@ -109,7 +109,7 @@ def etcd(server: LocalMember, connect: Callable[..., Any]) -> Any:
 
 @pytest.fixture
 def logged(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[dict[str, Any]]]:
-    """What clients report, to an application that has configured structlog."""
+    """Capture the clients' log events, as an application with structlog would."""
     monkeypatch.setattr(events, "_throttle", Throttle(0.0))
     structlog.configure()
     with structlog.testing.capture_logs() as lines:
@@ -125,13 +125,13 @@ def new_loop(request: pytest.FixtureRequest) -> NewLoop:
 
 @pytest.fixture(params=["sync", "async", "uvloop"])
 def face(request: pytest.FixtureRequest) -> str:
-    """Which of the two clients a test drives: ``uvloop`` is the async one, on that loop."""
+    """The client API under test. ``uvloop`` is the async client on that loop."""
     return "sync" if request.param == "sync" else "async"
 
 
 @pytest.fixture
 def work(face: str, request: pytest.FixtureRequest) -> Callable[[Any], Any]:
-    """Make a blocking function what this face of the client calls: for asyncio, a coroutine."""
+    """Adapt a blocking callback to the client API under test, as a coroutine for asyncio."""
     if face == "sync":
         return lambda function: function
     thread: LoopThread = request.getfixturevalue("loop_thread")

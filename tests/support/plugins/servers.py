@@ -26,7 +26,7 @@ def _shared_members() -> Iterator[dict[str, LocalMember]]:
 
 @pytest.fixture(scope="session")
 def members(_shared_members: dict[str, LocalMember]) -> Callable[[str], LocalMember]:
-    """Return a function for the shared member of each make. It restarts a dead member."""
+    """Provide a function that returns the shared member of each kind, restarting a dead one."""
 
     def running(make: str) -> LocalMember:
         if make not in _shared_members:
@@ -51,7 +51,7 @@ def _pause_unused_members(
 
 @pytest.fixture(params=list(BINARIES))
 def make(request: pytest.FixtureRequest) -> str:
-    """Which server a test is about."""
+    """The kind of server under test."""
     return str(request.param)
 
 
@@ -90,14 +90,14 @@ def server(
 
 @pytest.fixture
 def own_server(make: str) -> Iterator[LocalMember]:
-    """A member of the test's own, to be killed, stopped and filled as it likes."""
+    """A dedicated member that the test may kill, stop or fill."""
     with LocalMember(QUICK, binary=BINARIES[make]) as member:
         yield member
 
 
 @pytest.fixture
 def paused() -> Callable[[LocalMember], AbstractContextManager[None]]:
-    """Hold a member still within a ``with``: connected, and deaf."""
+    """Provide a context manager that pauses a member and leaves its connections open."""
 
     @contextmanager
     def hold(member: LocalMember) -> Iterator[None]:
@@ -112,16 +112,16 @@ def paused() -> Callable[[LocalMember], AbstractContextManager[None]]:
 
 @pytest.fixture
 def proxy(server: LocalMember) -> Iterator[FaultProxy]:
-    """A connection to the server that can be made to fail."""
+    """A proxy for injecting faults between a client and the server."""
     with FaultProxy(server.endpoint) as proxy:
         yield proxy
 
 
 @pytest.fixture
 def direct(server: LocalMember) -> Iterator[Client]:
-    """A client that reads and writes beside the proxy, whatever the proxy does.
+    """A client that bypasses the proxy and its faults.
 
-    Its policy sets no timers, for some tests count threads.
+    Its policy sets no timers, because some tests count threads.
     """
     with Client([server.endpoint], balancer="round_robin") as client:
         yield client

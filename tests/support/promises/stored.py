@@ -1,4 +1,4 @@
-"""What earlier releases have stored, and members that run on it."""
+"""Data that earlier releases stored, and members that run on it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Servers with authentication on: root sets them up, and alice may touch keys from a on."""
+"""Servers with authentication, set up by root, where alice may access the keys from "a"."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 from tests.support.real_etcds import CURRENT
 
 BINARIES: Final = CURRENT.folder
-FLAGS: Final = ("--unsafe-no-fsync", "--bcrypt-cost", "4")  # the least, for it is meant to be slow
+FLAGS: Final = ("--unsafe-no-fsync", "--bcrypt-cost", "4")  # the minimum; bcrypt is slow
 ENVIRONMENT: Final = {
     k: v for k, v in os.environ.items() if not k.startswith(("ETCD_", "ETCDCTL_"))
 }
@@ -37,7 +37,7 @@ class Secured:
         return self.cluster.endpoints
 
     def ctl(self, *words: str, stdin: str = "", user: str = ROOT, endpoint: str = "") -> str:
-        """Run etcdctl as root, against the first member that lives unless another is named."""
+        """Run etcdctl as root, against the given member or the first live one."""
         endpoint = endpoint or self._alive()[0]
         as_user = ["--user", user] if user else []
         ended = subprocess.run(
@@ -56,7 +56,7 @@ class Secured:
         return [member.endpoint for member in self.cluster if member.is_alive]
 
     def found(self) -> None:
-        """Make the users and their roles, with authentication still off."""
+        """Create the users and their roles, with authentication still off."""
         for words in (
             ("user", "add", ROOT),
             ("user", "grant-role", "root", "root"),
@@ -75,15 +75,15 @@ class Secured:
         self.ctl("auth", "disable")
 
     def outdate_tokens(self) -> None:
-        """Make every member forget alice's tokens, as it does when they expire."""
+        """Make every member forget alice's tokens, as if they had expired."""
         words = ("user", "passwd", "alice", "--interactive=false")
         self.ctl(*words, stdin=ALICE["password"])
         if len(self.cluster) > 1:
-            for endpoint in self._alive():  # a member that lags would still take them
+            for endpoint in self._alive():  # a lagging member would still accept them
                 self.ctl("get", "nothing", endpoint=endpoint)
 
     def authenticates(self) -> int:
-        """Count the Authenticates that succeeded, on all members since they started."""
+        """Count the successful Authenticate calls on all members since they started."""
         return sum(map(_authenticates, self.endpoints))
 
 
@@ -99,7 +99,7 @@ def _authenticates(endpoint: str) -> int:
 def secured(
     *flags: str, size: int = 1, partitions: bool = False, make: str = "etcd"
 ) -> Iterator[Secured]:
-    """A cluster with authentication on, within a ``with``; of etcd, or of our server ("ours")."""
+    """Run a cluster with authentication, of etcd or of the bundled server ("ours")."""
     binary = BINARIES / "etcd" if make == "etcd" else None
     with LocalCluster(
         *FLAGS, *flags, size=size, binary=binary, processes=True, partitions=partitions

@@ -1,7 +1,7 @@
-"""A front on a real etcd with one rule of newer releases: Status is for users that etcd knows.
+"""A proxy for a real etcd that requires authentication for Status, as newer releases do.
 
-The rule came with 3.4.43, 3.5.29, 3.6.10 and 3.7.0; some releases tell it to root alone. What the
-front refuses, it refuses in the words of the etcd behind it.
+The rule applies from 3.4.43, 3.5.29, 3.6.10 and 3.7.0, and some releases allow only root. The proxy
+rejects requests with the error messages of the etcd behind it.
 """
 
 from __future__ import annotations
@@ -19,19 +19,19 @@ from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 from etcd_pinwheel.protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
 
 STREAMS: Final = 32
-"""How many calls and streams may be under way at once."""
+"""The maximum number of concurrent calls and streams."""
 OWN_SECONDS: Final = 10.0
 
 
 class GuardedStatus(grpc.GenericRpcHandler):
-    """Passes on what comes, but for Status without the right to it."""
+    """A handler that forwards every call, except for an unauthorized Status."""
 
     def __init__(self, channel: grpc.Channel, *, for_root_alone: bool) -> None:
         self._channel = channel
         self._for_root_alone = for_root_alone
         self._lock = threading.Lock()
         self.told: Counter[str] = Counter()
-        """How often Status was answered (""), or refused, by the refusal's text."""
+        """The number of Status calls by error message, which is empty for a success."""
 
     def service(self, details: grpc.HandlerCallDetails) -> Any:
         path = details.method
@@ -50,7 +50,7 @@ class GuardedStatus(grpc.GenericRpcHandler):
         return grpc.stream_stream_rpc_method_handler(forward)
 
     def _check(self, metadata: Any, context: grpc.ServicerContext) -> None:
-        """Refuse as etcd would refuse a read to an unknown user."""
+        """Reject the call if etcd would reject a read from this caller."""
         read = self._channel.unary_unary(KV_RANGE.path)
         request = RangeRequest(key=b"\0", serializable=True).SerializeToString()
         refusal: Any = None
@@ -72,7 +72,7 @@ PASSED_ON: Final = ("token", "hasleader")
 def guarded_status(
     etcd: str, *, for_root_alone: bool = False
 ) -> Iterator[tuple[str, GuardedStatus]]:
-    """The front's endpoint and the front, within a ``with``."""
+    """Run the proxy, and yield its endpoint and its handler."""
     with grpc.insecure_channel(etcd) as channel, ThreadPoolExecutor(STREAMS) as pool:
         server = grpc.server(pool)
         front = GuardedStatus(channel, for_root_alone=for_root_alone)
@@ -86,5 +86,5 @@ def guarded_status(
 
 
 def counted(fronts: list[GuardedStatus]) -> Callable[[str], int]:
-    """Count over several fronts how often Status had this outcome."""
+    """Return a function that counts the Status calls with an outcome across proxies."""
     return lambda outcome: sum(front.told[outcome] for front in fronts)

@@ -1,4 +1,4 @@
-"""Keys for servers whose tokens are signed."""
+"""Keys for servers that issue JWTs."""
 
 from __future__ import annotations
 

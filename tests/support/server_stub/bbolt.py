@@ -1,4 +1,4 @@
-"""Files of bbolt, written and read whole."""
+"""Write and read whole bbolt files."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Buckets = Mapping[bytes, Mapping[bytes, bytes]]
 
 
 def write(path: Path, buckets: Buckets, page_bytes: int = 4096) -> None:
-    """Write buckets. Small pages make many levels of few keys."""
+    """Write buckets. Small pages give a deep tree with few keys."""
     with patch.object(writer, "PAGE_BYTES", page_bytes), path.open("wb") as file:
         made = writer.BboltWriter(file)
         for name, rows in buckets.items():
@@ -22,6 +22,6 @@ def write(path: Path, buckets: Buckets, page_bytes: int = 4096) -> None:
 
 
 def read(path: Path) -> Buckets:
-    """Return all that a file has. Raises ``BboltDamaged``."""
+    """Return a file's contents. Raises ``BboltDamaged``."""
     with BboltReader(path) as file:
         return {name: dict(file.rows(name)) for name in file.buckets}

@@ -1,4 +1,4 @@
-"""A front with test services, and a client that can violate the protocol."""
+"""A gRPC listener with test services, and a client that can violate the protocol."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from etcd_pinwheel.server_stub.listener import Limits, Listener
 
 @dataclass
 class Services:
-    """Methods that behave as their request says, and record their calls."""
+    """Services whose behavior each request selects, and which record their calls."""
 
     calls: list[Call] = field(default_factory=list)
     requests: list[Any] = field(default_factory=list)
@@ -45,7 +45,7 @@ class Services:
             self.changed.notify_all()
 
     async def until(self, condition: Callable[[], bool]) -> None:
-        """Wait until the recorded calls fulfil a condition."""
+        """Wait until the recorded calls meet a condition."""
         async with asyncio.timeout(20), self.changed:
             await self.changed.wait_for(condition)
 
@@ -80,7 +80,7 @@ class Services:
         return reply
 
     async def snapshot(self, request: Any, call: Call) -> AsyncIterator[Any]:
-        """Send blobs without end."""
+        """Send blobs indefinitely."""
         self.calls.append(call)
         try:
             while True:
@@ -91,7 +91,7 @@ class Services:
             raise
 
     async def watch(self, requests: AsyncIterator[Any], call: Call) -> AsyncIterator[Any]:
-        """Answer each request with as many replies as its watch id; stop at a progress request."""
+        """Send as many responses as each request's watch ID. Stop at a progress request."""
         self.calls.append(call)
         try:
             async for request in requests:
@@ -282,7 +282,7 @@ class RawClient:
         return goaways[-1] if goaways else None
 
     async def round_trip(self) -> None:
-        """Return when the server has answered everything sent so far."""
+        """Wait until the server has responded to everything sent so far."""
         self.send(SettingsFrame(0, {}))
         while self._settings_acknowledged() < self.settings_sent:
             await self.until(SettingsFrame)

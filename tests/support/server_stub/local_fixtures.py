@@ -1,4 +1,4 @@
-"""An echo server, etcd's program and clusters, for the tests of local members."""
+"""Fixtures for the tests of local members: an echo server, the etcd binary and clusters."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from .driving import Start, assert_nothing_is_left
 
 @pytest.fixture(scope="session")
 def etcd_binary() -> Path:
-    """The program of a real etcd."""
+    """The path of a real etcd."""
     return ETCD
 
 
@@ -33,7 +33,7 @@ class Echo(TcpServer):
         super().__init__(self._echo)
 
     def say(self, data: bytes) -> None:
-        """Send this over all connections."""
+        """Send data over all connections."""
         for each in self._connections:
             each.sendall(data)
 
@@ -55,7 +55,7 @@ def echo() -> Iterator[Echo]:
 
 @pytest.fixture(autouse=True)
 def _no_process_is_left() -> Iterator[None]:
-    """Fail if a test leaves a process; servers of the session's other tests are allowed."""
+    """Fail if a test leaks a process, other than the session's shared servers."""
     before = set(psutil.Process().children())
     yield
     assert set(psutil.Process().children()) <= before
@@ -69,7 +69,7 @@ def _no_process_is_left() -> Iterator[None]:
     ]
 )
 def kind(request: pytest.FixtureRequest) -> str:
-    """How the cluster's members run: in this process, as processes, or as a real etcd."""
+    """The kind of members: in-process, subprocesses or a real etcd."""
     return str(request.param)
 
 

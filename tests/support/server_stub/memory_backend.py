@@ -17,7 +17,7 @@ class MemoryBackend:
 
     @property
     def size_in_use_bytes(self) -> int:
-        """The same: there are no free pages."""
+        """The same as ``size_bytes``, because there are no free pages."""
         return self.size_bytes
 
     def get(self, bucket: Bucket, key: bytes) -> bytes | None:

@@ -1,4 +1,4 @@
-"""Two members, or more, whose transports talk over loopback."""
+"""Members whose peer transports are connected over loopback."""
 
 from __future__ import annotations
 
@@ -166,7 +166,7 @@ class Member:
         return self.peers._peers[other]._writers
 
     def readers(self, other: int) -> dict[str, Any]:
-        """Return the connection of each stream that it reads; None for one that is not open."""
+        """Return the connection of each incoming stream, or None if it is not open."""
         return {kind: each.connection for kind, each in self.peers._peers[other]._readers.items()}
 
     async def connected(self, other: int) -> None:
@@ -218,7 +218,7 @@ Make = Callable[..., Any]
 
 @pytest.fixture
 async def make(tmp_path: Path) -> AsyncIterator[Make]:
-    """Make members; fail if they leave a task, socket, thread or file."""
+    """Provide a member factory, and fail on a leaked task, socket, thread or file."""
     before, threads = open_sockets(), set(threading.enumerate())
     members: list[Member] = []
 
@@ -260,7 +260,7 @@ async def joined(a: Member, b: Member) -> tuple[Member, Member]:
 
 @pytest.fixture
 def proxy() -> Iterator[Callable[[Member], FaultProxy]]:
-    """Put a proxy before a member; who learns its URL from now on goes through it."""
+    """Put a proxy in front of a member, for peers that learn its URL afterward."""
     with ExitStack() as proxies:
 
         def before(member: Member) -> FaultProxy:
@@ -307,7 +307,7 @@ async def ended(reader: asyncio.StreamReader) -> bytes:
 
 
 async def by_hand(member: Member, data: bytes) -> tuple[int, str]:
-    """Send a request; return the status and the text of the answer."""
+    """Send a raw request, and return the response's status and body."""
     async with calling(member) as (reader, writer):
         writer.write(data)
         head, _, body = (await ended(reader)).partition(b"\r\n\r\n")
@@ -316,7 +316,7 @@ async def by_hand(member: Member, data: bytes) -> tuple[int, str]:
 
 @asynccontextmanager
 async def answering(answer: Callable[[bytes], bytes], *, stays: bool = False) -> AsyncIterator[str]:
-    """Run a server that answers the first bytes of each connection; yield its URL."""
+    """Run a server that responds to the first bytes of each connection, and yield its URL."""
     transports = []
 
     class Answering(asyncio.Protocol):

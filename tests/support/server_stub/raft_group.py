@@ -198,7 +198,7 @@ class Group:
         return self.rafts[member]
 
     def isolate(self, *members: int) -> None:
-        """Cut these members off from all others, but not from each other."""
+        """Partition these members from all others, but not from each other."""
         for one in self.rafts:
             for other in self.rafts:
                 if (one in members) != (other in members):

@@ -1,4 +1,4 @@
-"""The expected users, roles and rights, computed from the log in a simple way."""
+"""A reference model of users, roles and permissions, computed from the log."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ Leases = Mapping[int, set[bytes]]
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """Who may do what, after one entry of the log."""
+    """The users, roles and permissions after one log entry."""
 
     is_on: bool = False
     revision: int = 1
     users: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    """Their roles, by name."""
+    """The roles of each user."""
     roles: Mapping[str, frozenset[Keys]] = field(default_factory=dict)
-    """What each may read and write."""
+    """The ranges that each role may read and write."""
 
     def is_root(self, user: str) -> bool:
         return ROOT in self.users.get(user, ())
@@ -41,20 +41,20 @@ def _covers(granted: Keys, asked: Keys) -> bool:
 
 
 class AccessModel:
-    """Applies the changes of the workload; a refused one has no effect."""
+    """A model that applies the workload's auth changes. A rejected change has no effect."""
 
     def __init__(self) -> None:
         self._after: list[tuple[int, Access]] = [(0, Access())]
         self._logouts: list[tuple[int, str]] = []
-        """The entries that ended all tokens of a user; of everybody, if that is empty."""
+        """The entries that invalidated a user's tokens. An empty name stands for all users."""
 
     @property
     def now(self) -> Access:
-        """What the last entry left."""
+        """The state after the last entry."""
         return self._after[-1][1]
 
     def at(self, index: int) -> Access:
-        """Return what the entry at `index` left."""
+        """Return the state after the entry at `index`."""
         return self._after[bisect_right(self._after, index, key=lambda each: each[0]) - 1][1]
 
     def was_logged_out(self, user: str, login: int, index: int) -> bool:
@@ -62,7 +62,7 @@ class AccessModel:
         return any(login < at <= index and who in ("", user) for at, who in self._logouts)
 
     def refuses(self, request: InternalRaftRequest, leases: Leases) -> bool:
-        """Return whether the user in an entry may not do what it asks for."""
+        """Return whether an entry's user lacks permission for its request."""
         now, user = self.now, request.header.username
         if not now.is_on:
             return False
@@ -73,7 +73,7 @@ class AccessModel:
         return any(is_old or not now.may(user, keys) for keys in used)
 
     def apply(self, request: InternalRaftRequest, index: int) -> bool:
-        """Apply a change of users and roles; return whether it is refused."""
+        """Apply a change of users or roles, and return whether it is rejected."""
         refused = False
         for name, change in _changes(request):
             after = getattr(self, f"_{name}")(self.now, change)
@@ -86,7 +86,7 @@ class AccessModel:
             return not self.now.is_on or request.authenticate.name not in self.now.users
         return refused
 
-    # Each returns what it leaves; None: it is refused
+    # Each returns the new state, or None if the change is rejected
 
     def _enable(self, now: Access, _: Any) -> Access | None:
         return replace(now, is_on=True) if now.is_root(ROOT) else None

@@ -1,4 +1,4 @@
-"""The client that sets up users and roles, and then changes them all the time."""
+"""The client that sets up users and roles, and then keeps changing them."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ SETUP: tuple[dict[str, Any], ...] = (
     {"auth_user_grant_role": {"user": "u1", "role": "r1"}},
     {"auth_enable": {}},
 )
-"""Until these are done, everybody may do everything."""
+"""The setup steps. Until they are complete, every request is allowed."""
 
 CHANGES: tuple[dict[str, Any], ...] = (
     {"auth_user_delete": {"name": "u1"}},
@@ -44,15 +44,15 @@ CHANGES: tuple[dict[str, Any], ...] = (
 
 
 class Administrator(Client):
-    """Makes one change after the other, as root."""
+    """A client that makes sequential changes as root."""
 
     def __init__(self, world: World) -> None:
         super().__init__(world, 80)
         self._set_up = 0
-        """The steps of the setup that are done."""
+        """The number of completed setup steps."""
 
     def ended(self, operation: Operation, detail: str) -> None:
-        """Go on with the next step, or repeat one that may not have happened."""
+        """Continue with the next step, or retry one that may not have been applied."""
         if operation.outcome == "done" and self._set_up < len(SETUP):
             self._set_up += 1
         super().ended(operation, detail)

@@ -1,4 +1,4 @@
-"""Starting a member from its disk, as the server's own boot does with real files."""
+"""Startup of a simulated member from its disk, following the server's boot sequence."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ MAX_LEARNERS = 2
 
 
 class StartRefused(Exception):
-    """The member must not start; the text says why."""
+    """The member must not start. The message gives the reason."""
 
 
 @dataclass(slots=True)
 class Parts:
-    """The parts of a running member."""
+    """The components of a running member."""
 
     wal: Wal
     contents: WalContents
@@ -56,14 +56,14 @@ class Parts:
 
 
 def member_of(member_id: int, *, is_learner: bool = False) -> ClusterMember:
-    """Return a member as the cluster lists it."""
+    """Return a member's entry in the member list."""
     return ClusterMember(member_id, (f"http://m{member_id}:2380",), is_learner=is_learner)
 
 
 def boot(world: World, member_id: int, disk: Disk) -> Parts:
     """Start from a disk, which is formatted first if the member is new.
 
-    Raises :class:`StartRefused`, and the errors of the real log for damage that no crash can cause.
+    Raises :class:`StartRefused`, or the WAL's error for damage that no crash can cause.
     """
     directory = disk.path / "wal"
     founding = founding_cluster(world.founders)
@@ -83,7 +83,7 @@ def boot(world: World, member_id: int, disk: Disk) -> Parts:
 
 
 def _check_first_start(world: World, member_id: int, founding: Cluster) -> None:
-    """Ask the other members, as a member with an empty disk does; raises :class:`StartRefused`."""
+    """Raise :class:`StartRefused` if the peers say that a member with an empty disk is not new."""
     infos = world.cluster_infos(member_id)
     try:
         if member_id in world.founders:
@@ -124,7 +124,7 @@ def _open_log(world: World, disk: Disk) -> tuple[Wal, WalContents, tuple[int, in
 
 
 def _finish_install(disk: Disk, snapshots: list[tuple[int, int]]) -> None:
-    """Install a received state that the log continues from, if a crash interrupted that."""
+    """Finish installing a received snapshot, if a crash interrupted the installation."""
     stored = disk.backend.get(Bucket.META, CONSISTENT_INDEX_KEY) or b""
     for index, term in reversed(snapshots):
         state = disk.arrived.get((index, term))

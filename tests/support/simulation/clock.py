@@ -1,4 +1,4 @@
-"""Virtual time: a list of planned events. Time advances only to the next event."""
+"""Virtual time, which advances from one scheduled event to the next."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from typing import Any
 from .violation import require
 
 MAX_EVENTS = 100_000
-"""More than any run needs, unless events repeat for ever without time passing."""
+"""More than any run needs, unless events repeat forever without time passing."""
 
 
 class Clock:
-    """Virtual seconds and planned events. Events at the same time happen as planned."""
+    """Virtual seconds and scheduled events. Simultaneous events run in scheduling order."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -23,12 +23,12 @@ class Clock:
         self._serial = 0
 
     def after(self, seconds: float, action: Callable[..., None], *arguments: Any) -> None:
-        """Plan ``action(*arguments)``."""
+        """Schedule ``action(*arguments)``."""
         self._serial += 1
         heapq.heappush(self._planned, (self.now + seconds, self._serial, action, arguments))
 
     def step(self) -> bool:
-        """Run the next event; return False if none is planned."""
+        """Run the next event. Return False if none is scheduled."""
         if not self._planned:
             return False
         self.now, _, action, arguments = heapq.heappop(self._planned)

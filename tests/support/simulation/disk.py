@@ -29,7 +29,7 @@ class Disk:
         """Whether every sync fails from now on. The written data may be durable anyway."""
         self.backend = CrashingBackend()
         self.arrived: dict[tuple[int, int], CrashingBackend] = {}
-        """Received states of other members, by index and term: on disk, but not installed."""
+        """Received snapshots by index and term, which are on disk but not installed."""
         self.synced: dict[Path, int] = {}
         """Size of each file that must survive a power cut."""
         self.written: dict[Path, int] = {}
@@ -167,7 +167,7 @@ class CrashingBackend(MemoryBackend):
 
 
 def copied(tree: SortedMap[bytes]) -> SortedMap[bytes]:
-    """Return a mapping of its own with the same pairs."""
+    """Return an independent copy of a mapping."""
     copy: SortedMap[bytes] = SortedMap()
     for key, value in tree.items():
         copy[key] = value

@@ -1,4 +1,4 @@
-"""What each member's disk must return after any crash: the run's own record of it."""
+"""An independent record of the state that each member's disk must keep through any crash."""
 
 from __future__ import annotations
 

@@ -89,7 +89,7 @@ def _remove_wiped_members(world: World) -> None:
 
 
 def _turn_access_off(world: World) -> None:
-    """Let everybody in, as the next checks have no users."""
+    """Disable authentication, because the following checks do not log in."""
     leader = world.leader()
     assert leader is not None
     request = MEMBER.signed(InternalRaftRequest(auth_disable={}))
@@ -187,7 +187,7 @@ def _compare_watches(world: World) -> None:
         if watcher.member not in standing:
             watcher.moves()
         missed: int | None = None
-        for _ in range(5):  # to begin, to get the compaction, to begin again
+        for _ in range(5):  # time to start, get the compaction error and restart
             watcher.look()
             for member in standing:
                 while member.parts.store.sync_watchers():

@@ -78,15 +78,15 @@ class Member:
 
     @property
     def now(self) -> float:
-        """The time of its own clock, in seconds."""
+        """The time on the member's local clock, in seconds."""
         return self._clock_base + (self.world.clock.now - self._clock_since) * self.tick_rate
 
     def skew(self, rate: float) -> None:
-        """Change the rate of its clock."""
+        """Change the rate of the member's clock."""
         self._clock_base, self._clock_since = self.now, self.world.clock.now
         self.tick_rate = rate
 
-    # Up and down
+    # Lifecycle
 
     def start(self) -> None:
         """Start from the disk; a member that refuses to start stays down."""
@@ -166,7 +166,7 @@ class Member:
     # Entry points: every event of a member goes through one of these
 
     def after(self, seconds: float, action: Callable[..., None], *arguments: Any) -> None:
-        """Plan an action, which is dropped if the member restarts."""
+        """Schedule an action, which is dropped if the member restarts."""
         self.world.clock.after(seconds, self.enter, self.incarnation, action, arguments)
 
     def enter(
@@ -197,7 +197,7 @@ class Member:
             self.crash_step = None
             raise PowerCut(step)
 
-    # What happens
+    # Events
 
     def _tick(self) -> None:
         self.after(self.world.profile.tick_seconds / self.tick_rate, self._tick)
@@ -213,14 +213,14 @@ class Member:
         self._pump()
 
     def receive_snapshot(self, message: Message, state: CrashingBackend) -> None:
-        """Store the received state of another member."""
+        """Store a snapshot from another member."""
         assert message.snapshot is not None
         metadata = message.snapshot.metadata
         self.disk.arrived[metadata.index, metadata.term] = state
         self.receive(message)
 
     def propose(self, data: bytes) -> bool:
-        """Propose a client's request; return False if it was refused."""
+        """Propose a client's request. Return False if it was rejected."""
         try:
             self.raft.propose(data)
         except ProposalDropped:
@@ -273,7 +273,7 @@ class Member:
                 self.raft.report_unreachable(message.to)
 
     def _send_snapshot(self, message: Message) -> None:
-        """Send the current state with its index; never in the middle of an entry."""
+        """Send a snapshot of the current state, never in the middle of an entry."""
         if self.disk.backend.is_held:
             self.after(self.world.apply_delay(), self._send_snapshot, message)
             return
@@ -285,7 +285,7 @@ class Member:
         self.world.send_snapshot(self, message, state)
 
     def snapshot_sent(self, to: int, ok: bool) -> None:
-        """Handle the result of sending a state."""
+        """Handle the result of sending a snapshot."""
         self.parts.replica.end_transfer()
         self.raft.report_snapshot(to, ok)
         self._pump()
@@ -319,7 +319,7 @@ class Member:
         self._pump()
 
     def _install(self, ready: Ready, snapshot: raftpb.Snapshot) -> None:
-        """Install another member's state."""
+        """Install another member's snapshot."""
         metadata, wal = snapshot.metadata, self.parts.wal
         state = self.disk.arrived[metadata.index, metadata.term]
         restored = restore(state)

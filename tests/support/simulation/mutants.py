@@ -25,7 +25,7 @@ class Mutant:
 
     name: str
     detail: str
-    """What is wrong, and which project had it."""
+    """A description of the bug, and the project that had it."""
     apply: Mutation
 
 

@@ -1,4 +1,4 @@
-"""Faults. Each one in the profile is a method here."""
+"""Fault injection. Each fault in the profile is a method of :class:`Nemesis`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ MAX_MEMBERS = 6
 
 
 class Nemesis:
-    """Causes random faults for the first part of a run."""
+    """The source of random faults during the first part of a run."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -31,14 +31,14 @@ class Nemesis:
         self._joining: dict[int, bool] = {}
 
     def begin(self) -> None:
-        """Start causing faults and membership changes."""
+        """Start injecting faults and membership changes."""
         profile = self.world.profile
         self._repeat(profile.faults, profile.fault_interval_seconds)
         if profile.churn_seconds:
             self._repeat(profile.changes, profile.churn_seconds)
 
     def _repeat(self, weights: dict[str, int], interval_seconds: float) -> None:
-        """Cause one of `weights`, and plan the next."""
+        """Inject one of the faults in `weights`, and schedule the next."""
         world = self.world
         self.start_joined()
         if not world.has_faults:
@@ -56,7 +56,7 @@ class Nemesis:
         return [each for each in self.world.members.values() if each.is_up]
 
     def _random_member(self) -> Member | None:
-        """Return a running member; half of the time the leader."""
+        """Return a running member, which is the leader half of the time."""
         up, leader = self._up(), self.world.leader()
         if leader is not None and self.world.random.random() < 0.5:
             return leader
@@ -128,7 +128,7 @@ class Nemesis:
         return self._note(f"{member.name}'s disk fails")
 
     def wipe(self) -> object:
-        """Lose a disk permanently. The member must not start again with its id."""
+        """Destroy a member's disk. The member must not start again with its ID."""
         world, member = self.world, self._random_member()
         voters = world.configuration().voters
         gone = world.wiped | {member.id} if member else set()
@@ -150,7 +150,7 @@ class Nemesis:
         return None
 
     def _is_known_to_others(self, member: Member) -> bool:
-        """Return whether a reachable member knows that this one has run before."""
+        """Return whether a reachable peer knows that `member` has run before."""
         for info in self.world.cluster_infos(member.id):
             known = next((each for each in info.members if each.id == member.id), None)
             if known is not None and known.client_urls:
@@ -165,7 +165,7 @@ class Nemesis:
         return one, set(ids) - one
 
     def _cut(self, sides: tuple[set[int], set[int]], *, one_way: bool = False) -> None:
-        """Cut links, in most cases for a short time."""
+        """Cut links, usually for a short time."""
         world = self.world
         links = world.network.cut(sides, one_way=one_way)
 
@@ -306,7 +306,7 @@ class Nemesis:
             return False
         voters = sorted(leader.raft.config_state().voters)
         learners = sorted(leader.raft.config_state().learners)
-        # Of two voters the leader stays: the other one might never learn that it is alone.
+        # Keep the leader of two voters, or the other might never learn that it is alone.
         candidates = [each for each in voters if each != leader.id or len(voters) > 2] + learners
         if not candidates:
             return False

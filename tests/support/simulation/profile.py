@@ -17,7 +17,7 @@ class Profile:
     election_ticks: int = 5
     pre_vote: bool = True
     fault_seconds: float = 8.0
-    """How long there are faults."""
+    """The duration of the fault phase."""
     fault_interval_seconds: float = 0.6
     faults: dict[str, int] = field(default_factory=dict)
     """Methods of :mod:`.nemesis` and their relative frequency."""
@@ -43,7 +43,7 @@ class Profile:
     compacts: bool = True
     leases: bool = True
     has_users: bool = False
-    """Whether clients log in, while users and their rights change."""
+    """Whether clients log in, while users and their permissions change."""
     through_wire: bool = False
     """Whether messages are encoded and decoded as between processes."""
 

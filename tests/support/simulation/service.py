@@ -61,7 +61,7 @@ class Service:
             operation.fails("refused")
 
     def applied(self, applied: AppliedEntry) -> None:
-        """Answer the operation that proposed an applied entry."""
+        """Respond to the operation that proposed an applied entry."""
         request, raft = applied.request, self.member.raft
         if request is not None and self._waiting:
             operation = self._waiting.pop(request.header.ID, None)
@@ -72,7 +72,7 @@ class Service:
             self._ask(self._reads.ask_again(self.member.now))
 
     def _identify(self, operation: Operation) -> User | None:
-        """Return who asks; None: the token is not valid."""
+        """Return the caller's identity, or None if the token is invalid."""
         auth = self.member.parts.applier.auth
         if not auth.is_enabled or not operation.token:
             return ANONYMOUS
@@ -129,7 +129,7 @@ class Service:
                 self._answer(operation)
 
     def _answer(self, operation: Operation) -> None:
-        """Read what the user may read now."""
+        """Serve a read, subject to the user's current permissions."""
         user = self._identify(operation)
         if user is None:
             operation.has_bad_token()

@@ -18,7 +18,7 @@ _EVERYTHING = (b"\0", b"\0")
 
 
 class Watcher:
-    """Watches one key or all keys, at changing members."""
+    """A client that watches one key or all keys, and moves between members."""
 
     def __init__(self, world: World, name: str, key: bytes | None) -> None:
         """A ``key`` of None means all keys."""
@@ -29,7 +29,7 @@ class Watcher:
         """All wanted events up to this revision were received."""
         self.events = 0
         self.member: Member | None = None
-        """The member that it watches at."""
+        """The member that serves the watch."""
         self._incarnation = 0
         self._stream: WatchStream | None = None
 
@@ -50,7 +50,7 @@ class Watcher:
                 self._stream.request_progress()
 
     def moves(self) -> None:
-        """Watch at another member from now on."""
+        """Move the watch to another member."""
         if self._stream is not None and self.member is not None and self.member.is_up:
             self._stream.close()
         self.member = None

@@ -34,7 +34,7 @@ class Operation:
     """One call of one client."""
 
     def __init__(self, client: Client, request: InternalRaftRequest | None, key: bytes) -> None:
-        """``request`` of None reads ``key``."""
+        """Create an operation. If ``request`` is None, it reads ``key``."""
         ledger = client.world.ledger
         self.client = client
         self.key = key
@@ -72,7 +72,7 @@ class Operation:
         self._ends("done", f"entry {index} revision {revision}")
 
     def reads(self, store: WatchableStore) -> None:
-        """Read from the member's store, which has found that the user may."""
+        """Read from the member's store, after the member has authorized the read."""
         if self.outcome:
             return
         ledger, revision = self.client.world.ledger, store.revision
@@ -141,7 +141,7 @@ class Client:
         world.clock.after(_TIMEOUT_SECONDS, operation.fails, "unknown")
 
     def ended(self, operation: Operation, detail: str) -> None:
-        """Record the outcome, and plan the next call after a pause."""
+        """Record the outcome, and schedule the next call after a delay."""
         world = self.world
         self.counts[operation.outcome] += 1
         world.trace.note(self.name, f"{operation.outcome} {detail}")
@@ -207,7 +207,7 @@ class Client:
             request.lease_revoke.CopyFrom(LeaseRevokeRequest(ID=random.choice(self._leases)))
 
     def _txn(self, key: bytes) -> TxnRequest:
-        """Compare and set, with the revision of a moment ago."""
+        """Compare and swap, using a recently seen revision."""
         known = self.world.ledger.model.modified_at(key)
         compare = Compare(target=Compare.MOD, result=Compare.EQUAL, key=key, mod_revision=known)
         then = [RequestOp(request_put=PutRequest(key=key, value=self._value()))]

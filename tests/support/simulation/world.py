@@ -39,7 +39,7 @@ class World:
         directory: Path,
         show: Callable[[str], None] | None = None,
     ) -> None:
-        """``directory`` is for the members' logs; ``show`` gets the lines of the trace."""
+        """Create a run. ``directory`` holds the members' WALs, and ``show`` gets the trace."""
         self.random = random
         self.profile = profile
         self.clock = Clock()
@@ -93,18 +93,18 @@ class World:
         return [ClusterInfo(CLUSTER_ID, self._listed_by(member)) for member in asked]
 
     def _listed_by(self, member: Member) -> tuple[ClusterMember, ...]:
-        """Return the member list of one member: the initial one, until its log has more."""
+        """Return a member's member list, which is the initial one until it has applied that."""
         parts = member.parts
         if parts.applier.index < len(self.founders):
             return founding_cluster(self.founders).members
         return parts.membership.cluster.members
 
     def crashed(self, member: Member) -> None:
-        """Plan the restart of a crashed member."""
+        """Schedule the restart of a crashed member."""
         self.clock.after(0.05 + self.random.random() * 1.2, self.revive, member)
 
     def revive(self, member: Member) -> None:
-        """Start a stopped member, unless it must not come back."""
+        """Start a stopped member, unless it must stay down."""
         if member.is_up or member.id in self.wiped:
             return
         if self.has_faults and member.was_removed():
@@ -112,7 +112,7 @@ class World:
         member.start()
 
     def leader(self) -> Member | None:
-        """Return the leader; the one with the highest term if there are several."""
+        """Return the leader. If there are several, return the one with the highest term."""
         leaders = [each for each in self.members.values() if each.is_leader]
         return max(leaders, key=lambda each: each.raft.term, default=None)
 
@@ -152,7 +152,7 @@ class World:
         self.members[message.to].receive(message)
 
     def send_snapshot(self, sender: Member, message: Message, state: CrashingBackend) -> None:
-        """Send a whole state, which takes some time; the sender always learns the result."""
+        """Send a snapshot, which takes some time. The sender always learns the result."""
         receiver = self.members.get(message.to)
         link = (message.sender, message.to)
         lost = self.random.random() < self.network.message_faults.drop
@@ -168,7 +168,7 @@ class World:
         incarnation = sender.incarnation
         self.clock.after(seconds, arrive)
 
-    # The end of the faults
+    # Recovery
 
     def heal(self) -> None:
         """End all faults."""

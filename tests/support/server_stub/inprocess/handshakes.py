@@ -1,4 +1,4 @@
-"""TLS handshakes in memory, and the contexts of clients for them."""
+"""In-memory TLS handshakes, and client contexts for them."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def shake_hands(server: ssl.SSLContext, client: ssl.SSLContext) -> tuple[ssl.SSL
 
 
 def client_context(authority: Path, certificate: Path | None = None) -> ssl.SSLContext:
-    """Return the context of a client, perhaps with a certificate, whose key is beside it."""
+    """Return a client context, optionally with a certificate whose key file is next to it."""
     context = ssl.create_default_context(cafile=str(authority))
     context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default since Python 3.13
     if certificate is not None:

@@ -1,4 +1,4 @@
-"""Lists of revoked certificates."""
+"""Certificate revocation lists."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.support.certificates import Signed
 def revocation_list(
     authority: Signed, *serial_numbers: int, encoding: Encoding = Encoding.PEM
 ) -> bytes:
-    """Return an authority's list of the certificates with these numbers."""
+    """Return a CA's revocation list for these serial numbers."""
     now = datetime.datetime.now(datetime.UTC)
     builder = x509.CertificateRevocationListBuilder(
         authority.certificate.subject, now, now + datetime.timedelta(days=1)

@@ -28,7 +28,7 @@ class User:
 
 
 async def secure(etcd: Served) -> Callable[[str], Awaitable[User]]:
-    """Turn authentication on; return what logs in ``root``, or ``ann``, who may use all keys."""
+    """Enable authentication, and return a login function for ``root`` and ``ann`` (all keys)."""
     await etcd(rpcs.AUTH_ROLE_ADD, name="keys")
     permission = authpb.Permission(permType=authpb.Permission.READWRITE, **ALL_KEYS)
     await etcd(rpcs.AUTH_ROLE_GRANT_PERMISSION, name="keys", perm=permission)

@@ -21,7 +21,7 @@ PATIENCE_SECONDS = 20
 
 
 async def until(condition: Callable[[], bool]) -> None:
-    """Wait for a condition that a background task fulfils; fail if it takes too long."""
+    """Wait until a background task makes a condition true, and fail on a timeout."""
     async with asyncio.timeout(PATIENCE_SECONDS):
         while not condition():  # noqa: ASYNC110 (there is nothing to be woken by)
             await asyncio.sleep(0.005)
@@ -70,7 +70,7 @@ class Served:
         return revision
 
     async def refusal(self, rpc: Rpc[Any, Any], /, **fields: Any) -> Refusal:
-        """Call a method that must refuse the request; return the refusal."""
+        """Call a method that must reject the request, and return the error."""
         try:
             await self(rpc, **fields)
         except Refused as refused:

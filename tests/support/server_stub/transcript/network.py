@@ -44,7 +44,7 @@ class Network:
         member.restart(applied)
         self.collect(member)
 
-    # What happens
+    # Actions
 
     def collect(self, *members: Member) -> None:
         """Collect the messages of these members (none: all) and check the invariants."""
