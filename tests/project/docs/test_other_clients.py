@@ -115,7 +115,7 @@ PROPERTIES: dict[str, Callable[[Peer], bool]] = {
     "Works with current protobuf releases": imports_with_current_protobuf,
     "Takes several endpoints": takes_several_endpoints,
     "Resumes a watch after a disconnect": resumes_a_watch,
-    "Never repeats a write that may have happened, unless asked": sends_a_doubtful_write_once,
+    "Never retries a write that may have been applied, unless asked": sends_a_doubtful_write_once,
     "Keeps a lock while you hold it": keeps_a_lock,
 }
 
