@@ -308,6 +308,12 @@ class CallError(EtcdError):
 class NotSent(CallError, ConnectionError):
     """The request was not sent, because no member was reachable or had a leader in time."""
 
+    is_held: bool = False
+    """Whether a member was connected, but the write was held because none confirmed a leader.
+
+    :meta private:
+    """
+
 
 class WrongCluster(NotSent):
     """No endpoint may serve the request, because of the cluster IDs that the endpoints report.

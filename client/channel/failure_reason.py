@@ -16,6 +16,25 @@ SERVER_CLOSED: Final = "the server closed the connection"
 UNRESOLVED: Final = "cannot be resolved"
 UNTRUSTED_CERTIFICATE: Final = "the certificate is not accepted"
 WRONG_CERTIFICATE_NAME: Final = "the certificate is not for"
+TLS_FAILED: Final = "TLS failed"
+TLS_REQUIRED: Final = "the server speaks TLS"
+TLS_UNSUPPORTED: Final = "the server does not speak TLS"
+
+_TLS_REASONS: Final = (
+    UNTRUSTED_CERTIFICATE,
+    WRONG_CERTIFICATE_NAME,
+    TLS_FAILED,
+    TLS_REQUIRED,
+    TLS_UNSUPPORTED,
+    "[SSL",  # OpenSSL, for an alert that arrives after the handshake
+    "Ssl handshake failed",  # grpcio
+    "Tls handshake failed",
+)
+
+
+def is_tls_failure(reason: str) -> bool:
+    """Return whether a connection failed because of a certificate or a TLS mismatch."""
+    return any(each in reason for each in _TLS_REASONS)
 
 
 def name_mismatch(server_name: str) -> str:

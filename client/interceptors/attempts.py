@@ -92,7 +92,7 @@ class CallState:
             hint = advice(failure, is_write=self.rpc not in READ_ONLY and not self.only_reads)
             if self._is_write and self.last is not None and failure is not self.last:
                 text = f"{text}; later: {self.last.text}"
-        return error_type(
+        error = error_type(
             text,
             code=code,
             rpc=self.rpc.path,
@@ -102,6 +102,9 @@ class CallState:
             reasons=reasons,
             advice=hint,
         )
+        if self.is_held and isinstance(error, NotSent):
+            error.is_held = True
+        return error
 
     def _would_mislead(self, last: AttemptError) -> bool:
         """Return whether the last failure alone could wrongly promise that nothing changed."""

@@ -8,6 +8,8 @@ from typing import Any, Final
 from ...channel.failure_reason import (
     NO_RESPONSE,
     NO_SETTINGS,
+    TLS_FAILED,
+    TLS_UNSUPPORTED,
     UNTRUSTED_CERTIFICATE,
     cause,
     name_mismatch,
@@ -35,5 +37,5 @@ def _of_tls(error: Any, setup: ConnectionSetup) -> str:
     if message := getattr(error, "verify_message", None):
         return f"{UNTRUSTED_CERTIFICATE}: {message}"
     if error.reason == "WRONG_VERSION_NUMBER":
-        return "the server does not speak TLS: use http://"
-    return f"TLS failed: {error.reason or error}"
+        return f"{TLS_UNSUPPORTED}: use http://"
+    return f"{TLS_FAILED}: {error.reason or error}"

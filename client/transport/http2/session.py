@@ -9,7 +9,7 @@ from ....http2 import frames
 from ....http2.client import ClientSide, GoAway
 from ....http2.connection import ConnectionFailed
 from ....http2.frames import ErrorCode
-from ...channel.failure_reason import NOT_HTTP2
+from ...channel.failure_reason import NOT_HTTP2, TLS_REQUIRED
 from .keep_alive import KeepAlive, KeepAliveAction
 from .proxy import connect_through
 from .response_head import ResponseHead, parse
@@ -98,5 +98,5 @@ def _describe_protocol(started: bytes) -> str:
     if started.startswith(b"HTTP/"):
         return "the server speaks HTTP/1.1, not HTTP/2, so it is not etcd"
     if started.startswith((b"\x15\x03", b"\x16\x03")):
-        return "the server speaks TLS: use https://"
+        return f"{TLS_REQUIRED}: use https://"
     return f"{NOT_HTTP2}; its first bytes are {started!r}"
