@@ -1,12 +1,12 @@
-"""What the page asks for, and gets.
+"""The JSON API that the page calls.
 
 ::
 
-    GET  api/console            what the cluster is called, and what may be done here
+    GET  api/console            the cluster's name, the user, and whether writes are allowed
     GET  api/SCREEN?thing=&at=  a view
-    GET  api/SCREEN/live        a view now, and after each change
-    GET  api/SCREEN/NAME        something more that a screen reads
-    POST api/SCREEN/NAME        an action, or what it would do; only if writing is allowed
+    GET  api/SCREEN/live        an event stream with the view, resent after each change
+    GET  api/SCREEN/NAME        additional data of a screen
+    POST api/SCREEN/NAME        an action or its preview; absent from a read-only console
 """
 
 from __future__ import annotations
@@ -22,71 +22,72 @@ from starlette.routing import BaseRoute, Route
 
 from ..client.errors import InvalidArgument
 from ..escaping import escape_line
+from .errors import EXPECTED
 from .event_stream import EventStream
 from .fields import Fields, body_of
 from .messages import message, messages
-from .responses import json_handler
+from .responses import error_response, json_handler
 from .screen import Screen, Writer
 from .screens import SCREENS
 from .view_context import Moment, ViewContext
 from .visitor import Visitor
 
 MAX_STREAMS: Final = 200
-"""How many pages may be open at the same time."""
-_OWN: Final = frozenset({"thing", "at", "time"})
+"""The maximum number of event streams. Further pages poll instead."""
+_RESERVED_PARAMETERS: Final = frozenset({"thing", "at", "time"})
 
 _log: Final = logging.getLogger("etcd_pinwheel.console")
 
 
 class Authenticator(Protocol):
-    """Knows who asks."""
+    """The mapping from requests to users."""
 
     async def visitor(self, request: Request) -> Visitor:
-        """Return who asks. Raises HTTPException if nobody knows."""
+        """Return the user of a request. Raise NotAuthenticated or HTTPException if unknown."""
         ...
 
     def author(self, request: Request, visitor: Visitor) -> str | None:
-        """Return the name that the history of settings gets; None: this process's user."""
+        """Return the author to record in a release, or None for the user of this process."""
         ...
 
     def has_logged_in(self, visitor: Visitor) -> bool:
-        """Return whether somebody has logged in here, and so can log out."""
+        """Return whether the user logged in through the console, and therefore can log out."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class ConsoleConfig:
-    """What the console says of the cluster, and allows."""
+    """The cluster's display name, the write mode and the settings models."""
 
     name: str
     is_production: bool
     may_write: bool
     models: Mapping[str, type[Any]]
-    """The programs' own models of their settings, by application."""
+    """The settings model of each application."""
 
     @property
     def word(self) -> str:
-        """What has to be typed before something is deleted; empty: nothing."""
+        """The text that a user must type to confirm a destructive action. Empty for none."""
         return self.name if self.is_production else ""
 
 
 class Api:
-    """Answers the page."""
+    """The handlers of the API's routes."""
 
-    def __init__(self, authenticator: Authenticator, place: ConsoleConfig) -> None:
+    def __init__(self, authenticator: Authenticator, config: ConsoleConfig) -> None:
         self._authenticator = authenticator
-        self._place = place
+        self._config = config
         self._streams = 0
 
     def routes(self) -> list[BaseRoute]:
-        """Return the routes. Without the right to write there is none for actions."""
+        """Return the routes. A read-only console has no route for actions."""
         routes: list[BaseRoute] = [
             Route("/api/console", self._console),
             Route("/api/{screen}", self._view),
             Route("/api/{screen}/live", self._live),
             Route("/api/{screen}/{name}", self._read, methods=["GET"]),
         ]
-        if self._place.may_write:
+        if self._config.may_write:
             routes.append(Route("/api/{screen}/{name}", self._act, methods=["POST"]))
         return routes
 
@@ -94,9 +95,9 @@ class Api:
     async def _console(self, request: Request) -> Mapping[str, Any]:
         visitor = await self._authenticator.visitor(request)
         return {
-            "name": self._place.name,
-            "production": self._place.is_production,
-            "write": self._place.may_write,
+            "name": self._config.name,
+            "production": self._config.is_production,
+            "write": self._config.may_write,
             "user": visitor.etcd.config.username or "",
             "logged_in": self._authenticator.has_logged_in(visitor),
         }
@@ -110,14 +111,14 @@ class Api:
     async def _live(self, request: Request) -> EventStream:
         visitor, screen = await self._authenticator.visitor(request), _screen(request)
         if self._streams >= MAX_STREAMS:
-            raise HTTPException(503, f"{MAX_STREAMS} pages are open already")
-        told = messages(visitor, screen, _thing(request), _options(request))
-        return EventStream(self._counted(told))
+            raise HTTPException(503, f"too many event streams (the limit is {MAX_STREAMS})")
+        stream = messages(visitor, screen, _thing(request), _options(request))
+        return EventStream(self._counted(stream))
 
-    async def _counted(self, told: AsyncIterator[str]) -> AsyncIterator[str]:
+    async def _counted(self, stream: AsyncIterator[str]) -> AsyncIterator[str]:
         self._streams += 1
         try:
-            async for each in told:
+            async for each in stream:
                 yield each
         finally:
             self._streams -= 1
@@ -141,12 +142,16 @@ class Api:
         visitor = await self._authenticator.visitor(request)
         author = self._authenticator.author(request, visitor)
         context = visitor.context(Moment(), {})
-        writer = Writer(visitor.etcd, author, self._place.models, self._place.word, context)
-        done = await action(writer, Fields(await body_of(request)))
-        who = visitor.etcd.config.username or author or "no user"
-        about, who = escape_line(done.about), escape_line(who)
-        _log.info("%s: %s, by %s, revision %d", name, about, who, done.revision)
-        return {"said": done.said, "undo": done.undo, "rest": done.rest}
+        writer = Writer(visitor.etcd, author, self._config.models, self._config.word, context)
+        try:
+            result = await action(writer, Fields(await body_of(request)))
+        except EXPECTED as error:
+            return error_response(error, is_read=False)
+        user = escape_line(visitor.etcd.config.username or author or "no user")
+        _log.info(
+            "%s: %s, by %s, revision %d", name, escape_line(result.about), user, result.revision
+        )
+        return {"said": result.said, "undo": result.undo, "rest": result.rest}
 
     async def _context(self, request: Request) -> tuple[Screen, ViewContext]:
         visitor, query = await self._authenticator.visitor(request), request.query_params
@@ -165,11 +170,12 @@ def _thing(request: Request) -> str:
 
 
 def _options(request: Request) -> Mapping[str, str]:
-    return {name: value for name, value in request.query_params.items() if name not in _OWN}
+    query = request.query_params
+    return {name: value for name, value in query.items() if name not in _RESERVED_PARAMETERS}
 
 
 def _number(query: Mapping[str, str], name: str) -> int:
-    written = query.get(name) or "0"
-    if not written.isascii() or not written.isdecimal() or len(written) > 18:
-        raise InvalidArgument(f"{name}: a number is needed, not {written!r:.40}")
-    return int(written)
+    text = query.get(name) or "0"
+    if not text.isascii() or not text.isdecimal() or len(text) > 18:
+        raise InvalidArgument(f"{name} must be a number of up to 18 digits; got {text!r:.40}")
+    return int(text)

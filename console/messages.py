@@ -1,4 +1,4 @@
-"""What the page is sent: a view, and what the line of time needs."""
+"""Messages to the page: a view, and the data that the timeline needs."""
 
 from __future__ import annotations
 
@@ -7,77 +7,79 @@ import time
 from collections.abc import AsyncIterator, Mapping
 from typing import Any, Final
 
-from .errors import EXPECTED, error_json, error_kind
+from .errors import EXPECTED, error_json
 from .json_text import as_json
 from .screen import Screen
 from .view_context import Moment, ViewContext
 from .visitor import Visitor
 
-PAUSE_SECONDS: Final = 0.25
-"""Changes within this time are sent together."""
-SHARE: Final = 0.2
-"""How much of the processor a page may take: after a view of very many keys it waits longer."""
-LONGEST_SECONDS: Final = 5.0
-"""After so long a view is made again in any case: some of it depends on the time."""
+MIN_INTERVAL_SECONDS: Final = 0.25
+"""Changes within this interval are batched into one message."""
+MAX_INTERVAL_SECONDS: Final = 5.0
+"""A view is rebuilt at least this often, because parts of it depend on the time."""
+MAX_CPU_SHARE: Final = 0.2
+"""The share of CPU time that one page may use. An expensive view is rebuilt less often."""
 NOTES_SECONDS: Final = 30.0
-"""How often the notes are sent; between them the page makes its own."""
+"""How often the notes are sent. In between, the page extends them itself."""
 STREAM_SECONDS: Final = 60.0
 
-KEPT: Final = frozenset({"view", "clock"})
-"""What the page keeps until it gets another one."""
+CACHED_FIELDS: Final = frozenset({"view", "clock"})
+"""The fields that the page keeps until a message replaces them."""
 
 
 async def message(
     context: ViewContext, screen: Screen, thing: str, *, with_notes: bool = True
 ) -> dict[str, Any]:
-    """Return a message: a view, or why there is none or only an old one."""
-    told: dict[str, Any] = {"now": round(time.time() * 1000)}
-    trouble: Exception | None = None
+    """Build a message with a view, and with the error if the view is missing or out of date."""
+    fields: dict[str, Any] = {"now": round(time.time() * 1000)}
+    error: Exception | None = None
     try:
-        told["view"] = await screen.view(context, thing)
-    except EXPECTED as error:
-        trouble = error
-    trouble = trouble or next(filter(None, (source.trouble for source in context.needed)), None)
-    if trouble is not None:
-        told["trouble"] = error_json(trouble)
-        if error_kind(trouble) in ("denied", "login"):
-            told["view"] = None  # the page keeps the last one otherwise
+        fields["view"] = await screen.view(context, thing)
+    except EXPECTED as raised:
+        error = raised
+    error = error or next(filter(None, (source.trouble for source in context.needed)), None)
+    if error is not None:
+        described = error_json(error, is_read=True, is_leaderless=context.notes.is_leaderless)
+        fields["trouble"] = described
+        if described["kind"] in ("denied", "login"):
+            fields["view"] = None  # Otherwise the page would keep showing the previous view.
         elif since := context.stale_since:
-            told["since"] = round(since * 1000)
+            fields["since"] = round(since * 1000)
     present = await context.present_if_known()
     if present is not None and (keys := screen.keys):
-        told["partly"] = not keys.is_within(present.readable)
+        fields["partly"] = not keys.is_within(present.readable)
     if present is not None and (latest := context.notes.latest):
-        told["clock"] = {"first": present.first_revision, "revision": latest.revision}
+        fields["clock"] = {"first": present.first_revision, "revision": latest.revision}
         if with_notes:
-            told["notes"] = [
+            fields["notes"] = [
                 (each.revision, round(each.seconds * 1000), int(each.is_after_gap))
                 for each in context.notes.shown()
             ]
-    return told
+    return fields
 
 
 async def messages(
     visitor: Visitor, screen: Screen, thing: str, options: Mapping[str, str]
 ) -> AsyncIterator[str]:
-    """Yield a message now, and after each change; what is the same as before is left out.
+    """Yield a message now and after each change, omitting cached fields that are unchanged.
 
-    The last one has the page ask again: so a program's sign-on decides anew whether it may.
+    The last message tells the page to reconnect, so that a host application's sign-on checks the
+    user again.
     """
-    end = time.monotonic() + STREAM_SECONDS
-    kept: dict[str, str] = {}
-    notes_told = float("-inf")
-    while time.monotonic() < end:
-        context, began = visitor.context(Moment(), options), time.thread_time()
-        is_due = time.monotonic() - notes_told >= NOTES_SECONDS
-        told = await message(context, screen, thing, with_notes=is_due)
-        if "notes" in told:
-            notes_told = time.monotonic()
-        parts = {name: as_json(part) for name, part in told.items()}
-        new = {name: part for name, part in parts.items() if kept.get(name) != part}
-        pause = min(max((time.thread_time() - began) / SHARE, PAUSE_SECONDS), LONGEST_SECONDS)
-        yield "{" + ",".join(f'"{name}":{part}' for name, part in new.items()) + "}"
-        kept |= {name: part for name, part in new.items() if name in KEPT}
-        await asyncio.sleep(pause)
-        await context.changed(LONGEST_SECONDS)
+    deadline = time.monotonic() + STREAM_SECONDS
+    cached: dict[str, str] = {}
+    notes_sent_at = float("-inf")
+    while time.monotonic() < deadline:
+        context, started = visitor.context(Moment(), options), time.thread_time()
+        with_notes = time.monotonic() - notes_sent_at >= NOTES_SECONDS
+        fields = await message(context, screen, thing, with_notes=with_notes)
+        if "notes" in fields:
+            notes_sent_at = time.monotonic()
+        encoded = {name: as_json(value) for name, value in fields.items()}
+        changed = {name: text for name, text in encoded.items() if cached.get(name) != text}
+        delay = (time.thread_time() - started) / MAX_CPU_SHARE
+        yield "{" + ",".join(f'"{name}":{text}' for name, text in changed.items()) + "}"
+        cached |= {name: text for name, text in changed.items() if name in CACHED_FIELDS}
+        await asyncio.sleep(min(max(delay, MIN_INTERVAL_SECONDS), MAX_INTERVAL_SECONDS))
+        await context.changed(MAX_INTERVAL_SECONDS)
     yield as_json({"again": True})

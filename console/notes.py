@@ -80,6 +80,14 @@ class Notes:
         """What etcd has told last; None: nothing yet."""
         return self._notes[-1] if self._notes else None
 
+    @property
+    def is_leaderless(self) -> bool:
+        """Whether the members' latest reports show that the cluster has no leader."""
+        roles = {changes[-1].role for changes in self.roles.values()}
+        is_recent = self._clock() - self._roles_seen_at < SLOW_SECONDS
+        is_any_up = bool(roles & {"follows", "behind", "cut-off"})
+        return is_recent and is_any_up and not roles & {"leads", "unseen"}
+
     # Noting
 
     def note(self, revision: int) -> None:

@@ -8,7 +8,8 @@ from contextlib import contextmanager
 from itertools import count
 
 from ..client.aio.client import AsyncClient
-from ..client.channel.endpoint_view import EndpointView
+from ..client.channel.endpoint_view import EndpointView, HeldWrites
+from ..client.config import Config
 from ..client.doctor import examine, judge
 from ..client.doctor.findings import Finding
 from ..client.doctor.observations import Observations
@@ -79,6 +80,15 @@ class Reader:
     def username(self) -> str | None:
         """Whose rights these are; None: nobody's in particular."""
         return self._etcd.config.username
+
+    @property
+    def config(self) -> Config:
+        return self._etcd.config
+
+    @property
+    def held_writes(self) -> HeldWrites:
+        """The writes that the client is holding until a member confirms a leader."""
+        return self._etcd.held_writes
 
     @property
     def balancer(self) -> str:

@@ -1,4 +1,4 @@
-"""Answers to the page: JSON, or why there is none."""
+"""JSON responses for results and errors."""
 
 from __future__ import annotations
 
@@ -9,29 +9,38 @@ from typing import Any, TypeAlias
 from starlette.requests import Request
 from starlette.responses import Response
 
-from .errors import EXPECTED, STATUS, error_json, error_kind
+from .errors import EXPECTED, STATUS, error_json
 from .event_stream import EventStream
 from .json_text import as_json
 from .screen import ActionRejected
 
-Answer: TypeAlias = Response | EventStream
+Reply: TypeAlias = Response | EventStream
 Handler: TypeAlias = Callable[[Any, Request], Awaitable[Any]]
 
 
-def json_handler(handler: Handler) -> Callable[[Any, Request], Awaitable[Answer]]:
-    """Turn a handler's result into JSON, and what etcd or the request did wrong into an error."""
+def json_handler(handler: Handler) -> Callable[[Any, Request], Awaitable[Reply]]:
+    """Wrap a route's method so that its result or its expected error is sent as JSON.
+
+    Other exceptions propagate to the server, which logs them and responds with status 500.
+    """
 
     @wraps(handler)
-    async def answer(api: Any, request: Request) -> Answer:
+    async def respond(api: Any, request: Request) -> Reply:
         try:
-            told = await handler(api, request)
-        except ActionRejected as refused:
-            return _json({"cannot": refused.why}, 409)
+            result = await handler(api, request)
+        except ActionRejected as rejection:
+            return _json({"cannot": rejection.why}, 409)
         except EXPECTED as error:
-            return _json({"trouble": error_json(error)}, STATUS[error_kind(error)])
-        return told if isinstance(told, Response | EventStream) else _json(told)
+            return error_response(error, is_read=True)
+        return result if isinstance(result, Response | EventStream) else _json(result)
 
-    return answer
+    return respond
+
+
+def error_response(error: Exception, *, is_read: bool) -> Response:
+    """Return the response for an expected error."""
+    described = error_json(error, is_read=is_read)
+    return _json({"trouble": described}, STATUS[described["kind"]])
 
 
 def _json(value: object, status: int = 200) -> Response:

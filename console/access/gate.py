@@ -1,7 +1,7 @@
-"""The gate that every request passes.
+"""Host and cross-site checks for every request, and security headers for every response.
 
-Any web page can have the browser of somebody who reads it send requests to this machine. What
-tells them apart is what the browser itself adds.
+Any website can make a visitor's browser send requests to localhost. The headers that the browser
+adds are the only way to tell these requests from the console's own.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 LOCAL_HOSTS: Final = frozenset({"localhost", "127.0.0.1", "[::1]"})
-READING: Final = frozenset({"GET", "HEAD"})
-WRITING: Final = frozenset({"POST"})
+READ_METHODS: Final = frozenset({"GET", "HEAD"})
+WRITE_METHODS: Final = frozenset({"POST"})
 
 HEADERS: Final = {
     "Content-Security-Policy": (
@@ -27,51 +27,56 @@ HEADERS: Final = {
     "Referrer-Policy": "no-referrer",
     "Cache-Control": "no-store",
 }
-"""What every answer has: the page runs only its own code, and nothing is left in caches."""
+"""The default headers of every response. The page runs only its own code, and no data is cached."""
+CAUSE_HEADER: Final = "Pinwheel-Cause"
+"""The header that lets the page tell the gate's 403 from that of a sign-on proxy."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rejection:
-    """Why a request is not served."""
+    """The response to a rejected request."""
 
     status: int
+    cause: str
     text: str
 
 
-def refusal(
+def check_request(
     method: str, headers: Mapping[str, str], hosts: Collection[str] | None
 ) -> Rejection | None:
-    """Return why a request is refused; None: it is not.
+    """Return the rejection of a request, or None if the request is allowed.
 
-    ``hosts``: the names that this console is reached by, without ports; None: any. A name that an
-    attacker's DNS leads here is none of them.
+    ``hosts`` are the accepted host names without ports, or None to accept any. Checking the name
+    prevents DNS rebinding.
     """
     host = headers.get("host", "")
     name = host_name(host)
     if hosts is not None and name not in hosts:
-        text = f"This console does not answer for {name!r}. If it should: --allowed-host {name}"
-        return Rejection(403, text)
-    if method in READING:
+        text = f"The host name {name!r} is not allowed. To allow it, pass --allowed-host {name}"
+        return Rejection(403, "host-not-allowed", text)
+    if method in READ_METHODS:
         return None
-    if method not in WRITING:
-        return Rejection(405, f"{method} is not served")
+    if method not in WRITE_METHODS:
+        return Rejection(405, "invalid-request", f"The method {method} is not allowed")
     site = headers.get("sec-fetch-site")
-    if site is None:  # older browsers, and programs, which have no other site's page to serve
+    if site is None:  # Older browsers, plain HTTP, and clients that are not browsers
         origin = headers.get("origin")
-        is_own = origin is None or origin.partition("://")[2] == host
+        is_same_origin = origin is None or origin.partition("://")[2] == host
     else:
-        is_own = site in ("same-origin", "none")
-    return None if is_own else Rejection(403, "The request comes from another site's page")
+        is_same_origin = site in ("same-origin", "none")
+    if is_same_origin:
+        return None
+    return Rejection(403, "cross-site", "Cross-site requests are not allowed")
 
 
 def host_name(host: str) -> str:
-    """Return a ``Host`` header without its port, in small letters."""
+    """Return a ``Host`` header in lowercase, without its port."""
     name, _, port = host.rpartition(":")
     return (name if name and port.isdecimal() else host).lower()
 
 
 class Gate:
-    """Refuses what has no business here, and adds what protects the page to every answer."""
+    """ASGI middleware that applies :func:`check_request` and adds the security headers."""
 
     def __init__(self, app: ASGIApp, hosts: Collection[str] | None) -> None:
         self._app = app
@@ -81,15 +86,16 @@ class Gate:
         if scope["type"] != "http":
             return await self._app(scope, receive, send)
 
-        async def send_protected(message: Message) -> None:
+        async def send_with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
                 headers = MutableHeaders(scope=message)
                 for name, value in HEADERS.items():
                     headers.setdefault(name, value)
             await send(message)
 
-        refused = refusal(scope["method"], Headers(scope=scope), self._hosts)
-        if refused is None:
-            return await self._app(scope, receive, send_protected)
-        answer = PlainTextResponse(f"{refused.text}\n", refused.status)
-        return await answer(scope, receive, send_protected)
+        rejection = check_request(scope["method"], Headers(scope=scope), self._hosts)
+        if rejection is None:
+            return await self._app(scope, receive, send_with_headers)
+        headers = {CAUSE_HEADER: rejection.cause}
+        response = PlainTextResponse(f"{rejection.text}\n", rejection.status, headers)
+        return await response(scope, receive, send_with_headers)

@@ -1,13 +1,16 @@
-// The frame around all screens: names at the top, the line of time at the bottom, and an address for every view.
+// The frame around all screens: the header, the timeline, routing and keyboard shortcuts.
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from './ui.js';
-import { Refused, read, useView } from './connection.js';
+import { read } from './connection.js';
+import { explain } from './errors.js';
 import { Finder } from './finder.js';
 import { Header } from './header.js';
-import { LogIn } from './login.js';
-import { Notice, Wheel } from './parts.js';
+import { Login } from './login.js';
+import { Notices } from './notices.js';
+import { Wheel } from './parts.js';
 import { href, readRoute } from './route.js';
 import { t } from './text/text.js';
-import { TimeLine, step } from './time/line.js';
+import { Timeline, step } from './time/line.js';
+import { useView } from './view.js';
 import * as changes from './screens/changes.js';
 import * as client from './screens/client.js';
 import * as keys from './screens/keys.js';
@@ -18,103 +21,108 @@ import * as settings from './screens/settings.js';
 import * as users from './screens/users.js';
 
 const SCREENS = { overview, settings, keys, services, changes, locks, client, users };
-const NOTHING = {};
+const EMPTY_TIMELINE = {};
 
-function App({ place, enter }) {
+/** Move the focus to the next or previous link or button in a list. */
+function moveFocus(event) {
+  const list = event.target.closest?.('ul, ol, .ifs');
+  if (!list) return;
+  const items = [...list.querySelectorAll('a, button')];
+  const next = items[items.indexOf(event.target) + (event.key === 'ArrowDown' ? 1 : -1)];
+  if (!next) return;
+  event.preventDefault();
+  next.focus();
+}
+
+/** The page of an authenticated user. `place` is the response of `api/console`. */
+function App({ place, restart }) {
   const [route, setRoute] = useState(readRoute);
   const [isFinding, setFinding] = useState(false);
-  const [, again] = useState(0);
+  const [, rerender] = useState(0);
   const name = Object.hasOwn(SCREENS, route.screen) ? route.screen : 'overview';
   const screen = SCREENS[name];
   const { at, thing, options } = route;
-  const { view, isPartial, trouble, lost } = useView(name, thing, at, options);
-  const timeline = view?.timeline ?? NOTHING;
+  const { view, isPartial, isPolling, trouble, lost } = useView(name, thing, at, options);
+  const timeline = view?.timeline ?? EMPTY_TIMELINE;
   const isPast = at !== null;
   const latest = useRef();
   latest.current = { route, name, marks: timeline.marks ?? [], isFinding };
 
   // These listeners are layout effects: a passive effect runs after the first paint and would miss early input.
   useLayoutEffect(() => {
-    const follow = () => setRoute(readRoute());
-    addEventListener('hashchange', follow);
-    return () => removeEventListener('hashchange', follow);
+    const onHashChange = () => setRoute(readRoute());
+    addEventListener('hashchange', onHashChange);
+    return () => removeEventListener('hashchange', onHashChange);
   }, []);
 
-  const go = (to, what = '', moment = latest.current.route.at, more = {}) => {
-    location.hash = href(to, what, moment, more);
+  const go = (toScreen, toThing = '', moment = latest.current.route.at, toOptions = {}) => {
+    location.hash = href(toScreen, toThing, moment, toOptions);
   };
-  /** Show another moment. While the line is being dragged, the address waits. */
+  /** Show another moment. During a drag on the timeline, the URL is not updated. */
   const setAt = (moment, isDragging = false) => {
     const next = { ...latest.current.route, at: moment };
     setRoute(next);
     if (!isDragging) history.replaceState(null, '', href(latest.current.name, next.thing, moment, next.options));
   };
-  const setOptions = (more) => {
-    const next = { ...latest.current.route, options: { ...latest.current.route.options, ...more } };
+  const setOptions = (changed) => {
+    const next = { ...latest.current.route, options: { ...latest.current.route.options, ...changed } };
     setRoute(next);
     history.replaceState(null, '', href(latest.current.name, next.thing, next.at, next.options));
   };
 
   useLayoutEffect(() => {
-    const press = (event) => {
-      const isTyping = event.target.closest?.('input, textarea, select, dialog');
-      const list = event.target.closest?.('ul, ol, .ifs');
-      const { route: here, marks, isFinding: isOpen } = latest.current;
-      if (isTyping || isOpen || event.altKey || event.ctrlKey || event.metaKey) return;
+    const onKeyDown = (event) => {
+      const [target] = event.composedPath(); // Unlike event.target, this reaches into a shadow root.
+      const isTyping = target.isContentEditable || target.closest?.('input, textarea, select, dialog');
+      const { route: current, marks } = latest.current;
+      if (isTyping || latest.current.isFinding || event.altKey || event.ctrlKey || event.metaKey) return;
       if (event.key === '/') {
         event.preventDefault();
         setFinding(true);
-      } else if (event.key === 'Escape' && here.at !== null) setAt(null);
-      else if (event.key === 'ArrowLeft') step(-1, marks, here.at, setAt);
-      else if (event.key === 'ArrowRight') step(1, marks, here.at, setAt);
-      else if (list && ['ArrowDown', 'ArrowUp'].includes(event.key)) {
-        const all = [...list.querySelectorAll('a, button')];
-        const next = all[all.indexOf(event.target) + (event.key === 'ArrowDown' ? 1 : -1)];
-        if (next) {
-          event.preventDefault();
-          next.focus();
-        }
-      }
+      } else if (event.key === 'Escape' && current.at !== null) setAt(null);
+      else if (event.key === 'ArrowLeft') step(-1, marks, current.at, setAt);
+      else if (event.key === 'ArrowRight') step(1, marks, current.at, setAt);
+      else if (['ArrowDown', 'ArrowUp'].includes(event.key)) moveFocus(event);
     };
-    addEventListener('keydown', press);
-    return () => removeEventListener('keydown', press);
+    addEventListener('keydown', onKeyDown);
+    return () => removeEventListener('keydown', onKeyDown);
   }, []);
 
   document.documentElement.dataset.when = isPast ? 'past' : 'now';
   document.title = `${t(name)}${thing ? ` · ${thing}` : ''} · ${place.name}`;
 
-  if (trouble?.kind === 'login') return html`<${LogIn} done=${enter} />`;
-  const tools = { place, thing, at, isPast, options, go, setAt, setOptions, canWrite: place.write && !isPast && !lost };
+  if (trouble?.kind === 'login') return html`<${Login} onLogin=${restart} />`;
+  const props = { place, thing, at, isPast, options, go, setAt, setOptions, canWrite: place.write && !isPast && !lost };
   return html`
-    <${Header} place=${place} screens=${Object.keys(SCREENS)} name=${name} at=${at} setAt=${setAt} find=${() => setFinding(true)} redraw=${() => again((n) => n + 1)} turning=${!isPast && !lost} />
+    <${Header} place=${place} screens=${Object.keys(SCREENS)} name=${name} at=${at} setAt=${setAt} find=${() => setFinding(true)} rerender=${() => rerender((n) => n + 1)} isLive=${!isPast && !lost} />
     <main class="screen-${name} ${thing ? 'has-thing' : ''}">
-      ${trouble && html`<p class="trouble" role="status">${t(`trouble.${trouble.kind}`, trouble.text)}</p>`}
+      ${trouble && html`<p class="trouble" role="status">${explain({ trouble }, { isRetrying: true })}</p>`}
       ${isPartial && !trouble && html`<p class="trouble">${t('partly')}</p>`}
-      ${view ? html`<${screen.Screen} key=${name} view=${view} ...${tools} />` : !trouble && html`<p class="waiting">${t('waiting')}</p>`}
+      ${view ? html`<${screen.Screen} key=${name} view=${view} ...${props} />` : !trouble && html`<p class="waiting">${t('waiting')}</p>`}
     </main>
-    <${TimeLine} timeline=${timeline} lost=${lost} at=${at} setAt=${setAt} hint=${name === 'overview' && t('pull')} />
-    <${Notice} />
+    <${Notices} />
+    <${Timeline} timeline=${timeline} lost=${lost} isPolling=${isPolling} at=${at} setAt=${setAt} hasHint=${name === 'overview'} />
     ${isFinding && html`<${Finder} close=${() => setFinding(false)} go=${go} at=${at} />`}`;
 }
 
-/** Ask what this console is, and whether it knows this browser; then show it. */
-function Start() {
-  const [found, setFound] = useState(null);
-  const enter = async () => {
+/** Load the console's configuration, then show the app, the login form or the error. */
+function Root() {
+  const [session, setSession] = useState(null);
+  const start = async () => {
     try {
-      setFound({ place: await read('api/console'), since: Date.now() });
+      setSession({ place: await read('api/console'), startedAt: Date.now() });
     } catch (error) {
-      setFound({ trouble: error instanceof Refused ? error.trouble : { kind: 'between', text: '' } });
+      setSession({ error });
     }
   };
   useEffect(() => {
-    enter();
+    start();
   }, []);
-  if (!found) return null;
-  if (found.place) return html`<${App} key=${found.since} place=${found.place} enter=${enter} />`;
-  if (found.trouble.kind === 'login') return html`<${LogIn} done=${enter} />`;
-  return html`<main class="outside"><${Wheel} size=${40} /><h1>${t(`trouble.${found.trouble.kind}`, found.trouble.text)}</h1>
-    <p><button onClick=${enter}>${t('again')}</button></p></main>`;
+  if (!session) return null;
+  if (session.place) return html`<${App} key=${session.startedAt} place=${session.place} restart=${start} />`;
+  if (session.error.trouble?.kind === 'login') return html`<${Login} onLogin=${start} />`;
+  return html`<main class="outside"><${Wheel} size=${40} /><h1 class="startup-error">${explain(session.error)}</h1>
+    <p><button onClick=${start}>${t('again')}</button></p></main>`;
 }
 
-render(html`<${Start} />`, document.body);
+render(html`<${Root} />`, document.body);

@@ -1,13 +1,9 @@
-// How the page talks to the console. All addresses are relative, so that it works under any path.
-import { useEffect, useRef, useState } from './ui.js';
-import { now, setClock } from './time/clock.js';
+// Requests to the console's API. All URLs are relative, so the page works under any path.
 
-const RETRY_MS = 3000;
-const SILENT_MS = 8000; // the console says something every three seconds
-const DRAG_MS = 40;
-const AWAY = ['away', 'between', 'sign-on']; // troubles in which what is shown gets old
+/** Dispatches `done` after each successful POST, so that a polling tab can refresh at once. */
+export const posts = new EventTarget();
 
-/** Return the address of something that a screen reads. */
+/** Return the URL of a screen's view, or of the data called `name`. */
 export function address(screen, name, thing = '', at = null, options = {}) {
   const query = new URLSearchParams({ thing, ...options });
   if (at?.revision) query.set('at', at.revision);
@@ -15,144 +11,69 @@ export function address(screen, name, thing = '', at = null, options = {}) {
   return `api/${screen}${name ? `/${name}` : ''}?${query}`;
 }
 
-/** What the console has answered instead: `trouble` with its kind and etcd's words, or why something cannot be done. */
+/**
+ * A failed request. `trouble` is an error as described in errors.py. `cannot` is a sentence that says why an action
+ * was rejected. Pass the exception to `explain` for a message.
+ */
 export class Refused extends Error {
-  constructor(answer) {
-    super(answer.trouble?.text ?? 'refused');
-    this.trouble = answer.trouble;
-    this.cannot = answer.cannot;
+  constructor(body) {
+    super(body.trouble?.text ?? 'rejected');
+    this.trouble = body.trouble;
+    this.cannot = body.cannot;
   }
 }
 
-async function answerOf(response) {
-  const text = await response.text();
-  let answer = null;
+export const CONSOLE_UNREACHABLE = { kind: 'between', cause: 'console-unreachable', text: '' };
+
+/** The kind and the cause of the responses that have no JSON body. */
+const BY_STATUS = {
+  0: ['sign-on', 'signed-out'], // A redirect, which only a sign-on in front of the console sends
+  401: ['sign-on', 'signed-out'],
+  403: ['sign-on', 'signed-out'],
+  404: ['wrong', 'not-found'],
+  405: ['denied', 'read-only'],
+  413: ['wrong', 'body-too-large'],
+  429: ['refused', 'proxy-rate-limited'],
+  500: ['internal', 'internal'],
+};
+
+function describeResponse({ status, headers }) {
+  const text = status ? `HTTP ${status}` : '';
+  const gateCause = headers.get('Pinwheel-Cause');
+  if (gateCause) return { kind: 'wrong', cause: gateCause, text };
+  const [kind, cause] = BY_STATUS[status] ?? [CONSOLE_UNREACHABLE.kind, CONSOLE_UNREACHABLE.cause];
+  return { kind, cause, text };
+}
+
+function parseBody(text) {
   try {
-    answer = text ? JSON.parse(text) : {};
+    return text ? JSON.parse(text) : {};
   } catch {
-    // it is not the console that has answered
+    return null; // For example, a proxy's error page
   }
-  if (response.ok && answer) return answer;
-  if (answer?.trouble || answer?.cannot) throw new Refused(answer);
-  const isSignOn = response.type === 'opaqueredirect' || [401, 403].includes(response.status);
-  throw new Refused({ trouble: { kind: isSignOn ? 'sign-on' : 'between', text: `HTTP ${response.status}` } });
 }
 
-/** Read something once. Only a sign-on in front of the console redirects. */
-export const read = async (url, options) => answerOf(await fetch(url, { redirect: 'manual', ...options }));
+/** Fetch JSON. Throws `Refused` for every failure, unless the caller's signal aborted the request. */
+export async function read(url, options) {
+  let response;
+  let body;
+  try {
+    response = await fetch(url, { redirect: 'manual', ...options });
+    body = parseBody(await response.text());
+  } catch (error) {
+    throw error.name === 'AbortError' ? error : new Refused({ trouble: CONSOLE_UNREACHABLE });
+  }
+  if (response.ok && body) return body;
+  throw new Refused(body?.trouble || body?.cannot ? body : { trouble: describeResponse(response) });
+}
 
-/** Have the console do something. Throws Refused. */
-export const act = (screen, name, fields) =>
-  read(`api/${screen}${name ? `/${name}` : ''}`, {
+/** Run an action or a preview. Throws `Refused`. A failed request is never retried. */
+export async function act(screen, name, fields) {
+  const result = await read(`api/${screen}${name ? `/${name}` : ''}`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify(fields),
   });
-
-/**
- * Follow a view. Returns `{ view, isPartial, trouble, lost }`: the latest view, whether this person's rights hide a part
- * of it, why there is none or an old one, and of when it is then.
- */
-export function useView(screen, thing, at, options) {
-  const wanted = JSON.stringify([screen, thing, at, options]);
-  const [shown, setShown] = useState({ screen: null });
-  const current = useRef();
-  current.current = wanted;
-  const take = (message) => {
-    if (current.current !== wanted) return;
-    setClock(message);
-    const trouble = message.trouble ?? null;
-    setShown((before) => ({
-      screen,
-      thing,
-      view: 'view' in message ? message.view : before.screen === screen && before.thing === thing ? before.view : null,
-      isPartial: message.partly,
-      trouble,
-      lost: AWAY.includes(trouble?.kind) ? (message.since ?? before.lost ?? now()) : null,
-    }));
-  };
-  const lose = (ago = 0) =>
-    setShown((before) => ({ ...before, trouble: { kind: 'between', text: '' }, lost: before.lost ?? now() - ago }));
-  useEffect(
-    () =>
-      at === null
-        ? follow(address(screen, 'live', thing, null, options), take, lose)
-        : once(address(screen, '', thing, at, options), take, lose),
-    [wanted],
-  );
-  return shown.screen === screen ? shown : { lost: shown.lost, trouble: shown.lost && shown.trouble };
-}
-
-/**
- * Read a view, and again until there is an answer; return how to stop. While the line of time is being dragged, most
- * views are over before they are asked for.
- */
-function once(url, take, lose) {
-  const stopping = new AbortController();
-  const ask = async () => {
-    if (stopping.signal.aborted) return;
-    try {
-      const message = await read(url, { signal: stopping.signal });
-      take(message);
-      const isReading = typeof message.view?.timeline?.progress === 'number';
-      if (isReading || AWAY.includes(message.trouble?.kind)) setTimeout(ask, RETRY_MS);
-    } catch (error) {
-      if (stopping.signal.aborted) return;
-      if (error instanceof Refused) take({ trouble: error.trouble });
-      else lose();
-      setTimeout(ask, RETRY_MS);
-    }
-  };
-  const timer = setTimeout(ask, DRAG_MS);
-  return () => {
-    clearTimeout(timer);
-    stopping.abort();
-  };
-}
-
-/** Follow a view while the page is visible: browsers allow six connections to a host, all tabs together. */
-function follow(url, take, lose) {
-  let source = null;
-  let timer = null;
-  const close = () => {
-    clearTimeout(timer);
-    source?.close();
-    source = null;
-  };
-  const listen = () => {
-    clearTimeout(timer);
-    timer = setTimeout(() => {
-      lose(SILENT_MS); // a console that hangs, or a network that drops everything, closes no connection
-      open();
-    }, SILENT_MS);
-  };
-  const open = () => {
-    close();
-    listen();
-    source = new EventSource(url);
-    source.onmessage = (event) => {
-      const message = JSON.parse(event.data);
-      if (message.again) return open();
-      listen();
-      if (message.now) take(message);
-    };
-    source.onerror = async () => {
-      close();
-      timer = setTimeout(open, RETRY_MS);
-      try {
-        await read('api/console'); // it says why
-        lose();
-      } catch (error) {
-        if (error instanceof Refused) take({ trouble: error.trouble });
-        else lose();
-      }
-    };
-  };
-  const see = () => (document.hidden ? close() : open());
-  see();
-  document.addEventListener('visibilitychange', see);
-  return () => {
-    document.removeEventListener('visibilitychange', see);
-    close();
-  };
+  posts.dispatchEvent(new Event('done'));
+  return result;
 }

@@ -1,7 +1,7 @@
 // One search for everything. It always says what it has looked through.
 import { html, useEffect, useRef, useState } from './ui.js';
 import { Refused, address, read } from './connection.js';
-import { Dialog, Plain, Rows } from './parts.js';
+import { Dialog, Plain, Rows, explain } from './parts.js';
 import { number, t } from './text/text.js';
 
 const TYPING_MS = 120;
@@ -89,6 +89,6 @@ export function Finder({ close, go, at }) {
 
 function about({ view, trouble }, isCurrent) {
   if (!isCurrent) return t('find.looking');
-  if (trouble) return t(`trouble.${trouble.kind}`, trouble.text);
+  if (trouble) return explain({ trouble }, { isRetrying: true });
   return t('find.looked', number(view.found.length), number(view.looked), number(view.count), view.done, view.full);
 }

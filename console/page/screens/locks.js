@@ -1,8 +1,8 @@
 // Locks, elections and leases: who holds what, who waits, and what ends soon.
 import { html, useState } from '../ui.js';
-import { Refused, address, read } from '../connection.js';
+import { address, read } from '../connection.js';
 import { TimeLeft, useTimesLeft } from '../leases.js';
-import { Dialog, Plain, Title, notify, perform } from '../parts.js';
+import { Dialog, Plain, Title, notifyError, perform } from '../parts.js';
 import { ago, number, t } from '../text/text.js';
 import { href } from '../route.js';
 
@@ -13,7 +13,7 @@ export function Screen({ view, thing, at, isPast, canWrite, place }) {
     try {
       setEnding({ lease, ...(await read(address('locks', 'lease', lease))) });
     } catch (error) {
-      notify(error instanceof Refused ? t(`trouble.${error.trouble.kind}`, error.trouble.text) : t('lost'));
+      notifyError(error);
     }
   };
   const tools = { timeLeft, at, isPast, ask: canWrite && ask };

@@ -1,41 +1,42 @@
-// What the page says. Python sends a sentence as its name and values; en.js and zh.js have the words.
-// A text may be a function of the values, where a language needs to build a sentence.
+// Translation and formatting. Python sends a sentence as a key and its values, and en.js and zh.js have the texts.
+// A text with values is a function, so each language can use its own word order and plurals.
 import en from './en.js';
 import zh from './zh.js';
 import { gapOf, now, timeOf } from '../time/clock.js';
 
-const all = { en, zh };
-const preferred = () => (navigator.language.startsWith('zh') ? 'zh' : 'en');
+const TEXTS = { en, zh };
+const browserLanguage = () => (navigator.language.startsWith('zh') ? 'zh' : 'en');
 
-export let language = localStorage.getItem('language') || preferred();
+export let language = localStorage.getItem('language') || browserLanguage();
 
-export function speak(next) {
+export function setLanguage(next) {
   language = next;
   localStorage.setItem('language', next);
   document.documentElement.lang = next === 'zh' ? 'zh-Hans' : 'en';
 }
 document.documentElement.lang = language === 'zh' ? 'zh-Hans' : 'en';
 
-/** Return the text of a name. */
+/** Return the text for a key in the current language. */
 export function t(name, ...values) {
-  const text = all[language][name] ?? en[name];
+  const text = TEXTS[language][name] ?? en[name];
   return typeof text === 'function' ? text(...values) : (text ?? name);
 }
 
-/** Return a sentence of Python's: `["keys.count", 7]`. Times in it become words. */
-export const tell = (sentence) => (sentence?.length ? t(sentence[0], ...sentence.slice(1).map(inWords)) : '');
+/** Translate a sentence from Python, such as `["keys.count", 7]`, and format the times in it. */
+export const tell = (sentence) => (sentence?.length ? t(sentence[0], ...sentence.slice(1).map(formatValue)) : '');
 
-function inWords(value) {
+function formatValue(value) {
   const isTime = typeof value === 'object' && value !== null && ('revision' in value || 'time' in value);
   if (!isTime) return value;
   return value.exactly && isTimed(value) ? t('with-revision', ago(value), number(value.revision)) : ago(value);
 }
-const locale = () => (language === 'zh' ? 'zh-CN' : 'en-GB');
+
+const locale = () => (language === 'zh' ? 'zh-CN' : 'en-US');
 
 export const number = (n) => new Intl.NumberFormat(locale()).format(n);
 
 export const span = (n, unit) =>
-  new Intl.NumberFormat(locale(), { style: 'unit', unit, unitDisplay: 'short' }).format(n).replace('mins', 'min');
+  new Intl.NumberFormat(locale(), { style: 'unit', unit, unitDisplay: 'short' }).format(n);
 
 export const names = (list) => new Intl.ListFormat(locale(), { type: 'conjunction' }).format(list);
 
@@ -46,25 +47,25 @@ export function size(bytes) {
   return new Intl.NumberFormat(locale(), {
     style: 'unit',
     unit: units[power],
-    unitDisplay: 'short',
+    unitDisplay: power ? 'short' : 'long',
     maximumFractionDigits: amount < 10 && power ? 1 : 0,
   }).format(amount);
 }
 
-/** Return the time of day, with the day if it was another one; of a revision without a time its number. */
+/** Format a moment's time of day, with the date unless it is today. Without a known time, format its revision. */
 export function clock(moment, seconds = false) {
   const time = timeOf(moment);
   if (time === null) return t('at-revision', number(moment.revision ?? moment));
-  const isFar = new Date(time).toDateString() !== new Date(now()).toDateString();
+  const isOtherDay = new Date(time).toDateString() !== new Date(now()).toDateString();
   return new Intl.DateTimeFormat(locale(), {
-    hour: '2-digit',
+    hour: 'numeric',
     minute: '2-digit',
     ...(seconds && { second: '2-digit' }),
-    ...(isFar && { weekday: 'short', day: 'numeric', month: 'short' }),
+    ...(isOtherDay && { day: 'numeric', month: 'short' }),
   }).format(time);
 }
 
-/** @type {[Intl.RelativeTimeFormatUnit, number, number][]} the unit, its seconds, and up to which age it is used */
+/** @type {[Intl.RelativeTimeFormatUnit, number, number][]} each unit, its length, and the age up to which it is used, in seconds */
 const UNITS = [
   ['second', 1, 59.5],
   ['minute', 60, 5400],
@@ -72,10 +73,10 @@ const UNITS = [
   ['day', 86400, Infinity],
 ];
 
-/** Whether `ago` says something about the time of a moment. */
+/** Return whether a moment's time is known, at least as a range. */
 export const isTimed = (moment) => timeOf(moment) !== null || gapOf(moment) !== null;
 
-/** Return how long ago something was: "4 minutes ago", or between which times; else its revision. */
+/** Format a moment as "4 minutes ago", as a range of times, or as a revision, depending on what is known. */
 export function ago(moment) {
   const gap = gapOf(moment);
   if (gap) return t('between', ...gap.map((time) => clock({ time })));

@@ -1,157 +1,169 @@
-// Draws what a screen has along the line of time: lanes or bands above, the writes of the whole cluster below.
+// The timeline's canvas: a screen's lanes or release bands at the top, and the cluster's write rate below.
 import { tell } from '../text/text.js';
 
-const small = matchMedia('(max-width: 760px)');
-export const sizes = () => (small.matches ? { lanes: 45, wave: 26 } : { lanes: 72, wave: 36 });
+const narrowWindow = matchMedia('(max-width: 760px)');
+const MARKS_HEIGHT = 8;
 
-const COLOURS = ['ink', 'ink-2', 'wave', 'wave-2', 'dock', 'text-live', 'text-warn', 'r0', 'r1', 'r2', 'r3', 'r4'];
-const LOOKS = { live: 'text-live', warn: 'text-warn', quiet: 'wave' };
-let colours = {};
+/** Return the heights of the lanes and of the write rate in pixels. time.css has matching values. */
+function heights(isCollapsed) {
+  if (isCollapsed) return { lanes: 0, wave: 20 };
+  return narrowWindow.matches ? { lanes: 45, wave: 26 } : { lanes: 72, wave: 36 };
+}
 
-export function readColours() {
+/** Return the lane at a distance from the top of the expanded canvas, if there is one. */
+export const laneAt = (lanes, y) => lanes[Math.floor((y / heights(false).lanes) * lanes.length)];
+
+const COLORS = ['ink', 'ink-2', 'wave', 'wave-2', 'dock', 'text-live', 'text-warn', 'r0', 'r1', 'r2', 'r3', 'r4'];
+const TONE_COLORS = { live: 'text-live', warn: 'text-warn', quiet: 'wave' };
+let theme = {};
+
+function readTheme() {
   const style = getComputedStyle(document.documentElement);
-  colours = Object.fromEntries(COLOURS.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]));
-  colours.font = style.getPropertyValue('--sans');
+  theme = Object.fromEntries(COLORS.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]));
+  theme.font = style.getPropertyValue('--sans');
 }
 
-function box(g, x, y, width, height, radius) {
-  g.beginPath();
-  g.roundRect(x, y, Math.max(width, 1), height, Math.min(radius, Math.max(width, 1) / 2));
-  g.fill();
+function fillDot(ctx, x, y, radius) {
+  ctx.beginPath();
+  ctx.arc(x, y, radius, 0, 2 * Math.PI);
+  ctx.fill();
 }
 
-function dot(g, x, y, radius) {
-  g.beginPath();
-  g.arc(x, y, radius, 0, 7);
-  g.fill();
-}
-
-/** Draw everything. `at` is the moment that is shown; null: now. */
-export function draw(canvas, timeline, at, scale) {
+/** Draw a timeline. `at` is the selected moment, or null for now. */
+export function draw(canvas, timeline, at, scale, isCollapsed) {
   const width = canvas.clientWidth;
   const ratio = devicePixelRatio || 1;
-  const { lanes, wave } = sizes();
-  const height = lanes + wave + 8;
+  const { lanes, wave } = heights(isCollapsed);
+  const height = lanes + MARKS_HEIGHT + wave;
   if (!width) return;
   if (canvas.width !== Math.round(width * ratio) || canvas.height !== Math.round(height * ratio)) {
     canvas.width = Math.round(width * ratio);
     canvas.height = Math.round(height * ratio);
     canvas.style.height = `${height}px`;
   }
-  const g = canvas.getContext('2d');
-  g.setTransform(ratio, 0, 0, ratio, 0, 0);
-  g.clearRect(0, 0, width, height);
-  g.textBaseline = 'middle';
-  g.font = `500 11px ${colours.font}`;
-  const place = (moment) => scale.place(moment) * width;
-  if (timeline.bands?.length) drawBands(g, timeline.bands, place, width, lanes);
-  else drawLanes(g, timeline.lanes ?? [], place, width, lanes, at);
-  drawWave(g, scale, width, lanes + 8 + wave / 2, wave, at === null ? width : place(at));
-  g.fillStyle = colours.ink;
+  readTheme();
+  const ctx = canvas.getContext('2d');
+  ctx.setTransform(ratio, 0, 0, ratio, 0, 0);
+  ctx.clearRect(0, 0, width, height);
+  ctx.textBaseline = 'middle';
+  ctx.font = `500 11px ${theme.font}`;
+  const xOf = (moment) => scale.place(moment) * width;
+  if (!isCollapsed) {
+    if (timeline.bands?.length) drawBands(ctx, timeline.bands, xOf, width, lanes);
+    else drawLanes(ctx, timeline.lanes ?? [], xOf, width, lanes, at);
+  }
+  drawWriteRate(ctx, scale, width, lanes + MARKS_HEIGHT + wave / 2, wave, xOf(at));
+  ctx.fillStyle = theme.ink;
   for (const mark of timeline.marks ?? []) {
-    const x = place(mark.position);
-    if (x > 2) dot(g, Math.min(x, width - 3), lanes + 4, 2.5);
+    const x = xOf(mark.position);
+    if (x > 2) fillDot(ctx, Math.min(x, width - 3), lanes + MARKS_HEIGHT / 2, 2.5);
   }
 }
 
-/** One string for each instance, in the colour of the release that it runs. */
-function drawBands(g, bands, place, width, height) {
-  const high = height / bands.length;
-  const thick = Math.min(8, Math.max(1.5, high - 2));
-  const firsts = new Map(); // where each release appears first
-  bands.forEach((runs, i) =>
-    runs.forEach((run, k) => {
-      const from = place(run.start);
-      const to = k + 1 < runs.length ? place(runs[k + 1].start) : width;
+/** Draw a line for each instance in the color of its release, and label each release once. */
+function drawBands(ctx, bands, xOf, width, height) {
+  const rowHeight = height / bands.length;
+  const thickness = Math.min(8, Math.max(1.5, rowHeight - 2));
+  const anchors = new Map(); // The position at which each release first appears
+  bands.forEach((runs, row) =>
+    runs.forEach((run, i) => {
+      const from = xOf(run.start);
+      const to = i + 1 < runs.length ? xOf(runs[i + 1].start) : width;
       if (to <= from || run.release === null) return;
-      g.fillStyle = colours[`r${run.release % 5}`];
-      g.fillRect(from, i * high + high / 2 - thick / 2, to - from + 0.5, thick);
-      const first = firsts.get(run.release);
-      if (to - from > 30 && (!first || first.from > from))
-        firsts.set(run.release, { from, y: first?.y ?? i * high + high / 2 });
+      const middle = (row + 0.5) * rowHeight;
+      ctx.fillStyle = theme[`r${run.release % 5}`];
+      ctx.fillRect(from, middle - thickness / 2, to - from + 0.5, thickness);
+      const anchor = anchors.get(run.release);
+      if (to - from > 30 && (!anchor || anchor.from > from)) anchors.set(run.release, { from, y: anchor?.y ?? middle });
     }),
   );
-  const placed = [];
-  for (const [release, { from, y }] of [...firsts].sort((a, b) => b[0] - a[0])) {
-    const wide = g.measureText(release).width + 10;
-    if (placed.some((x) => Math.abs(x - from) < wide + 4)) continue;
-    placed.push(from);
+  const labeled = [];
+  for (const [release, { from, y }] of [...anchors].sort((a, b) => b[0] - a[0])) {
+    const labelWidth = ctx.measureText(release).width + 10;
+    if (labeled.some((x) => Math.abs(x - from) < labelWidth + 4)) continue;
+    labeled.push(from);
     const top = Math.min(height - 16, Math.max(0, y - 8));
-    g.fillStyle = colours.dock;
-    box(g, from + 8, top, wide, 16, 3);
-    g.fillStyle = colours.ink;
-    g.fillText(release, from + 13, top + 8.5);
+    ctx.fillStyle = theme.dock;
+    ctx.beginPath();
+    ctx.roundRect(from + 8, top, labelWidth, 16, 3);
+    ctx.fill();
+    ctx.fillStyle = theme.ink;
+    ctx.fillText(release, from + 13, top + 8.5);
   }
 }
 
-function drawLanes(g, lanes, place, width, height, at) {
-  const high = height / Math.max(lanes.length, 1);
-  lanes.forEach((lane, i) => {
-    const middle = i * high + high / 2;
+function drawLanes(ctx, lanes, xOf, width, height, at) {
+  const rowHeight = height / Math.max(lanes.length, 1);
+  lanes.forEach((lane, row) => {
+    const middle = (row + 0.5) * rowHeight;
     for (const segment of lane.segments ?? [])
-      drawSegment(g, segment, lane, { i, high, middle, place, width, at, isAlone: lanes.length === 1 });
-    g.fillStyle = colours['ink-2'];
-    for (const position of lane.dots ?? []) dot(g, Math.min(width - 3, place(position)), middle, 3);
+      drawSegment(ctx, segment, lane, { rowHeight, middle, xOf, width, at, isOnlyLane: lanes.length === 1 });
+    ctx.fillStyle = theme['ink-2'];
+    for (const position of lane.dots ?? []) fillDot(ctx, Math.min(width - 3, xOf(position)), middle, 3);
   });
 }
 
-function drawSegment(g, segment, lane, { i, high, middle, place, width, at, isAlone }) {
-  const from = place(segment.start);
-  const to = segment.end === null ? width : place(segment.end);
+/** Draw a segment as a labeled box, or as a thin line if it has no text or no room for it. */
+function drawSegment(ctx, segment, lane, { rowHeight, middle, xOf, width, at, isOnlyLane }) {
+  const from = xOf(segment.start);
+  const to = segment.end === null ? width : xOf(segment.end);
   const text = typeof segment.text === 'string' ? segment.text : tell(segment.text);
   if (to - from < 0.5) return;
-  g.fillStyle = colours[LOOKS[segment.look]];
-  if (!text || high < 13) {
-    // a string; how it ended shows at its end
-    const thick = text || high <= 13 ? Math.max(2, Math.min(4, high - 2)) : 2;
-    g.fillRect(from, middle - thick / 2, to - from, thick);
+  ctx.fillStyle = theme[TONE_COLORS[segment.look]];
+  if (!text || rowHeight < 13) {
+    const thickness = text || rowHeight <= 13 ? Math.max(2, Math.min(4, rowHeight - 2)) : 2;
+    ctx.fillRect(from, middle - thickness / 2, to - from, thickness);
   } else {
-    // a clip: soft, with a firm beginning and a text
-    const gap = high > 12 ? 4 : 2;
-    const [y, tall] = [i * high + gap / 2, high - gap];
-    // of one key's values the one that is shown stands out, and later ones are faint
-    const head = at === null ? width : place(at);
-    const isLater = isAlone && at !== null && from > head + 0.5;
-    const isShown = isAlone && at !== null && !isLater && head < to;
-    g.globalAlpha = isLater ? 0.08 : isShown ? 0.45 : 0.22;
-    g.fillRect(from, y, Math.max(1, to - from - 1), tall);
-    g.globalAlpha = isLater ? 0.45 : 1;
-    g.fillRect(from, y, 2, tall);
-    if (to - from > 26)
-      writeText(g, small.matches && lane.label ? `${lane.label} ${text}` : text, from, y, to - from, tall);
-    g.globalAlpha = 1;
+    const height = rowHeight - 4;
+    const top = middle - height / 2;
+    // In the history of a single key, the selected version stands out and later versions are faint.
+    const isLater = isOnlyLane && at !== null && from > xOf(at) + 0.5;
+    const isSelected = isOnlyLane && at !== null && !isLater && xOf(at) < to;
+    ctx.globalAlpha = isLater ? 0.08 : isSelected ? 0.45 : 0.22;
+    ctx.fillRect(from, top, Math.max(1, to - from - 1), height);
+    ctx.globalAlpha = isLater ? 0.45 : 1;
+    ctx.fillRect(from, top, 2, height);
+    const label = narrowWindow.matches && lane.label ? `${lane.label} ${text}` : text;
+    if (to - from > 26) drawLabel(ctx, label, from + 9, top, to - from - 15, height);
+    ctx.globalAlpha = 1;
   }
   if (segment.ended_badly) {
-    g.fillStyle = colours.dock;
-    g.strokeStyle = colours['text-warn'];
-    g.lineWidth = 2;
-    g.beginPath();
-    g.arc(to, middle, Math.min(4, high / 2), 0, 7);
-    g.fill();
-    g.stroke();
+    ctx.fillStyle = theme.dock;
+    ctx.strokeStyle = theme['text-warn'];
+    ctx.lineWidth = 2;
+    fillDot(ctx, to, middle, Math.min(4, rowHeight / 2));
+    ctx.stroke();
   }
 }
 
-function writeText(g, text, from, y, wide, tall) {
-  g.save();
-  g.beginPath();
-  g.rect(from, y, wide - 6, tall);
-  g.clip();
-  g.fillStyle = colours.ink;
-  const lines = tall > 36 ? text.split('\n').slice(0, Math.floor((tall - 4) / 15)) : [text.replace(/\n/g, ', ')];
-  lines.forEach((line, k) => g.fillText(line, from + 9, lines.length > 1 ? y + 12 + k * 15 : y + tall / 2 + 0.5));
-  g.restore();
+function drawLabel(ctx, text, x, top, width, height) {
+  ctx.fillStyle = theme.ink;
+  const lines = height > 36 ? text.split('\n').slice(0, Math.floor((height - 4) / 15)) : [text.replace(/\n/g, ', ')];
+  lines.forEach((line, i) => {
+    const y = lines.length > 1 ? top + 12 + i * 15 : top + height / 2 + 0.5;
+    ctx.fillText(ellipsize(ctx, line, width), x, y);
+  });
 }
 
-/** The writes of the whole cluster, like a sound; what is after the moment that is shown is faint. */
-function drawWave(g, scale, width, middle, height, head) {
+/** Shorten a text to a width in pixels, ending it with an ellipsis. */
+function ellipsize(ctx, text, width) {
+  const fullWidth = ctx.measureText(text).width;
+  if (fullWidth <= width) return text;
+  const characters = [...text];
+  characters.length = Math.floor((characters.length * width) / fullWidth);
+  while (characters.length && ctx.measureText(`${characters.join('')}…`).width > width) characters.pop();
+  return characters.length ? `${characters.join('')}…` : '';
+}
+
+/** Draw the cluster's write rate as a waveform, which is faint after the selected moment. */
+function drawWriteRate(ctx, scale, width, middle, height, selectedX) {
   const rates = [];
   for (let x = 1.5; x < width; x += 3) rates.push(scale.rate((x - 3) / width, x / width));
-  const most = Math.max(...rates.map((rate) => rate ?? 0), 1);
+  const maxRate = Math.max(...rates.map((rate) => rate ?? 0), 1);
   rates.forEach((rate, i) => {
     const x = 1.5 + 3 * i;
-    const high = rate ? Math.max(2, Math.sqrt(rate / most) * height) : 1;
-    g.fillStyle = x <= head ? colours.wave : colours['wave-2'];
-    g.fillRect(x - 1, middle - high / 2, 2, high);
+    const barHeight = rate ? Math.max(2, Math.sqrt(rate / maxRate) * height) : 1;
+    ctx.fillStyle = x <= selectedX ? theme.wave : theme['wave-2'];
+    ctx.fillRect(x - 1, middle - barHeight / 2, 2, barHeight);
   });
 }

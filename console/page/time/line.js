@@ -1,11 +1,11 @@
-// The line of time. It is the same one on every screen: the right end is now, the left end the first revision left.
+// The timeline at the bottom of every screen. It runs from the oldest uncompacted revision to now.
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../ui.js';
 import { ago, clock, isTimed, number, span, t, tell } from '../text/text.js';
 import { firstRevision, latestRevision, now, revisionAt, timeOf } from './clock.js';
-import { draw, readColours } from './draw.js';
+import { draw, laneAt } from './draw.js';
 import { makeScale } from './scale.js';
 
-/** @type {[number, string, number][]} */
+/** @type {[number, string, number][]} the amount, the unit and the age in milliseconds of each tick */
 const TICKS = [
   [1, 'minute', 60e3],
   [10, 'minute', 600e3],
@@ -16,76 +16,150 @@ const TICKS = [
   [30, 'day', 2592000e3],
 ];
 const REDRAW_MS = 250;
+const MAX_NAMED_LANES = 5;
+const NAME_TAIL_LENGTH = 12;
+const SNAP_PX = 6;
 
-/** Compare moments as `sort` does. Two changes may be so close to each other that only their revisions differ. */
-const order = (scale) => (a, b) => {
+const shortWindow = matchMedia('(max-height: 680px)');
+
+/** Return a comparator for moments. Revisions come first, because two changes can have the same position. */
+const comparator = (scale) => (a, b) => {
   if (a === null || b === null) return Number(a === null) - Number(b === null);
   return (a.revision ?? 0) - (b.revision ?? 0) || scale.place(a) - scale.place(b);
 };
 
-/** Go to the change before or after the moment that is shown; after the last one comes the present. */
+/** Go to the previous (-1) or next (1) change. The step after the last change returns to now. */
 export function step(direction, marks, at, setAt) {
-  const compare = order(makeScale());
+  const compare = comparator(makeScale());
   const moments = marks.map((mark) => momentOf(mark.position)).sort(compare);
-  const before = moments.filter((moment) => compare(moment, at) < 0);
+  const earlier = moments.filter((moment) => compare(moment, at) < 0);
   if (direction > 0) setAt(moments.find((moment) => compare(moment, at) > 0) ?? null);
-  else if (before.length) setAt(before.pop());
+  else if (earlier.length) setAt(earlier.pop());
 }
 
-/** Return the moment of a mark: of a revision it is the state that it has made. */
+/** Convert a position, which is a revision or a time, to a moment. */
 export const momentOf = (position) =>
   typeof position === 'number' ? { revision: position } : { revision: revisionAt(position.time), ...position };
 
-/** @param {{ timeline?: Record<string, any>, [more: string]: any }} properties */
-export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
-  const { lanes = [], marks = [] } = timeline;
-  const canvas = useRef();
-  const rail = useRef();
-  const isDragging = useRef(false);
-  const latest = useRef();
-  const [hover, setHover] = useState(null);
-  const [isUsed, setUsed] = useState(() => !!localStorage.getItem('time-used'));
-  const [, redraw] = useState(0);
-  latest.current = at;
+/** Return whether the timeline is collapsed, and a toggle. Until the user chooses, the window's height decides. */
+function useCollapsed() {
+  const [choice, setChoice] = useState(() => localStorage.getItem('timeline'));
+  const isCollapsed = choice ? choice === 'collapsed' : shortWindow.matches;
+  const toggle = () => {
+    const next = isCollapsed ? 'expanded' : 'collapsed';
+    localStorage.setItem('timeline', next);
+    setChoice(next);
+  };
+  return { isCollapsed, toggle };
+}
 
+/** @param {{ timeline: Record<string, any>, [name: string]: any }} props */
+export function Timeline({ timeline, at, setAt, hasHint, lost, isPolling }) {
+  const { isCollapsed, toggle } = useCollapsed();
+  const [, rerender] = useState(0);
   useEffect(() => {
-    const timer = setInterval(() => redraw((n) => n + 1), REDRAW_MS); // the clock and the canvas move with time
+    const timer = setInterval(() => rerender((n) => n + 1), REDRAW_MS); // The clock and the canvas move with time.
     return () => clearInterval(timer);
   }, []);
-  useLayoutEffect(() => {
-    readColours();
-    if (canvas.current) draw(canvas.current, timeline, at, makeScale());
-  });
 
   const scale = makeScale();
-  const from = (event) => {
-    const box = rail.current.getBoundingClientRect();
+  const marks = timeline.marks ?? [];
+  const hasPrevious = marks.some((mark) => comparator(scale)(momentOf(mark.position), at) < 0);
+  const toggleLabel = t(isCollapsed ? 'timeline.expand' : 'timeline.collapse');
+  return html`<section class="dock ${isCollapsed ? 'is-collapsed' : ''}" aria-label=${t('timeline')}>
+    <div class="dock-side">
+      ${!isCollapsed && html`<${LaneNames} timeline=${timeline} />`}
+      <div class="readout">
+        <${Readout} at=${at} lost=${lost} isPolling=${isPolling} />
+        <div class="steps">
+          <button aria-label=${t('timeline.previous')} title="${t('timeline.previous')}  ←" disabled=${!hasPrevious}
+            onClick=${() => step(-1, marks, at, setAt)}>←</button>
+          <button aria-label=${t('timeline.next')} title="${t('timeline.next')}  →" disabled=${at === null}
+            onClick=${() => step(1, marks, at, setAt)}>→</button>
+        </div>
+      </div>
+    </div>
+    <${Rail} timeline=${timeline} scale=${scale} at=${at} setAt=${setAt} lost=${lost} hasHint=${hasHint} isCollapsed=${isCollapsed} />
+    <button class="dock-toggle" aria-label=${toggleLabel} title=${toggleLabel} aria-expanded=${!isCollapsed} onClick=${toggle}>
+      <svg width="12" height="8" viewBox="0 0 12 8" aria-hidden="true"><path d="M1 1.5l5 5 5-5" /></svg></button>
+  </section>`;
+}
+
+/** The name of each lane, or one caption if there are too many. */
+function LaneNames({ timeline: { lanes = [], label } }) {
+  const isNamed = lanes[0]?.label && lanes.length <= MAX_NAMED_LANES;
+  return html`<div class="lane-names">
+    ${isNamed ? lanes.map((lane) => html`<${LaneName} name=${lane.label} />`) : html`<p class="lane-about">${tell(label)}</p>`}
+  </div>`;
+}
+
+/** A long name is shortened in the middle, because hosts and instances tend to differ only at the end. */
+function LaneName({ name }) {
+  const characters = [...name];
+  const tail = characters.length > 2 * NAME_TAIL_LENGTH ? characters.splice(-NAME_TAIL_LENGTH) : [];
+  return html`<p class="lane-name" title=${name}><span>${characters.join('')}</span><span>${tail.join('')}</span></p>`;
+}
+
+/** The selected moment in words, or the time of the last update if the connection is lost. */
+function Readout({ at, lost, isPolling }) {
+  if (at === null && lost) {
+    return html`<div class="moment" aria-live="polite"><strong class="is-warn">${t('lost')}</strong>
+      <small>${t('timeline.stale-since', clock({ time: lost }, true))}</small></div>`;
+  }
+  if (at === null) {
+    const polling =
+      isPolling && html`<em class="polling" title=${t('timeline.polling-why')}>${t('timeline.polling')}</em>`;
+    return html`<div class="moment" aria-live="polite"><strong><i class="pulse"></i>${t('now')}${polling}</strong>
+      <small>${clock(null, true)}${revisionSuffix(latestRevision())}</small></div>`;
+  }
+  // Without a known time, clock() already shows the revision.
+  return html`<div class="moment" aria-live="polite"><strong>${clock(at)}</strong>
+    <small>${isTimed(at) ? ago(at) : t('timeline.unknown-time')}${timeOf(at) !== null && revisionSuffix(at.revision)}</small></div>`;
+}
+
+const revisionSuffix = (revision) =>
+  revision > 0 && html` · ${t('revision')} <span class="num">${number(revision)}</span>`;
+
+/** The slider, with the lanes and the write rate on a canvas. Collapsed, it has no lanes. */
+function Rail({ timeline, scale, at, setAt, lost, hasHint, isCollapsed }) {
+  const { lanes = [], marks = [] } = timeline;
+  const canvas = useRef();
+  const isDragging = useRef(false);
+  const latestAt = useRef();
+  const [hover, setHover] = useState(null);
+  const [wasUsed, setUsed] = useState(() => !!localStorage.getItem('time-used'));
+  latestAt.current = at;
+  useLayoutEffect(() => draw(canvas.current, timeline, at, scale, isCollapsed));
+
+  const targetOf = (event) => {
+    const box = canvas.current.getBoundingClientRect();
     const x = event.clientX - box.left;
-    const near = marks
+    const nearest = marks
       .map((mark) => ({ mark, distance: Math.abs(scale.place(mark.position) * box.width - x) }))
-      .filter((each) => each.distance < 6)
+      .filter((each) => each.distance < SNAP_PX)
       .sort((a, b) => a.distance - b.distance)[0];
-    const moment = x > box.width - 8 ? null : near ? momentOf(near.mark.position) : scale.momentAt(x / box.width);
-    return { x, width: box.width, mark: near?.mark, moment };
+    const moment = x > box.width - 8 ? null : nearest ? momentOf(nearest.mark.position) : scale.momentAt(x / box.width);
+    const lane = isCollapsed ? undefined : laneAt(lanes, event.clientY - box.top);
+    return { x, share: x / box.width, mark: nearest?.mark, moment, lane };
   };
-  const down = (event) => {
+  const onPointerDown = (event) => {
     localStorage.setItem('time-used', '1');
     setUsed(true);
     isDragging.current = true;
-    rail.current.setPointerCapture(event.pointerId);
-    setAt(from(event).moment, true);
+    event.currentTarget.setPointerCapture(event.pointerId);
+    setAt(targetOf(event).moment, true);
   };
-  const move = (event) => {
-    const place = from(event);
-    setHover(place);
-    if (isDragging.current) setAt(place.moment, true);
+  const onPointerMove = (event) => {
+    const target = targetOf(event);
+    setHover(target);
+    if (isDragging.current) setAt(target.moment, true);
   };
-  const up = () => {
+  const onPointerUp = () => {
     if (!isDragging.current) return;
     isDragging.current = false;
-    setAt(latest.current);
+    setAt(latestAt.current);
   };
-  const keys = (event) => {
+  const onKeyDown = (event) => {
     const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
     if (direction) {
       event.preventDefault();
@@ -96,68 +170,55 @@ export function TimeLine({ timeline = {}, at, setAt, hint, lost }) {
     if (event.key === 'End') setAt(null);
   };
 
-  const left = scale.place(at);
-  const tip = hover && (hover.mark || !isDragging.current) ? hover : null;
-  const revision = at === null ? latestRevision() : timeOf(at) === null ? null : at.revision; // else it stands above
   const isPast = at !== null;
-  const extent = extentOf(timeline);
-  const ticks = TICKS.filter(([, , ms]) => ms < scale.span * 0.8).map(([n, unit, ms]) => ({
-    text: span(n, unit),
-    x: scale.place({ time: now() - ms }),
-  }));
-
-  return html`<section class="dock" aria-label=${t('time')}>
-    <div class="dock-side">
-      <div class="lane-names">
-        ${
-          lanes[0]?.label && lanes.length <= 5
-            ? lanes.map((lane) => html`<span>${lane.label}</span>`)
-            : html`<span class="lane-about">${tell(timeline.label)}</span>`
-        }
-      </div>
-      <div class="readout">
-        <div aria-live="polite">
-          ${
-            lost && !isPast
-              ? html`<strong class="is-warn">${t('lost')}</strong><small>${t('lost.since', clock({ time: lost }, true))}</small>`
-              : html`<strong>${isPast ? clock(at) : html`<i class="pulse"></i>${t('now')}`}</strong>
-              <small>${isPast ? (isTimed(at) ? ago(at) : t('no-time')) : clock(null, true)}${revision > 0 && html` · ${t('revision')} <span class="num">${number(revision)}</span>`}</small>`
-          }
-        </div>
-        <div class="steps">
-          <button aria-label=${t('earlier')} title="${t('earlier')}  ←" disabled=${!marks.some((mark) => order(scale)(momentOf(mark.position), at) < 0)}
-            onClick=${() => step(-1, marks, at, setAt)}>←</button>
-          <button aria-label=${t('later')} title="${t('later')}  →" disabled=${!isPast} onClick=${() => step(1, marks, at, setAt)}>→</button>
-        </div>
-      </div>
-    </div>
-    <div class="rail" ref=${rail} role="slider" tabindex="0" aria-label=${t('time')} aria-valuemin="0" aria-valuemax="100"
-      aria-valuenow=${Math.round(left * 100)} aria-valuetext=${isPast ? `${clock(at)}, ${ago(at)}` : t('now')}
-      onPointerDown=${down} onPointerMove=${move} onPointerUp=${up} onPointerCancel=${up} onPointerLeave=${() => setHover(null)} onKeyDown=${keys}>
-      <canvas ref=${canvas}></canvas>
-      ${timeline.empty?.length > 0 && html`<p class="lanes-empty">${tell(timeline.empty)}</p>`}
-      ${extent && html`<p class="lanes-reading">${extent}</p>`}
-      ${lanes.length !== 1 && html`<div class="after" style=${{ left: `${left * 100}%` }}></div>`}
-      <div class="head ${isPast ? '' : lost ? 'is-lost' : 'is-now'}" style=${{ left: `${left * 100}%` }}><b></b></div>
-      ${tip && html`<div class="tip" style=${{ left: `${Math.min(Math.max(tip.x, 70), tip.width - 70)}px` }}>${tipText(tip)}</div>`}
-      ${hint && !isUsed && !tip && !isPast && html`<div class="tip hint">${hint}</div>`}
-      <div class="scale" aria-hidden="true">
-        <span class="first">${scale.left ? `${t('revision')} ${number(firstRevision())}` : t('begins')}</span>
-        ${ticks.map(({ text, x }, i) => html`<span class="tick-${i}" style=${{ left: `${x * 100}%` }}>${text}</span>`)}
-        <span class="last">${t('now')}</span>
-      </div>
-    </div>
-  </section>`;
+  const percent = scale.place(at) * 100;
+  const tip = hover && (hover.mark || !isDragging.current) ? hover : null;
+  return html`<div class="rail" role="slider" tabindex="0" aria-label=${t('timeline')} aria-valuemin="0" aria-valuemax="100"
+      aria-valuenow=${Math.round(percent)} aria-valuetext=${isPast ? `${clock(at)}, ${ago(at)}` : t('now')}
+      onPointerDown=${onPointerDown} onPointerMove=${onPointerMove} onPointerUp=${onPointerUp} onPointerCancel=${onPointerUp}
+      onPointerLeave=${() => setHover(null)} onKeyDown=${onKeyDown}>
+    <canvas ref=${canvas}></canvas>
+    ${!isCollapsed && html`<${LaneOverlays} timeline=${timeline} percent=${percent} />`}
+    <div class="head ${isPast ? '' : lost ? 'is-lost' : 'is-now'}" style=${{ left: `${percent}%` }}><b></b></div>
+    ${tip && html`<${Tip} target=${tip} />`}
+    ${hasHint && !isCollapsed && !wasUsed && !tip && !isPast && html`<div class="tip hint">${t('timeline.hint')}</div>`}
+    ${!isCollapsed && html`<${Ticks} scale=${scale} />`}
+  </div>`;
 }
 
-/** Say how much of the history the lanes have, unless that is all of it. */
-function extentOf(/** @type {Record<string, any>} */ { progress = null, since = 0 }) {
-  if (progress !== null) return t('reading', Math.round(progress * 100));
-  return since > firstRevision() && t('read-since', number(since));
+/** The notes on top of the lanes, and the veil over everything after the selected moment. */
+function LaneOverlays({ timeline: { lanes = [], empty = [], progress = null, since = 0 }, percent }) {
+  const coverage =
+    progress === null
+      ? since > firstRevision() && t('timeline.truncated', number(since))
+      : t('timeline.loading', Math.round(progress * 100));
+  return html`
+    ${empty.length > 0 && html`<p class="lanes-empty">${tell(empty)}</p>`}
+    ${coverage && html`<p class="lanes-reading">${coverage}</p>`}
+    ${lanes.length !== 1 && html`<div class="after" style=${{ left: `${percent}%` }}></div>`}`;
 }
 
-function tipText({ x, mark, moment }) {
-  if (x < 6) return t('begins.at', number(firstRevision()));
+function Ticks({ scale }) {
+  const ticks = TICKS.filter(([, , age]) => age < scale.span * 0.8);
+  return html`<div class="scale" aria-hidden="true">
+    <span class="first">${scale.left ? `${t('revision')} ${number(firstRevision())}` : t('timeline.start')}</span>
+    ${ticks.map(
+      ([amount, unit, age], i) =>
+        html`<span class="tick-${i}" style=${{ left: `${scale.place({ time: now() - age }) * 100}%` }}>${span(amount, unit)}</span>`,
+    )}
+    <span class="last">${t('now')}</span>
+  </div>`;
+}
+
+/** The tooltip. Shifting it by its own position keeps it within the rail at both ends. */
+function Tip({ target }) {
+  const percent = Math.min(1, Math.max(0, target.share)) * 100;
+  return html`<div class="tip" style=${{ left: `${percent}%`, transform: `translateX(-${percent}%)` }}>
+    ${target.lane?.label && html`<b>${target.lane.label}</b>`}${describeTarget(target)}</div>`;
+}
+
+function describeTarget({ x, mark, moment }) {
+  if (x < SNAP_PX) return t('timeline.start-revision', number(firstRevision()));
   if (mark) return `${tell(mark.text)}, ${ago(mark.position)}`;
   return moment ? ago(moment) : t('now');
 }

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etc
 @pytest.fixture(autouse=True)
 def in_a_hurry(monkeypatch):
     monkeypatch.setattr("etcd_pinwheel.console.sources.present.INTERVAL_SECONDS", 0.05)
-    monkeypatch.setattr("etcd_pinwheel.console.messages.PAUSE_SECONDS", 0.01)
+    monkeypatch.setattr("etcd_pinwheel.console.messages.MIN_INTERVAL_SECONDS", 0.01)
 
 
 @pytest.fixture

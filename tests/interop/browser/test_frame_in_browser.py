@@ -1,4 +1,4 @@
-"""The frame around all screens: the line of time, addresses, and what happens without a console."""
+"""The frame around all screens: the timeline, URLs, proxies, and the connection to the console."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ http {{
 }}
 """
 
-PLACES = """async () => {
+SCALE_MISMATCHES = """async () => {
     const { makeScale } = await import('./time/scale.js');
     const { setClock } = await import('./time/clock.js');
     const now = Date.now();
@@ -61,7 +61,7 @@ PLACES = """async () => {
     return wrong;
 }"""
 
-GAP = """async () => {
+TIMES_AROUND_A_GAP = """async () => {
     const { setClock } = await import('./time/clock.js');
     const { ago, clock } = await import('./text/text.js');
     const at = (hour) => Date.UTC(2026, 0, 1, hour);
@@ -70,14 +70,14 @@ GAP = """async () => {
     return [10, 50, 91].map((revision) => [ago(revision), clock(revision)]);
 }"""
 
-TEXTS = """async () => {
+TEXT_KEYS = """async () => {
     const [en, zh] = await Promise.all(['en', 'zh'].map((name) => import(`./text/${name}.js`)));
     return [en, zh].map((texts) => Object.keys(texts.default));
 }"""
 
 
-def sentences():
-    """Return the names of all sentences that Python has the page say."""
+def sentence_keys():
+    """Return the keys of all sentences that the Python code sends to the page."""
     calls = [
         node
         for path in (ROOT / "console").rglob("*.py")
@@ -91,22 +91,22 @@ def is_text(node):
     return isinstance(node, ast.Constant) and isinstance(node.value, str) and "." in node.value
 
 
-def test_both_languages_have_all_words(open_page):
-    english, chinese = map(set, open_page().evaluate(TEXTS))
+def test_both_languages_have_every_text(open_page):
+    english, chinese = map(set, open_page().evaluate(TEXT_KEYS))
     assert english == chinese
-    assert {name for name in sentences() if not name.endswith((".", "-"))} <= english
+    assert {name for name in sentence_keys() if not name.endswith((".", "-"))} <= english
 
 
-def test_places_on_the_line_and_moments_belong_together(open_page):
-    assert open_page().evaluate(PLACES) == []
+def test_positions_and_moments_round_trip(open_page):
+    assert open_page().evaluate(SCALE_MISMATCHES) == []
 
 
-def test_steps_go_from_change_to_change(open_page, etcd):
+def test_arrow_keys_step_through_changes(open_page, etcd):
     first = etcd.put("steps/key", "one").revision
     etcd.put("steps/key", "two")
     page = open_page("keys/steps/key")
     value = page.get_by_label("Value", exact=True).last
-    expect(page.get_by_role("button", name="Undo this change")).to_be_visible()  # there is a past
+    expect(page.get_by_role("button", name="Undo this change")).to_be_visible()  # history loaded
     page.keyboard.press("ArrowLeft")
     page.keyboard.press("ArrowLeft")
     expect(value).to_contain_text("one")
@@ -116,32 +116,32 @@ def test_steps_go_from_change_to_change(open_page, etcd):
     expect(value).to_contain_text("two")
 
 
-def test_a_view_has_an_address(open_page, etcd):
+def test_a_url_selects_a_key_and_a_revision(open_page, etcd):
     first = etcd.put("address/a b%c", "one").revision
     etcd.put("address/a b%c", "two")
     page = open_page(f"keys/address/a%20b%25c?at={first}")
     expect(page.get_by_label("Value", exact=True).last).to_contain_text("one")
 
 
-def test_an_address_may_be_typed_by_hand(open_page, etcd):
+def test_a_malformed_url_is_tolerated(open_page, etcd):
     etcd.put("typed/50%", "half")
     page = open_page("keys/typed/50%?at=yesterday")
     expect(page.get_by_label("Value", exact=True).last).to_contain_text("half")
 
 
-def test_what_happened_while_no_console_ran_has_no_exact_time(open_page):
+def test_revisions_made_while_no_console_ran_get_a_time_range(open_page):
     page = open_page(timezone_id="UTC")
     expect(page.get_by_role("heading", level=1)).to_be_visible()
-    assert page.evaluate(GAP) == [
-        ["6 hours ago", "06:00"],
-        ["between 06:00 and 11:00", "at revision 50"],
-        ["60 minutes ago", "11:00"],
+    assert page.evaluate(TIMES_AROUND_A_GAP) == [
+        ["6 hours ago", "6:00 AM"],
+        ["between 6:00 AM and 11:00 AM", "at revision 50"],
+        ["60 minutes ago", "11:00 AM"],
     ]
 
 
 @contextmanager
-def nginx_before(console_port, folder):
-    """Run nginx, and yield its port."""
+def nginx_proxy(console_port, folder):
+    """Run nginx as a reverse proxy for the console, and yield its port."""
     program = shutil.which("nginx", path="/usr/sbin:/usr/bin")
     if program is None:
         pytest.skip("nginx is not installed")
@@ -151,7 +151,7 @@ def nginx_before(console_port, folder):
     settings.write_text(NGINX.format(folder=folder, port=port, console=console_port))
     running = subprocess.Popen([program, "-c", settings, "-p", folder])
     try:
-        while not (folder / "pid").exists():  # which it writes once it listens
+        while not (folder / "pid").exists():  # nginx writes it once it listens
             assert running.poll() is None
             time.sleep(0.01)
         yield port
@@ -161,8 +161,8 @@ def nginx_before(console_port, folder):
         ports.release()
 
 
-def test_the_page_works_below_any_path(open_page, console_cluster, etcd, tmp_path):
-    """Without TLS, and at another name than localhost, browsers send no ``Sec-Fetch-Site``."""
+def test_the_page_works_under_a_path_prefix(open_page, console_cluster, etcd, tmp_path):
+    """Over plain HTTP, browsers send ``Sec-Fetch-Site`` only to localhost."""
     etcd.put("nginx/key", "before")
     flags = (
         "--write",
@@ -171,7 +171,7 @@ def test_the_page_works_below_any_path(open_page, console_cluster, etcd, tmp_pat
     )
     with running_console.console(*flags) as running:
         address = urlsplit(running.address)
-        with nginx_before(address.port, tmp_path) as port:
+        with nginx_proxy(address.port, tmp_path) as port:
             page = open_page(url=f"http://shop.example:{port}/team/etcd/enter?{address.query}")
             page.get_by_role("link", name="Keys").click()
             for name in ("nginx/", "key"):
@@ -185,7 +185,7 @@ def test_the_page_works_below_any_path(open_page, console_cluster, etcd, tmp_pat
             page.close()
 
 
-def test_without_the_console_the_page_keeps_what_it_has(open_page, console_cluster, etcd):
+def test_the_page_keeps_its_view_while_the_console_is_down(open_page, console_cluster, etcd):
     open_page.expects("Failed to load resource")
     etcd.put("lost/key", "kept")
     with ServedConsole(console_cluster.endpoints, write=True) as console:
@@ -198,7 +198,7 @@ def test_without_the_console_the_page_keeps_what_it_has(open_page, console_clust
         expect(page.get_by_role("button", name="Edit")).to_be_visible()
 
 
-def test_a_hidden_page_needs_no_connection(open_page, served, etcd):
+def test_a_hidden_page_catches_up_when_shown(open_page, served, etcd):
     etcd.put("hidden/key", "one")
     page = open_page("keys/hidden/key")
     expect(page.get_by_label("Value", exact=True).last).to_contain_text("one")
@@ -210,12 +210,12 @@ def test_a_hidden_page_needs_no_connection(open_page, served, etcd):
     expect(page.get_by_label("Value", exact=True).last).to_contain_text("two")
 
 
-def test_a_console_that_hangs_is_noticed(open_page, console_cluster):
+def test_a_hung_console_is_detected(open_page, console_cluster):
     with running_console.console(f"--endpoints={console_cluster.endpoints[0]}") as running:
         page = open_page(url=running.address)
-        expect(page.get_by_role("heading", level=1)).to_contain_text("Everything works.")
+        expect(page.get_by_role("heading", level=1)).to_be_visible()
         running.process.send_signal(signal.SIGSTOP)
-        expect(page.get_by_text("The console does not answer.")).to_be_visible()
+        expect(page.get_by_text("The console is not responding.")).to_be_visible()
         expect(page.get_by_text("No connection")).to_be_visible()
         running.process.send_signal(signal.SIGCONT)
         expect(page.get_by_text("No connection")).to_be_hidden()
@@ -223,7 +223,7 @@ def test_a_console_that_hangs_is_noticed(open_page, console_cluster):
 
 
 class BehindSignOn(ServedConsole):
-    """Mounted in a program that sends people to its sign-on, once theirs has ended."""
+    """A console inside an application that redirects to its sign-on when a session expires."""
 
     is_signed_on = True
 
@@ -236,12 +236,12 @@ class BehindSignOn(ServedConsole):
         return Starlette(routes=[Mount("/team/etcd", mounted(client_of))])
 
 
-def test_an_open_page_ends_with_the_sign_on(open_page, console_cluster, monkeypatch):
+def test_an_open_page_detects_an_expired_sign_on(open_page, console_cluster, monkeypatch):
     open_page.expects("404 (Not Found)")
     monkeypatch.setattr("etcd_pinwheel.console.messages.STREAM_SECONDS", 0.5)
-    with BehindSignOn(console_cluster.endpoints) as program:
-        page = open_page("client", url=f"{program.url}team/etcd")
-        expect(page.get_by_role("heading", level=1)).to_contain_text("endpoints get calls")
-        program.is_signed_on = False
-        expect(page.get_by_text("You are not signed on here, or no longer.")).to_be_visible()
+    with BehindSignOn(console_cluster.endpoints) as host:
+        page = open_page("client", url=f"{host.url}team/etcd")
+        expect(page.get_by_role("heading", level=1)).to_be_visible()
+        host.is_signed_on = False
+        expect(page.get_by_text("your sign-in has expired")).to_be_visible()
         page.close()

@@ -1,4 +1,4 @@
-"""``pinwheel console`` before an etcd that asks for users."""
+"""Logging in to ``pinwheel console`` when etcd has authentication enabled."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.process
 
 @pytest.fixture
 def served(make):
-    """The command, without a user. Ann may change prices, and read texts."""
+    """The command, started without a user. Ann can write prices and read texts."""
     with new_cluster(make, "--bcrypt-cost=4", size=1) as cluster:
         with Client(cluster.endpoints) as etcd:
             for name in ("root", "ann"):
@@ -31,27 +31,25 @@ def served(make):
 
 
 def log_in(page, user, password):
-    page.get_by_label("User of etcd").fill(user)
+    page.get_by_label("Username").fill(user)
     page.get_by_label("Password").fill(password)
     page.get_by_role("button", name="Log in").click()
 
 
-def test_each_person_sees_and_changes_what_etcd_allows_them(open_page, served, axe):
+def test_each_user_has_their_own_etcd_permissions(open_page, served, axe):
     open_page.expects("401 (Unauthorized)")
     page = open_page(url=served.address)
     log_in(page, "ann", "guess")
-    expect(page.get_by_role("alert")).to_have_text(
-        "etcd does not know this name with this password."
-    )
+    expect(page.get_by_role("alert")).to_have_text("Incorrect username or password.")
     assert axe(page) == []
     log_in(page, "ann", "secret")
     page.get_by_role("link", name="Keys").click()
-    folders = page.get_by_role("treeitem")
-    expect(folders).to_have_text(["prices/1", "texts/1"])
-    for folder, key, buttons in (("texts/", "hello", 0), ("prices/", "boots", 1)):
-        page.get_by_role("treeitem", name=folder).click()
+    prefixes = page.get_by_role("treeitem")
+    expect(prefixes).to_have_text(["prices/1", "texts/1"])
+    for prefix, key, buttons in (("texts/", "hello", 0), ("prices/", "boots", 1)):
+        page.get_by_role("treeitem", name=prefix).click()
         page.get_by_role("treeitem", name=key).click()
-        expect(page.get_by_role("heading", level=1)).to_have_text(folder + key)
+        expect(page.get_by_role("heading", level=1)).to_have_text(prefix + key)
         expect(page.get_by_role("button", name="Edit")).to_have_count(buttons)
     with page.expect_event("load"):  # the old page may show the form before it reloads
         page.get_by_role("button", name="Log out ann").click()

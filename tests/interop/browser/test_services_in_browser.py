@@ -38,7 +38,7 @@ def test_an_instance_registers_and_expires(open_page, etcd):
     expect(page.get_by_text("10.0.2.2:80 expired")).to_be_visible()
     expect(page.get_by_role("heading", level=1)).to_contain_text("1 expired")
     for _ in range(2):  # to the expiry, then to the change before it
-        page.get_by_role("button", name="Change before").click()
+        page.get_by_role("button", name="Previous change").click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("has 3 instances")
 
 

@@ -1,4 +1,4 @@
-"""``pinwheel console --demo`` as a newcomer has it: installed from the wheel."""
+"""``pinwheel console --demo`` installed from the wheel."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from tests.support.wheels import build_wheel
 
 pytestmark = pytest.mark.process
 
-MARK = "/* of the wheel */"
+MARK = "/* from the wheel */"
 
 
 @pytest.fixture
 def served(tmp_path, monkeypatch):
-    """The demo, outside the checkout. One file of its page has a mark."""
+    """The demo, outside the checkout. A mark in one file proves that the wheel's copy is served."""
     installed = tmp_path / "installed"
     pip = [sys.executable, "-m", "pip", "install", "--no-deps", "--no-index", "--no-compile"]
     subprocess.run([*pip, "-t", installed, build_wheel(tmp_path)], check=True, capture_output=True)

@@ -28,6 +28,11 @@ def steady_cluster(make):
     return new_cluster(make, "--heartbeat-interval=250", "--election-timeout=4000")
 
 
+def single_member(make):
+    """Return a cluster of one member, which starts faster and cannot lose its leader."""
+    return new_cluster(make, size=1)
+
+
 class ServedConsole:
     """A context manager that serves the console of a cluster on a free port."""
 

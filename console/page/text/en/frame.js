@@ -1,37 +1,17 @@
+import errors from './errors.js';
+import { many } from './words.js';
+
 export default {
-  // The frame
-  now: 'Now',
-  just: 'just now',
-  time: 'Time',
-  revision: 'revision',
-  'at-revision': (r) => `at revision ${r}`,
-  'with-revision': (when, r) => `${when}, revision ${r}`,
-  between: (begin, end) => `between ${begin} and ${end}`,
-  'no-time': 'time unknown',
-  earlier: 'Change before',
-  later: 'Change after',
-  begins: 'History begins',
-  'begins.at': (r) => `History begins at revision ${r}`,
-  lost: 'No connection',
-  'lost.since': (when) => `As it was at ${when}. Trying again.`,
-  reading: (percent) => `Reading the history: ${percent} %`,
-  'read-since': (r) => `Too many changes: shown from revision ${r} on`,
+  ...errors,
+
+  // Header
   back: 'Back to now',
   find: 'Find',
   dark: 'Dark',
   light: 'Light',
   production: 'production',
   'read-only': 'read-only',
-  'read-only.why': 'Nothing can be changed here. pinwheel console --write allows it.',
   screens: 'Screens',
-  waiting: 'One moment…',
-  again: 'Try again',
-  pull: 'Drag this line to look back',
-  undo: 'Undo',
-  edit: 'Edit',
-  save: 'Save',
-  cancel: 'Cancel',
-  delete: 'Delete',
   overview: 'Overview',
   settings: 'Settings',
   keys: 'Keys',
@@ -41,39 +21,62 @@ export default {
   client: 'Client',
   users: 'Users',
 
-  // Trouble
-  'trouble.enter': 'Open the address that pinwheel console has printed.',
-  'trouble.login': 'etcd wants to know who you are.',
-  'trouble.denied': (text) => `You may not see this. (${text})`,
-  'trouble.compacted': 'The history does not go back so far: it was compacted.',
-  'trouble.wrong': (text) => `This cannot be asked for: ${text}`,
-  'trouble.refused': (text) => `etcd has refused it: ${text}`,
-  'trouble.between': (text) => `The console does not answer. ${text ? `(${text})` : ''}`,
-  'trouble.sign-on': 'You are not signed on here, or no longer. Load the page again.',
-  partly: 'You may read only some keys. What the others have is missing here.',
-  'trouble.away': (text) => `etcd does not answer. Trying again. ${text ? `(${text})` : ''}`,
+  // Common buttons and states
+  waiting: 'Loading…',
+  partly: 'Your etcd user can read only some keys, so this view may be incomplete.',
+  again: 'Try again',
+  dismiss: 'Dismiss',
+  undo: 'Undo',
+  edit: 'Edit',
+  save: 'Save',
+  cancel: 'Cancel',
+  delete: 'Delete',
+
+  // Times and revisions
+  now: 'Now',
+  just: 'just now',
+  revision: 'revision',
+  'at-revision': (revision) => `at revision ${revision}`,
+  'with-revision': (when, revision) => `${when}, revision ${revision}`,
+  between: (start, end) => `between ${start} and ${end}`,
+
+  // Timeline
+  timeline: 'Timeline',
+  'timeline.collapse': 'Collapse timeline',
+  'timeline.expand': 'Expand timeline',
+  'timeline.hint': 'Drag the timeline to view the past',
+  'timeline.previous': 'Previous change',
+  'timeline.next': 'Next change',
+  'timeline.unknown-time': 'time unknown',
+  'timeline.start': 'Start of history',
+  'timeline.start-revision': (revision) => `History starts at revision ${revision}`,
+  'timeline.loading': (percent) => `Loading history: ${percent}%`,
+  'timeline.truncated': (revision) => `Too many changes; showing those since revision ${revision}`,
+  'timeline.stale-since': (when) => `Last updated ${when}`,
+  'timeline.polling': 'polling',
+  'timeline.polling-why':
+    'This tab refreshes every 2 seconds because it has no live connection, usually because many tabs are open.',
+  lost: 'No connection',
+
+  // Changes to keys, as marks on the timeline
+  'change.created': 'Created',
+  'change.changed': 'Changed',
+  'change.deleted': 'Deleted',
+  'change.created-many': (n) => `${many(n, 'key')} created`,
+  'change.changed-many': (n) => `${many(n, 'key')} changed`,
+  'change.deleted-many': (n) => `${many(n, 'key')} deleted`,
 
   // Login
   login: 'Log in',
   logout: (user) => `Log out ${user}`,
-  'login.title': 'Who are you?',
-  'login.user': 'User of etcd',
+  'login.title': 'Log in to etcd',
+  'login.user': 'Username',
   'login.password': 'Password',
-  'login.away': (text) => `etcd cannot check passwords now: most of its members may be down. (${text})`,
-  'login.wrong': 'etcd does not know this name with this password.',
+  'login.wrong': 'Incorrect username or password.',
 
   // Deletion
-  'delete.title': (n) => (n === 1 ? 'Delete this key?' : `Delete these ${n} keys?`),
+  'delete.title': (n) => (n === 1 ? 'Delete this key?' : `Delete these ${many(n, 'key')}?`),
   'delete.more': (n) => `and ${n} more`,
-  'delete.means': (n) =>
-    `Programs will no longer find ${n === 1 ? 'it' : 'them'}. You can bring ${n === 1 ? 'it' : 'them'} back for as long as the history is kept.`,
-  'delete.word': (word) => `This is production. Type ${word} to go on.`,
-
-  // Changes of keys, as marks on the line
-  'change.created': 'Created',
-  'change.changed': 'Changed',
-  'change.deleted': 'Deleted',
-  'change.created-many': (n) => `${n} keys created`,
-  'change.changed-many': (n) => `${n} keys changed`,
-  'change.deleted-many': (n) => `${n} keys deleted`,
+  'delete.means': (n) => `You can restore ${n === 1 ? 'the key' : 'the keys'} until the history is compacted.`,
+  'delete.word': (word) => `This is a production cluster. Type ${word} to confirm.`,
 };

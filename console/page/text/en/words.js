@@ -1,5 +1,5 @@
-// Parts of sentences.
-export const number = (n) => new Intl.NumberFormat('en-GB').format(n);
+// Helpers for the English texts.
+export const number = (n) => new Intl.NumberFormat('en-US').format(n);
 export const many = (n, one, more = `${one}s`) => `${number(n)} ${n === 1 ? one : more}`;
 export const capital = (name) => name.charAt(0).toUpperCase() + name.slice(1);
 export const and = (list, last = 'and') =>

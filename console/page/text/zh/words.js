@@ -1,2 +1,2 @@
-// Parts of sentences.
+// Helpers for the Chinese texts.
 export const number = (n) => new Intl.NumberFormat('zh-CN').format(n);
