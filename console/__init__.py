@@ -1,7 +1,7 @@
-"""The console: etcd in the browser, for people who do not program, too.
+"""A web console for etcd.
 
-It needs the extra ``console``. :func:`console` is an ASGI application, to be mounted in a program;
-``pinwheel console`` runs it on this machine.
+:func:`console` returns an ASGI application to mount in your own, and ``pinwheel console`` runs it
+as a standalone server. Both require the ``console`` extra.
 """
 
 from __future__ import annotations

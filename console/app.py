@@ -1,4 +1,4 @@
-"""The console as an application."""
+"""The console as an ASGI application."""
 
 from __future__ import annotations
 
@@ -33,44 +33,59 @@ def console(
     production: bool = False,
     author: Callable[[Request], str] | None = None,
 ) -> Starlette:
-    """Return the console as an ASGI application, to be mounted in a program of your own.
+    """Create the web console as an ASGI application, to mount under any path.
 
-    ``app.mount("/etcd", console(etcd))`` puts it behind the sign-on of that program, which decides
-    who may open it. It works under any path.
+    The console has no login. Put it behind your application's authentication, and have your
+    application check the ``Host`` header.
 
-    ``etcd``: the client that it uses; or a function that returns the client for a request, always
-    the same one for the same person, so that everybody has their own rights. ``models``: the
-    programs' models of their settings, by application, so that only what fits them is published.
-    ``write``: whether anything can be changed. ``name``: what the cluster is called. If it is in
-    ``production``, its name has to be typed before something is deleted. ``author``: a function
-    that returns who publishes settings, from the request; None: the client's user.
+    Args:
+        etcd: The client to use, or a function that returns the client for a request, so that each
+            user has their own etcd permissions. The function may be async. It must return the same
+            client for every request of a user. The console never closes these clients.
+        models: The settings model of each application: a pydantic model, a dataclass or a
+            TypedDict. A model labels the settings, and only values that it accepts are published.
+        write: Whether to allow changes. Otherwise, the console has no route that writes.
+        name: The display name of the cluster.
+        production: Whether users must type ``name`` to confirm a destructive action.
+        author: A function that returns the author to record in a release, given the request.
+            Defaults to the client's username.
+
+    Returns:
+        A Starlette application.
+
+    Raises:
+        InvalidArgument: ``etcd`` is neither an ``AsyncClient`` nor a function.
+
+    Example::
+
+        app.mount("/etcd", console(etcd, models={"billing": Settings}, write=True))
     """
     if not (isinstance(etcd, AsyncClient) or callable(etcd)):
-        wanted = "an AsyncClient is needed, or a function that returns one for a request"
-        raise InvalidArgument(f"etcd: {wanted}, not {etcd!r}")
-    place = ConsoleConfig(name, production, write, dict(models or {}))
-    authenticator = GivenClients(etcd, author, Notes(notes_folder()), place.models)
-    return application(Api(authenticator, place).routes())
+        expected = "an AsyncClient, or a function that returns one for a request"
+        raise InvalidArgument(f"etcd must be {expected}; got {etcd!r}")
+    config = ConsoleConfig(name, production, write, dict(models or {}))
+    authenticator = GivenClients(etcd, author, Notes(notes_folder()), config.models)
+    return application(Api(authenticator, config).routes())
 
 
 def application(
-    routes: Sequence[BaseRoute], hosts: Collection[str] | None = None, **more: Any
+    routes: Sequence[BaseRoute], hosts: Collection[str] | None = None, **options: Any
 ) -> Starlette:
-    """Return an application with these routes, and the page.
+    """Create an application that serves the given routes and the page's files.
 
-    ``hosts``: the only names that it answers for; None: any. ``more``: arguments of Starlette.
+    ``hosts`` are the accepted host names, or None to accept any. ``options`` go to Starlette.
     """
     files = page_files()
 
     async def page(request: Request) -> Response:
         if (found := files.get(request.path_params["path"] or "index.html")) is None:
             raise HTTPException(404)
-        body, kind = found
-        return Response(body, headers={"content-type": kind, "cache-control": "no-cache"})
+        body, content_type = found
+        return Response(body, headers={"content-type": content_type, "cache-control": "no-cache"})
 
     return Starlette(
         routes=[*routes, Route("/{path:path}", page)],
         middleware=[Middleware(Gate, hosts=hosts)],
         max_body_size=MAX_BODY_BYTES,
-        **more,
+        **options,
     )

@@ -1,4 +1,4 @@
-"""JSON for the page."""
+"""JSON serialization for the page."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from typing import Any
 
 
 def as_json(value: object) -> str:
-    """Return JSON that UTF-8 can hold; a dataclass becomes an object of its fields."""
+    """Serialize a value to JSON that is valid UTF-8. A dataclass becomes an object."""
     text = json.dumps(value, default=_fields, ensure_ascii=False, separators=(",", ":"))
     try:
         text.encode()
-    except UnicodeEncodeError:  # half a character, as the JSON of any program may have it
+    except UnicodeEncodeError:  # A lone surrogate, which stored JSON may contain
         return json.dumps(value, default=_fields, separators=(",", ":"))
     return text
 
@@ -21,4 +21,4 @@ def as_json(value: object) -> str:
 def _fields(value: object) -> Mapping[str, Any]:
     if is_dataclass(value):
         return {each.name: getattr(value, each.name) for each in fields(value)}
-    raise TypeError(f"no JSON: {value!r}")
+    raise TypeError(f"cannot serialize {value!r} to JSON")

@@ -1,4 +1,4 @@
-"""The notes of a cluster in a file, one line of JSON each.
+"""The file that stores a cluster's notes, as JSON Lines.
 
 ::
 
@@ -24,7 +24,7 @@ from ..nesting import parse_json
 Role: TypeAlias = Literal[
     "leads", "follows", "behind", "learns", "cut-off", "down", "removed", "unseen"
 ]
-"""``unseen``: nobody has looked, or could ask the member."""
+"""A member's role as stored. ``unseen`` means that no console ran or could query the member."""
 
 _MAX_SECONDS: Final = 8.64e12
 """The latest time that a JavaScript ``Date`` can represent."""
@@ -34,18 +34,18 @@ _log: Final = logging.getLogger("etcd_pinwheel.console")
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """The revision at a time."""
+    """The latest revision at a given time."""
 
     revision: int
     seconds: float
-    """Since 1970."""
+    """The Unix time."""
     is_after_gap: bool = False
-    """Whether nobody has looked since the note before: the revisions between them have no time."""
+    """Whether nothing was recorded since the previous note, so revisions in between lack a time."""
 
 
 @dataclass(frozen=True, slots=True)
 class NewRoles:
-    """What some members do from a time on, by their names."""
+    """The roles that members assumed at a given time, by member name."""
 
     roles: Mapping[str, Role]
     seconds: float
@@ -55,16 +55,16 @@ Line: TypeAlias = Note | NewRoles
 
 
 class NotesFile:
-    """A file that grows line by line, until it is written anew."""
+    """An append-only file that is occasionally reencoded to shorten it."""
 
     def __init__(self, folder: Path, cluster_id: int) -> None:
         self.path = folder / f"{cluster_id:x}.notes"
         self.length = 0
-        """How many lines it has, as far as this process knows."""
+        """The number of lines, not counting those that other processes have added."""
         self._is_writable = True
 
     def read(self) -> Iterator[Line]:
-        """Yield the lines; one that a crash has cut off is left out."""
+        """Yield the lines, and skip invalid ones, such as a line truncated by a crash."""
         try:
             lines = self.path.read_bytes().splitlines()
         except OSError:
@@ -72,40 +72,41 @@ class NotesFile:
         self.length = len(lines)
         for line in lines:
             with suppress(ValueError, TypeError, KeyError, AttributeError):
-                yield _read(line)
+                yield _decode(line)
 
     def add(self, line: Line) -> None:
-        """Add a line."""
+        """Append a line."""
         if not self._is_writable:
             return
         self.length += 1
         try:
             self.path.parent.mkdir(parents=True, exist_ok=True)
-            with self.path.open("a", encoding="utf-8") as file:  # by its name: others replace it
-                file.write(_written(line))
+            # Reopen the file each time, because another console may have replaced it.
+            with self.path.open("a", encoding="utf-8") as file:
+                file.write(_encode(line))
         except OSError as error:
             self._give_up(error)
 
     def replace(self, lines: Iterable[Line]) -> None:
-        """Write the file anew, whole or not at all."""
-        written = list(map(_written, lines))
-        self.length = len(written)
-        shorter = self.path.with_suffix(f".{os.getpid()}")
+        """Replace the file's content atomically."""
+        encoded = list(map(_encode, lines))
+        self.length = len(encoded)
+        temporary = self.path.with_suffix(f".{os.getpid()}")
         try:
-            shorter.write_text("".join(written), encoding="utf-8")
-            shorter.replace(self.path)
+            temporary.write_text("".join(encoded), encoding="utf-8")
+            temporary.replace(self.path)
         except OSError as error:
             self._give_up(error)
             with suppress(OSError):
-                shorter.unlink()
+                temporary.unlink()
 
     def _give_up(self, error: OSError) -> None:
-        """Go on without the file: its times are only lost for later."""
+        """Continue without the file. Only future runs will miss the times."""
         self._is_writable = False
-        _log.warning("the times of revisions cannot be kept in %s: %s", self.path, error)
+        _log.warning("cannot save revision times to %s: %s", self.path, error)
 
 
-def _read(line: bytes) -> Line:
+def _decode(line: bytes) -> Line:
     fields = parse_json(line)
     if not 0 <= fields["time"] <= _MAX_SECONDS:
         raise ValueError("the time is out of range")
@@ -116,7 +117,7 @@ def _read(line: bytes) -> Line:
     return Note(revision("revision", fields["revision"]), seconds, "gap" in fields)
 
 
-def _written(line: Line) -> str:
+def _encode(line: Line) -> str:
     fields: dict[str, object] = {"time": round(line.seconds, 3)}
     if isinstance(line, NewRoles):
         fields["roles"] = dict(line.roles)
@@ -128,7 +129,7 @@ def _written(line: Line) -> str:
 
 
 def notes_folder() -> Path:
-    """Return where a user's programs keep such files."""
+    """Return the user's state directory for notes files."""
     if os.name == "nt":
         return Path(os.environ.get("LOCALAPPDATA") or Path.home()) / "etcd-pinwheel"
     base = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"

@@ -1,4 +1,4 @@
-"""The files of the page, as they are in the package."""
+"""The page's static files, loaded from the package."""
 
 from __future__ import annotations
 
@@ -7,27 +7,27 @@ from importlib.resources import files
 from importlib.resources.abc import Traversable
 from typing import Final
 
-TYPES: Final = {
+CONTENT_TYPES: Final = {
     "html": "text/html; charset=utf-8",
     "js": "text/javascript; charset=utf-8",
     "css": "text/css; charset=utf-8",
     "svg": "image/svg+xml",
 }
-"""By the end of the name. What the system thinks of them differs, and browsers insist on these."""
+"""Content types by extension. Browsers are strict about them, and the system's table varies."""
 
 
 def page_files() -> Mapping[str, tuple[bytes, str]]:
-    """Return each file and its type, by its path. All together they are small."""
+    """Return the content and the type of each file by path. They are small enough to preload."""
     return {
-        path: (found.read_bytes(), TYPES[path.rpartition(".")[2]])
+        path: (found.read_bytes(), CONTENT_TYPES[path.rpartition(".")[2]])
         for path, found in _files_in(files(__name__.rpartition(".")[0]) / "page")
-        if path.rpartition(".")[2] in TYPES
+        if path.rpartition(".")[2] in CONTENT_TYPES
     }
 
 
-def _files_in(folder: Traversable, start: str = "") -> Iterator[tuple[str, Traversable]]:
-    for each in folder.iterdir():
+def _files_in(directory: Traversable, prefix: str = "") -> Iterator[tuple[str, Traversable]]:
+    for each in directory.iterdir():
         if each.is_dir():
-            yield from _files_in(each, f"{start}{each.name}/")
+            yield from _files_in(each, f"{prefix}{each.name}/")
         else:
-            yield f"{start}{each.name}", each
+            yield f"{prefix}{each.name}", each

@@ -21,13 +21,13 @@ from ..client.sync.client import Client
 
 
 class Reader:
-    """The reading methods of a client, with the rights of one person.
+    """The read methods of a client, with one user's permissions.
 
-    Screens get nothing else. So a console without ``write`` cannot write, whatever they do.
+    Views have no other access to etcd, so not even a bug lets a read-only console write.
     """
 
     is_given = False
-    """Whether it is the client of a program that shows the console, and not the console's own."""
+    """Whether the client belongs to a host application rather than to ``pinwheel console``."""
 
     def __init__(self, etcd: AsyncClient) -> None:
         self._etcd = etcd
@@ -52,22 +52,22 @@ class Reader:
     async def get_each(self, revisions: Mapping[bytes, int]) -> Mapping[bytes, KeyValue | None]:
         """Read up to 100 keys in one call, each at its given revision (0 means the latest)."""
         reads = (get(key, revision=revision) for key, revision in revisions.items())
-        answer = await self._etcd.commit(Txn().then(*reads))
-        found = (each for each in answer.responses if isinstance(each, RangeResult))
+        result = await self._etcd.commit(Txn().then(*reads))
+        found = (each for each in result.responses if isinstance(each, RangeResult))
         return {key: kvs[0] if kvs else None for key, kvs in zip(revisions, found, strict=True)}
 
     async def tells_progress(self) -> bool:
-        """Return whether etcd says when a watch has caught up: from 3.4.25 and 3.5.8 on."""
+        """Return whether etcd reports when a watch has caught up, as 3.4.25+ and 3.5.8+ do."""
         if self._tells_progress is None:
             try:
                 self._tells_progress = answers_in_order((await self.status()).version)
-            except PermissionDenied:  # only later ones keep their status for root
+            except PermissionDenied:  # Only newer releases restrict Status to root.
                 self._tells_progress = True
         return self._tells_progress
 
     @contextmanager
     def own_stream(self) -> Iterator[str]:
-        """Lend the name of a stream of watches that nothing else uses."""
+        """Reserve the name of a watch stream for the caller's exclusive use."""
         names = (f"console {number}" for number in count())
         name = next(each for each in names if each not in self._streams)
         self._streams.add(name)
@@ -78,7 +78,7 @@ class Reader:
 
     @property
     def username(self) -> str | None:
-        """Whose rights these are; None: nobody's in particular."""
+        """The etcd user, or None if the client has no username."""
         return self._etcd.config.username
 
     @property
@@ -100,9 +100,9 @@ class Reader:
         return self._etcd.endpoints
 
     async def examine(self) -> Observations:
-        """Have the doctor look at the cluster, which takes long if a member hangs.
+        """Collect the doctor's observations, which is slow if a member hangs.
 
-        It does not compare the members' data: for this they would read all of it.
+        The members' hashes are not compared, because each member would have to read all its data.
         """
         etcd = Client(config=self._etcd.config)
         try:
@@ -114,5 +114,5 @@ class Reader:
         return examined.seen
 
     def judge(self, seen: Observations) -> Sequence[Finding]:
-        """Return what the doctor concludes, the worst first."""
+        """Return the doctor's findings, most severe first."""
         return judge(self._etcd.config, seen)

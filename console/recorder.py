@@ -1,4 +1,4 @@
-"""Keeps the notes going while no page is open."""
+"""Background recording of revisions and member roles, even while no page is open."""
 
 from __future__ import annotations
 
@@ -10,29 +10,29 @@ from .sources.members import Members
 from .sources.present import Present
 from .sources.source import SourceCache
 
-LOOK_SECONDS: Final = 5.0
+INTERVAL_SECONDS: Final = 5.0
 
 
 class Recorder:
-    """Has one client note revisions and roles, for as long as it can."""
+    """A task that keeps one client recording until that client is closed or loses access."""
 
     def __init__(self) -> None:
         self._task: asyncio.Task[None] | None = None
 
     def offer(self, sources: SourceCache) -> None:
-        """Take the client of these sources for it, unless another one is at work."""
+        """Start recording with these sources, unless another client is already recording."""
         if self._task is None or self._task.done():
-            self._task = asyncio.ensure_future(_note(sources))
+            self._task = asyncio.ensure_future(_record(sources))
 
     def stop(self) -> None:
         if self._task is not None:
             self._task.cancel()
 
 
-async def _note(sources: SourceCache) -> None:
+async def _record(sources: SourceCache) -> None:
     while True:
         present = sources.use(Present)
         sources.use(Members)
-        await asyncio.sleep(LOOK_SECONDS)
+        await asyncio.sleep(INTERVAL_SECONDS)
         if isinstance(present.trouble, ClientClosed | PermissionDenied | Unauthenticated):
             return

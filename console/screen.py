@@ -1,4 +1,4 @@
-"""What a screen is made of."""
+"""The interface between a screen and the API."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from .sentences import Sentence
 from .view_context import ViewContext
 
 View: TypeAlias = Mapping[str, Any]
-"""What the page shows, as JSON has it. ``title`` has one or two sentences, the state first;
-``timeline`` is a :class:`.Timeline`. The page's module of the same name knows the rest."""
+"""A screen's data, serializable to JSON. ``title`` has one or two sentences, the state first.
+``timeline`` is a :class:`.Timeline`. The screen's page module defines the other fields."""
 
 
 class ActionRejected(Exception):
-    """Something that was not done, and why, in a sentence for people."""
+    """The rejection of an action, with a sentence that tells the user why."""
 
     def __init__(self, why: Sentence) -> None:
         super().__init__(why)
@@ -27,33 +27,33 @@ class ActionRejected(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ActionResult:
-    """What an action has done."""
+    """The result of an action."""
 
     said: Sentence
     about: str
-    """What it was done to, for the log: names, no values."""
+    """The action's target, for the audit log. It must not contain values."""
     undo: tuple[str, Mapping[str, Any]] | None = None
-    """The action of the same screen that takes it back, and its fields; None: there is none."""
+    """The name and the fields of the same screen's action that reverts this one, if any."""
     revision: int = 0
-    """The revision that it has made."""
+    """The revision that the action created."""
     rest: Mapping[str, Any] | None = None
-    """The fields with which to go on, if this was only a part; ``said`` tells how far it is then.
-    So the page stays alive, and no proxy gives up waiting. None: it is done."""
+    """The fields of the next request if the action is unfinished; ``said`` then reports progress.
+    Splitting a long action keeps the page responsive and avoids proxy timeouts."""
 
 
 @dataclass(frozen=True, slots=True)
 class Writer:
-    """What an action may use."""
+    """The context of an action."""
 
     etcd: AsyncClient
-    """The client, and so the rights, of the one who asks for it."""
+    """The requesting user's client, with that user's permissions."""
     author: str | None
-    """Who publishes settings; None: this process's user."""
+    """The author to record in a release, or None for the user of this process."""
     models: Mapping[str, type[Any]]
     word: str
-    """What has to be typed before something is deleted; empty: nothing."""
+    """The text that the user must type to confirm a destructive action. Empty for none."""
     context: ViewContext
-    """What this person's pages know of the present, so that an action decides as they have."""
+    """The user's current sources, so that an action decides on the same data as the page."""
 
 
 Action: TypeAlias = Callable[[Writer, Fields], Awaitable[ActionResult]]
@@ -63,16 +63,16 @@ Preview: TypeAlias = Callable[[ViewContext, Fields], Awaitable[Any]]
 
 @dataclass(frozen=True, slots=True)
 class Screen:
-    """One screen: what it shows, and what can be done there."""
+    """A screen's view, additional reads, previews and actions."""
 
     view: Callable[[ViewContext, str], Awaitable[View]]
-    """Given a look and a thing: a member, an application, a key; empty: all of them."""
+    """The builder of the view for one item, such as a key, or for all if the name is empty."""
     reads: Mapping[str, Read] = field(default_factory=dict)
-    """What else the page asks for, by its name in the address."""
+    """The handlers of additional GET requests, by their name in the URL."""
     previews: Mapping[str, Preview] = field(default_factory=dict)
-    """What an action would do with something that people have typed, by its name in the address.
-    It gets a look, and so cannot write."""
+    """The handlers that show what an action would do with the user's input, by their name in the
+    URL. They get a read-only context."""
     actions: Mapping[str, Action] = field(default_factory=dict)
-    """What can be done, by its name in the address."""
+    """The handlers that write, by their name in the URL."""
     keys: KeyRange | None = None
-    """Where it looks for what it shows. Who may read only some of them is told so."""
+    """The keys that the screen reads. A user who can read only part of them gets a warning."""

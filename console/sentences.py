@@ -1,6 +1,6 @@
-"""What the page says, without saying it in a language.
+"""Language-independent sentences.
 
-Python decides which sentence stands where. The page has its words, in page/text/, by name.
+Python chooses a sentence by its key, and the page looks up the wording in page/text/.
 """
 
 from __future__ import annotations
@@ -10,22 +10,22 @@ from typing import TypeAlias
 
 Value: TypeAlias = str | int | float | Mapping[str, object] | Sequence[object]
 Sentence: TypeAlias = list[Value]
-"""The name of a sentence, and what is put into it."""
+"""The key of a text, followed by the values to insert."""
 
 
 def say(name: str, *values: Value) -> Sentence:
-    """Return the sentence of a name, e.g. ``say("keys.deleted", 7, at(revision))``."""
+    """Build a sentence, such as ``say("keys.count", 7)``."""
     return [name, *values]
 
 
 def at(revision: int, *, exactly: bool = False) -> Mapping[str, object]:
-    """Return the time of a revision, for a sentence: the page knows when that was, if anybody.
+    """Return a sentence value that the page formats as the time of a revision, if that is known.
 
-    ``exactly``: give its number, too.
+    With ``exactly``, the page also shows the revision number.
     """
     return {"revision": revision, "exactly": exactly}
 
 
 def when(seconds: float) -> Mapping[str, object]:
-    """Return a time for a sentence, given as seconds since 1970."""
+    """Return a sentence value that the page formats as a time, given a Unix timestamp."""
     return {"time": round(seconds * 1000)}

@@ -1,4 +1,4 @@
-"""The console as a program of its own, as ``pinwheel console`` runs it."""
+"""The standalone application that ``pinwheel console`` serves."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from .app import application
 SWEEP_SECONDS: Final = 60.0
 
 
-def standalone(sessions: Sessions, place: ConsoleConfig, hosts: Collection[str]) -> Starlette:
-    """Return the application. ``hosts``: the only names that it answers for."""
+def standalone(sessions: Sessions, config: ConsoleConfig, hosts: Collection[str]) -> Starlette:
+    """Create the application. It accepts only the host names in ``hosts``."""
 
     @asynccontextmanager
     async def lifespan(app: Starlette) -> AsyncIterator[None]:
@@ -29,12 +29,12 @@ def standalone(sessions: Sessions, place: ConsoleConfig, hosts: Collection[str])
             sweeping.cancel()
             await sessions.close()
 
-    routes = [*sessions.routes(), *Api(sessions, place).routes()]
+    routes = [*sessions.routes(), *Api(sessions, config).routes()]
     return application(routes, hosts, lifespan=lifespan)
 
 
 async def _sweep(sessions: Sessions) -> None:
-    """Forget the passwords of people who do not come back."""
+    """End idle sessions periodically, so that their passwords do not stay in memory."""
     while True:
         await asyncio.sleep(SWEEP_SECONDS)
         await sessions.end_idle()

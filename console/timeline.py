@@ -1,6 +1,6 @@
-"""What a screen shows along the line of time.
+"""The data that a screen draws on the timeline.
 
-Positions are revisions, or times as :func:`.sentences.when` returns them. The page places them.
+A position is a revision, or a time from :func:`.sentences.when`. The page converts it to pixels.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ Tone: TypeAlias = Literal["quiet", "live", "warn"]
 
 @dataclass(frozen=True, slots=True)
 class Segment:
-    """Something that held for a while."""
+    """A state that lasted from one position to another."""
 
     start: Position
     end: Position | None = None
-    """None: it still does."""
+    """None if the state still lasts."""
     text: str | Sentence = ""
     look: Tone = "quiet"
     ended_badly: bool = False
@@ -29,7 +29,7 @@ class Segment:
 
 @dataclass(frozen=True, slots=True)
 class Lane:
-    """One line of its own: a member, an instance, a key."""
+    """One row of the timeline, such as a member, an instance or a key."""
 
     label: str = ""
     segments: Sequence[Segment] = ()
@@ -38,7 +38,7 @@ class Lane:
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """From when on an instance runs a release."""
+    """The position at which an instance started to run a release."""
 
     start: Position
     release: int | None
@@ -46,7 +46,7 @@ class Run:
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """A change that people may want to go to."""
+    """A change that the user can jump to."""
 
     position: Position
     text: Sentence
@@ -54,16 +54,16 @@ class Mark:
 
 @dataclass(frozen=True, slots=True)
 class Timeline:
-    """The upper half of the line: ``lanes``, or ``bands`` of releases."""
+    """The upper half of the timeline: either ``lanes``, or ``bands`` of releases."""
 
     lanes: Sequence[Lane] = ()
     bands: Sequence[Sequence[Run]] = ()
     marks: Sequence[Mark] = ()
     label: Sentence = field(default_factory=list)
-    """What the lanes are, where they have no labels."""
+    """The caption to show if the lanes are unlabeled or too many to name."""
     empty: Sentence = field(default_factory=list)
-    """What to say instead of lanes."""
+    """The text to show instead of lanes."""
     since: int = 0
-    """The first revision that was looked through; 0: all that are left."""
+    """The oldest revision that was scanned, or 0 if the whole history was."""
     progress: float | None = None
-    """The share of the history that was looked through; None: it is done."""
+    """The fraction of the history scanned so far, or None if the scan is complete."""

@@ -1,4 +1,4 @@
-"""One look at the cluster, from which a screen makes its view."""
+"""The read-only context from which a screen builds one view."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ S = TypeVar("S", bound=Source)
 
 FIRST_RESPONSE_SECONDS: Final = 10.0
 SHORT_SECONDS: Final = 0.3
-"""How long a view waits for what it can do without."""
+"""How long a view waits for optional data."""
 
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """What time is looked at."""
+    """The point in history that a view shows."""
 
     revision: int = 0
-    """0: now."""
+    """The revision, or 0 for now."""
     seconds: float = 0.0
-    """The time that somebody has chosen on the line, since 1970; 0: that of the revision."""
+    """The Unix time that the user chose on the timeline, or 0 for the time of the revision."""
 
     @property
     def is_now(self) -> bool:
@@ -32,7 +32,7 @@ class Moment:
 
 
 class ViewContext:
-    """What a screen may use. It keeps in mind what was used, to know when to look again."""
+    """A screen's access to the cluster. It tracks the sources used, to detect when to rebuild."""
 
     def __init__(
         self,
@@ -46,31 +46,31 @@ class ViewContext:
         self.notes = sources.notes
         self.moment = moment
         self.options = options
-        """What else the page's address says, e.g. which version a key is compared with."""
+        """The screen's other URL parameters, such as the version to compare a key with."""
         self.models = models
-        """The programs' own models of their settings, by application."""
+        """The settings model of each application."""
         self._used: dict[Source, int] = {}
-        """Each source, and how often it had changed by then."""
+        """Each source, and its number of changes when it was first used."""
         self._needed: set[Source] = set()
 
     @property
     def revision(self) -> int:
-        """The revision to read at; 0: now."""
+        """The revision to read at, or 0 for the latest."""
         return self.moment.revision
 
     @property
     def seconds(self) -> float | None:
-        """The time that is looked at; None: nobody knows."""
+        """The Unix time of the moment, or None if it is unknown."""
         return self.moment.seconds or self.notes.time_of(self.moment.revision)
 
     @property
     def needed(self) -> Collection[Source]:
-        """What the view cannot be made without, in the order in which it was used."""
+        """The sources that the view requires, in order of first use."""
         return [source for source in self._used if source in self._needed]
 
     @property
     def stale_since(self) -> float | None:
-        """When etcd has answered last, if it does not any more: what is shown is of that time."""
+        """The time of etcd's last response if a source of a live view is failing, or else None."""
         latest = self.notes.latest
         is_stale = self.moment.is_now and any(source.trouble for source in self._used)
         return latest.seconds if latest and is_stale else None
@@ -81,15 +81,15 @@ class ViewContext:
         *about: Hashable,
         timeout_seconds: float = FIRST_RESPONSE_SECONDS,
     ) -> S:
-        """Return what is known of a thing, as soon as anything is. Raises why nothing is."""
+        """Return a source as soon as it has data. Raise its error if it has none."""
         return await self._use(kind, about, timeout_seconds, is_needed=True)
 
     async def use_if_known(
         self, kind: Callable[..., S], *about: Hashable, timeout_seconds: float = 0.0
     ) -> S | None:
-        """Return what is known of a thing that the view can do without; None: nothing yet.
+        """Return an optional source, or None if it has no data yet.
 
-        The view is made again when there is more. Why there is not, the page does not tell.
+        The view is rebuilt when data arrives. The page does not show the source's errors.
         """
         try:
             return await self._use(kind, about, timeout_seconds, is_needed=False)
@@ -113,14 +113,14 @@ class ViewContext:
                 return source
 
     async def present(self) -> Present:
-        """Return the latest revision, and what this person may read."""
+        """Return the source of the latest revision and the user's permissions."""
         return await self.use(Present)
 
     async def present_if_known(self) -> Present | None:
-        """Return the same, unless etcd takes long to tell it."""
+        """Return the same source as :meth:`present`, or None if etcd is slow to respond."""
         return await self.use_if_known(Present, timeout_seconds=SHORT_SECONDS)
 
     async def changed(self, within_seconds: float) -> None:
-        """Wait until something changes that was used, or for so long."""
+        """Wait until a source of this view changes, or until the time is up."""
         if all(source.changes == seen for source, seen in self._used.items()):
             await any_change(self._used, within_seconds)

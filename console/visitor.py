@@ -1,4 +1,4 @@
-"""Somebody who looks at the cluster."""
+"""A user of the console."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ from .view_context import Moment, ViewContext
 
 
 class NotAuthenticated(Exception):
-    """Nobody knows who asks."""
+    """A request without a valid session."""
 
     def __init__(self, needs: str) -> None:
-        """``needs``: what would help: ``login`` or ``enter``, the address with the token."""
+        """``needs`` is ``login`` for the login form, or ``enter`` for the URL with the token."""
         super().__init__(needs)
         self.needs = needs
 
 
 class Visitor:
-    """A person with a client of their own, and so with their own rights.
+    """A user with a dedicated client, and therefore their own etcd permissions.
 
-    Their pages share what they follow. Those of two persons never do: their rights differ.
+    A user's pages share their sources. Different users never do, because their permissions differ.
     """
 
     def __init__(self, etcd: AsyncClient, notes: Notes, models: Mapping[str, type[Any]]) -> None:
@@ -33,14 +33,14 @@ class Visitor:
         self.sources = SourceCache(Reader(etcd), notes)
         self._models = models
         self.used_at = monotonic()
-        """When they have looked last: an open page looks every few seconds."""
+        """The monotonic time of the last view. An open page rebuilds its view every few seconds."""
 
     def context(self, moment: Moment, options: Mapping[str, str]) -> ViewContext:
-        """Return a look at the cluster as it is, or was."""
+        """Return a context for one view of the given moment."""
         self.used_at = monotonic()
         return ViewContext(self.sources, moment, options, self._models)
 
     async def close(self) -> None:
-        """End their client, and what it follows."""
+        """Stop the user's sources and close the client."""
         await self.sources.close()
         await self.etcd.close()

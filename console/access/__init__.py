@@ -1,4 +1,5 @@
-"""Who may come in, and with whose rights.
+"""Access control.
 
-gate.py decides about every request, by its headers. sessions.py knows who has come in.
+gate.py checks the headers of every request. sessions.py identifies the users of the standalone
+console, and given_clients.py those of a mounted one.
 """

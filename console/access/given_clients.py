@@ -1,4 +1,4 @@
-"""The door of a console that a program has mounted: the program knows who asks."""
+"""Authentication for a mounted console, which leaves it to the host application."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from ..recorder import Recorder
 from ..visitor import Visitor
 
 ClientOf: TypeAlias = Callable[[Request], AsyncClient | Awaitable[AsyncClient]]
-"""Says whose client, and so whose rights, a request gets."""
+"""A function that returns the client, and thereby the etcd permissions, for a request."""
 
 MAX_VISITORS: Final = 1000
 
 
 class GivenClients:
-    """Lets everybody in, each with the client that the program gives them."""
+    """An authenticator that accepts every request and uses the host application's clients."""
 
     def __init__(
         self,
@@ -35,21 +35,21 @@ class GivenClients:
         self._models = models
         self._recorder = Recorder()
         self._visitors: dict[AsyncClient, Visitor] = {}
-        """By their client, the one who came last at the end."""
+        """The visitor of each client, least recently used first."""
 
     async def visitor(self, request: Request) -> Visitor:
         etcd = self._etcd
         if not isinstance(etcd, AsyncClient):
             given = etcd(request)
             etcd = await given if isawaitable(given) else given
-        found = self._visitors.pop(etcd, None) or Visitor(etcd, self._notes, self._models)
-        found.sources.etcd.is_given = True
-        self._visitors[etcd] = found
-        self._recorder.offer(found.sources)  # a mounted application is not told when it starts
+        visitor = self._visitors.pop(etcd, None) or Visitor(etcd, self._notes, self._models)
+        visitor.sources.etcd.is_given = True
+        self._visitors[etcd] = visitor
+        self._recorder.offer(visitor.sources)  # A mounted application gets no startup event.
         if len(self._visitors) > MAX_VISITORS:
             oldest = next(iter(self._visitors))
             await self._visitors.pop(oldest).sources.close()
-        return found
+        return visitor
 
     def author(self, request: Request, visitor: Visitor) -> str | None:
         return self._author(request) if self._author else visitor.etcd.config.username

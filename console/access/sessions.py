@@ -1,8 +1,9 @@
-"""The door of ``pinwheel console``: it knows browsers by a cookie.
+"""Cookie sessions for ``pinwheel console``.
 
-Who starts the console gets an address with a token, which is exchanged for that cookie. They use
-the client that the command line describes. If etcd asks for users, each person logs in with their
-own; their client ends with their session. On other machines there is no token, only that login.
+The command prints a URL with a token, which the browser exchanges for a cookie. That session uses
+the client from the command line. If etcd requires authentication, each user can log in and gets a
+client that is closed with the session. A console that serves other machines accepts no token, so
+every user must log in.
 """
 
 from __future__ import annotations
@@ -31,21 +32,21 @@ from ..visitor import NotAuthenticated, Visitor
 
 MAX_SESSIONS: Final = 100
 MAX_LOGINS: Final = 4
-"""How many passwords are tried at the same time: others wait, and so does who guesses them."""
+"""The maximum number of concurrent password checks, which slows down guessing."""
 IDLE_SECONDS: Final = 12 * 3600.0
-"""After so long without a page somebody has to log in again."""
+"""The time without an open page after which a user must log in again."""
 
-ENTERED: Final = """<!doctype html>
+REDIRECT_PAGE: Final = """<!doctype html>
 <meta charset="utf-8">
 <meta http-equiv="refresh" content="0; url=./">
 <link rel="icon" href="pinwheel.svg">
 <title>pinwheel console</title>
 """
-"""A redirect would not do: browsers send a strict cookie only with what their own pages ask for."""
+"""A page instead of an HTTP redirect, after which browsers would withhold the strict cookie."""
 
 
 class Sessions:
-    """Who has come in."""
+    """The authenticator of the standalone console."""
 
     def __init__(
         self,
@@ -56,18 +57,18 @@ class Sessions:
         port: int,
         is_shared: bool = False,
     ) -> None:
-        """``is_shared``: other machines reach the console, by TLS, and so everybody logs in."""
+        """Set ``is_shared`` if other machines connect over TLS, so that every user must log in."""
         self.token = secrets.token_urlsafe(32)
         self._config = config
         self._notes = notes
         self._models = models
-        self._cookie = f"pinwheel-{port}"  # all ports of a host share their cookies
+        self._cookie = f"pinwheel-{port}"  # All ports of a host share their cookies.
         self._is_shared = is_shared
         self._logins = asyncio.Semaphore(MAX_LOGINS)
         self._visitors: dict[str, Visitor] = {}
-        """By the cookie of their browser."""
+        """The visitor of each session ID."""
         self.own = self._visitor(config)
-        """The one who has started the console. Nobody else gets their client."""
+        """The visitor with the command line's client. Only the token grants access to it."""
         self.recorder = Recorder()
 
     def routes(self) -> list[BaseRoute]:
@@ -78,14 +79,15 @@ class Sessions:
         ]
 
     async def visitor(self, request: Request) -> Visitor:
-        name = self._name(request)
-        if name and self._is_over(self._visitors[name]):
-            await self._end(name)
-            name = ""
-        if not name:
+        session_id = self._session_id(request)
+        if session_id and self._is_expired(self._visitors[session_id]):
+            await self._end(session_id)
+            session_id = ""
+        if not session_id:
             raise NotAuthenticated("login" if self._is_shared else "enter")
-        self.recorder.offer(self._visitors[name].sources)  # the console's own may have no user
-        return self._visitors[name]
+        # The command line's client cannot record if it has no user and etcd requires one.
+        self.recorder.offer(self._visitors[session_id].sources)
+        return self._visitors[session_id]
 
     def author(self, request: Request, visitor: Visitor) -> str | None:
         return visitor.etcd.config.username
@@ -94,43 +96,44 @@ class Sessions:
         return visitor is not self.own
 
     async def end_idle(self) -> None:
-        """End the sessions that nobody has used for long."""
-        for name in [name for name, each in self._visitors.items() if self._is_over(each)]:
-            await self._end(name)
+        """End the sessions that have been idle for too long."""
+        expired = [key for key, visitor in self._visitors.items() if self._is_expired(visitor)]
+        for session_id in expired:
+            await self._end(session_id)
 
     async def close(self) -> None:
-        """End all sessions, and their clients."""
+        """End all sessions and close their clients."""
         self.recorder.stop()
-        for name in list(self._visitors):
-            await self._end(name)
+        for session_id in list(self._visitors):
+            await self._end(session_id)
         await self.own.close()
 
     async def _enter(self, request: Request) -> Response:
         """Exchange the token for a cookie."""
         given = request.query_params.get("token", "")
         if self._is_shared or not compare_digest(given.encode(), self.token.encode()):
-            text = "This address is not, or no longer, that of the console.\n"
+            text = "The token is invalid or outdated. Open the URL that pinwheel console printed.\n"
             return PlainTextResponse(text, 403)
-        return await self._begin(HTMLResponse(ENTERED), self.own)
+        return await self._start(HTMLResponse(REDIRECT_PAGE), self.own)
 
     @json_handler
     async def _log_in(self, request: Request) -> Response:
-        """Give a person a client of their own, if etcd knows them."""
+        """Check a user's password, and start a session with a client for that user."""
         if not self._is_shared:
-            await self.visitor(request)  # on this machine only who has come in may try
+            await self.visitor(request)  # A local console requires the token first.
         fields = Fields(await body_of(request))
         async with self._logins:
-            visitor = await self._known(fields.text("user"), fields.text("password"))
-        await self._end(self._name(request))
-        return await self._begin(Response(status_code=204), visitor)
+            visitor = await self._authenticate(fields.text("user"), fields.text("password"))
+        await self._end(self._session_id(request))
+        return await self._start(Response(status_code=204), visitor)
 
-    async def _known(self, user: str, password: str) -> Visitor:
-        """Return somebody whom etcd knows. Raises Unknown, Unauthenticated and other CallErrors."""
-        if not user or not password or not await asks_for_users(self._config):
+    async def _authenticate(self, user: str, password: str) -> Visitor:
+        """Return a visitor for valid credentials. Raise NotAuthenticated or a CallError if not."""
+        if not user or not password or not await has_auth_enabled(self._config):
             raise NotAuthenticated("login")
         visitor = self._visitor(as_user(self._config, user, password))
         try:
-            with suppress(PermissionDenied):  # of this key; but the password is right
+            with suppress(PermissionDenied):  # The password is still correct.
                 await visitor.etcd.get(b"\0")
         except BaseException:
             await visitor.close()
@@ -140,54 +143,54 @@ class Sessions:
     @json_handler
     async def _log_out(self, request: Request) -> Response:
         await self.visitor(request)
-        await self._end(self._name(request))
-        answer = Response(status_code=204)
+        await self._end(self._session_id(request))
+        response = Response(status_code=204)
         if not self._is_shared:
-            return await self._begin(answer, self.own)
-        answer.delete_cookie(self._cookie)
-        return answer
+            return await self._start(response, self.own)
+        response.delete_cookie(self._cookie)
+        return response
 
     def _visitor(self, config: Config) -> Visitor:
         return Visitor(AsyncClient(config=config), self._notes, self._models)
 
-    def _name(self, request: Request) -> str:
-        """Return the name of a request's session; empty: it has none."""
-        name = request.cookies.get(self._cookie, "")
-        return name if name in self._visitors else ""
+    def _session_id(self, request: Request) -> str:
+        """Return the ID of a request's session, or an empty string if it has none."""
+        session_id = request.cookies.get(self._cookie, "")
+        return session_id if session_id in self._visitors else ""
 
-    async def _begin(self, answer: Response, visitor: Visitor) -> Response:
-        """Begin a session, and end the one that was used longest ago if there are too many."""
+    async def _start(self, response: Response, visitor: Visitor) -> Response:
+        """Start a session. If there are too many, end the least recently used one."""
         while len(self._visitors) >= MAX_SESSIONS:
-            await self._end(min(self._visitors, key=lambda name: self._visitors[name].used_at))
-        name = secrets.token_urlsafe(32)
-        self._visitors[name] = visitor
-        answer.set_cookie(
-            self._cookie, name, httponly=True, samesite="strict", secure=self._is_shared
+            await self._end(min(self._visitors, key=lambda key: self._visitors[key].used_at))
+        session_id = secrets.token_urlsafe(32)
+        self._visitors[session_id] = visitor
+        response.set_cookie(
+            self._cookie, session_id, httponly=True, samesite="strict", secure=self._is_shared
         )
-        return answer
+        return response
 
-    def _is_over(self, visitor: Visitor) -> bool:
+    def _is_expired(self, visitor: Visitor) -> bool:
         return visitor is not self.own and monotonic() - visitor.used_at > IDLE_SECONDS
 
-    async def _end(self, name: str) -> None:
-        visitor = self._visitors.pop(name, self.own)
+    async def _end(self, session_id: str) -> None:
+        visitor = self._visitors.pop(session_id, self.own)
         if visitor is not self.own:
             await visitor.close()
 
 
 def as_user(config: Config, user: str, password: str) -> Config:
-    """Return settings with another user. The process's own account does not stay in them."""
+    """Return a configuration for another user, without the original password or token."""
     return replace(config, username=user, password=password, token=None)
 
 
-async def asks_for_users(config: Config) -> bool:
-    """Return whether etcd refuses somebody whom it cannot know. Raises CallError.
+async def has_auth_enabled(config: Config) -> bool:
+    """Return whether etcd has authentication enabled. Raise CallError if etcd is unavailable.
 
-    Without authentication it takes any name with any password. All releases answer this question,
-    and whoever asks; they tell only root, and the older ones nobody, how it is set.
+    This tries random credentials, which etcd accepts only if authentication is disabled. AuthStatus
+    would not work, because it is restricted to root and older releases lack it.
     """
-    stranger = as_user(config, secrets.token_hex(), secrets.token_hex())
-    async with AsyncClient(config=stranger) as etcd:
+    random_user = as_user(config, secrets.token_hex(), secrets.token_hex())
+    async with AsyncClient(config=random_user) as etcd:
         try:
             await etcd.get(b"\0")
         except Unauthenticated:

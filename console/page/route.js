@@ -1,15 +1,15 @@
-// Every view has an address: #/keys/shop/banner.json?at=5117000&with=before is a screen, a thing, a moment and options.
+// Every view has a URL. #/keys/shop/banner.json?at=5117000&with=before has a screen, an item, a moment and an option.
 
-/** Return the parts of the page's address. */
+/** Parse the page's URL. */
 export function readRoute() {
   const [path, query] = location.hash.slice(2).split('?');
-  const [screen, ...rest] = path.split('/').map(decoded);
+  const [screen, ...rest] = path.split('/').map(decodeSegment);
   const { at, time, ...options } = Object.fromEntries(new URLSearchParams(query));
-  return { screen, thing: rest.join('/'), at: momentOf(whole(at), whole(time)), options };
+  return { screen, thing: rest.join('/'), at: momentOf(parseNumber(at), parseNumber(time)), options };
 }
 
-/** People type addresses, too, and their % stands for itself. */
-function decoded(part) {
+/** Decode a path segment. In a URL typed by hand, a stray % is taken literally. */
+function decodeSegment(part) {
   try {
     return decodeURIComponent(part);
   } catch {
@@ -17,11 +17,11 @@ function decoded(part) {
   }
 }
 
-const whole = (text) => (/^\d{1,15}$/.test(text) ? Number(text) : 0);
+const parseNumber = (text) => (/^\d{1,15}$/.test(text) ? Number(text) : 0);
 const momentOf = (revision, time) =>
   revision || time ? { ...(revision && { revision }), ...(time && { time }) } : null;
 
-/** Return the address of a view. */
+/** Return the URL of a view. */
 export function href(screen, thing = '', at = null, options = {}) {
   const query = new URLSearchParams(Object.entries(options).filter(([, value]) => value));
   if (at?.revision) query.set('at', String(at.revision));

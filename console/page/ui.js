@@ -1,4 +1,4 @@
-// The one place from which everything takes its tools.
+// The single import point for Preact, its hooks and htm.
 import { h, render, Fragment } from './vendor/preact.js';
 import htm from './vendor/htm.js';
 

@@ -1,6 +1,6 @@
-"""The screens: what each reads, and what may be done there, as data.
+"""The screens, by their name in the URL.
 
-The page has a module of the same name for each, in page/screens/.
+Each has a module of the same name in page/screens/, except for Find, which is page/finder.js.
 """
 
 from __future__ import annotations

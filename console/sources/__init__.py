@@ -1,4 +1,4 @@
-"""What pages follow, each thing once for all pages of a person.
+"""Sources: background tasks that keep data from etcd up to date for open pages.
 
-source.py begins to follow a thing when a page needs it, and stops when none does any more.
+All pages of a user share a source. source.py starts it on first use and stops it when idle.
 """

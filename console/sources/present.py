@@ -1,4 +1,4 @@
-"""The latest revision, the first one that is left, and what this person may read."""
+"""The latest revision, the oldest uncompacted revision, and the user's permissions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ INTERVAL_SECONDS: Final = 2.0
 
 
 class Present(Source):
-    """What every page needs to know."""
+    """The cluster state that every page needs, polled every few seconds."""
 
     is_of_keys = False
 
@@ -32,7 +32,7 @@ class Present(Source):
 
     async def follow(self) -> None:
         while True:
-            readable, writable = await _rights(self.etcd)
+            readable, writable = await _permitted_ranges(self.etcd)
             key = readable[0].start
             page = await self.etcd.range(key, limit=1, keys_only=True)
             cluster_id = page.header.cluster_id
@@ -42,7 +42,7 @@ class Present(Source):
             first = await first_revision(
                 self.etcd, key, self.first_revision if is_same_store else 1
             )
-            # A watch outlives its user's rights, and what it has told outlives a compaction
+            # A watch outlives a revoked permission, and cached events outlive a compaction.
             is_same = is_same_store and (readable, first) == (self.readable, self.first_revision)
             if self.revision and not is_same:
                 self.drop_keys()
@@ -52,29 +52,28 @@ class Present(Source):
             await asyncio.sleep(INTERVAL_SECONDS)
 
 
-async def _rights(etcd: Reader) -> tuple[Sequence[KeyRange], Sequence[KeyRange]]:
-    """Return which keys may be read, and which written. Raises PermissionDenied if none may.
+async def _permitted_ranges(etcd: Reader) -> tuple[Sequence[KeyRange], Sequence[KeyRange]]:
+    """Return the readable and the writable ranges. Raise PermissionDenied if nothing is readable.
 
-    etcd refuses a list of keys if some of them may not be read. But everybody may read their own
-    roles.
+    etcd rejects a range that is only partly readable, but lets every user read their own roles.
     """
-    refusal = None
+    denial = None
     try:
         await etcd.range(ALL_KEYS.start, ALL_KEYS.end, limit=1, keys_only=True)
     except PermissionDenied as error:
-        refusal = error
+        denial = error
     try:
         roles = ["root"] if etcd.username is None else await etcd.roles_of(etcd.username)
         if "root" in roles:
             permissions = [_EVERYTHING]
         else:
             permissions = [each for role in roles for each in await etcd.permissions_of(role)]
-    except Refused:  # users are not asked for, and there is none of this name
+    except Refused:  # Authentication is disabled, and the user does not exist.
         permissions = [_EVERYTHING]
     readable = merged(map(range_of, (each for each in permissions if each.read)))
-    if refusal is not None and (not readable or readable == [ALL_KEYS]):
-        raise refusal
-    if refusal is None and readable != [ALL_KEYS]:  # the user has roles, which nobody asks for
+    if denial is not None and (not readable or readable == [ALL_KEYS]):
+        raise denial
+    if denial is None and readable != [ALL_KEYS]:  # Authentication is disabled.
         return [ALL_KEYS], [ALL_KEYS]
     return readable, merged(map(range_of, (each for each in permissions if each.write)))
 
@@ -83,7 +82,7 @@ _EVERYTHING: Final = Permission(b"\0", b"\0", read=True, write=True)
 
 
 def range_of(permission: Permission) -> KeyRange:
-    """Return the keys that a permission is for."""
+    """Return the key range of a permission."""
     if not permission.range_end:
         return KeyRange.one(permission.key)
     return KeyRange(permission.key, permission.range_end)

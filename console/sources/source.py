@@ -1,4 +1,4 @@
-"""Something of the cluster that is followed while somebody looks at it."""
+"""The base class of sources, and the cache that starts and stops them."""
 
 from __future__ import annotations
 
@@ -16,98 +16,98 @@ from ..reader import Reader
 S = TypeVar("S", bound="Source")
 
 IDLE_SECONDS: Final = 60.0
-"""How long a thing is followed after the last page has looked at it."""
-PAUSE_SECONDS: Final = 2.0
+"""How long a source keeps running after its last use."""
+RETRY_SECONDS: Final = 2.0
 
 _log = logging.getLogger("etcd_pinwheel.console")
 
 
 class Source:
-    """Follows one thing. A subclass says how, and calls :meth:`changed` after each change."""
+    """Live data from etcd. A subclass implements :meth:`follow` and calls :meth:`changed`."""
 
     is_of_keys: ClassVar = True
-    """Whether what it has read is void after other rights, a compaction, or in another store."""
+    """Whether a permission change, a compaction or a replaced store invalidates the data."""
 
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         self.etcd = etcd
         self.notes = notes
         self.trouble: Exception | None = None
-        """Why it is not up to date at the moment."""
+        """The error that currently keeps the data from being up to date."""
         self.changes = 0
         self.is_dropped = False
-        """Whether it follows nothing any more, and another one has to."""
+        """Whether the source has stopped, so that callers must get a new one from the cache."""
         self.drop_keys: Callable[[], None] = lambda: None
-        """Has this person's sources of keys begin anew."""
-        self._has_answered = False
+        """A callback that restarts all of this user's sources that have ``is_of_keys`` set."""
+        self._has_data = False
         self.waiting: set[asyncio.Event] = set()
-        """What is set with its next change."""
+        """The events to set on the next change."""
 
     async def follow(self) -> None:
-        """Read the thing, and whatever becomes of it. It begins anew after an EtcdError."""
+        """Load the data and keep it up to date. After an error, this is called again."""
         raise NotImplementedError
 
     def changed(self) -> None:
-        """Tell the pages that there is something new."""
+        """Clear the error and notify the pages of new data."""
         self.trouble = None
-        self._has_answered = True
-        self._tell()
+        self._has_data = True
+        self._notify()
 
     async def known(self, timeout_seconds: float) -> None:
-        """Wait until something is known. Raises why nothing is."""
+        """Wait for the first data. Raise the source's error, or TimeoutError, if there is none."""
         if not self.changes:
             await self.next_change(timeout_seconds)
-        if not self._has_answered and not self.is_dropped:
-            raise self.trouble or TimeoutError("etcd has not answered yet")
+        if not self._has_data and not self.is_dropped:
+            raise self.trouble or TimeoutError("no response from etcd yet")
 
     async def reach(self, revision: int) -> None:
-        """Wait until the source knows what was at a revision, if it reads the past at all."""
+        """Wait until the data covers a revision. Only sources that read history override this."""
 
     async def next_change(self, within_seconds: float) -> None:
-        """Wait for the next change, or for so long."""
+        """Wait for the next change, or until the time is up."""
         await any_change([self], within_seconds)
 
     async def run_forever(self) -> None:
-        """Follow it for as long as it takes."""
+        """Run :meth:`follow` until it returns, and retry it after each error."""
         while True:
             try:
                 return await self.follow()
             except (PermissionDenied, Unauthenticated) as error:
-                self.trouble, self._has_answered = error, False  # what it has is not theirs to see
+                self.trouble, self._has_data = error, False  # Hide the data from this user.
             except EtcdError as error:
                 self.trouble = error
             except Exception as error:
-                _log.exception("%s cannot go on", type(self).__name__)
+                _log.exception("source %s failed and will be restarted", type(self).__name__)
                 self.trouble = error
-            self._tell()
-            await asyncio.sleep(PAUSE_SECONDS)
+            self._notify()
+            await asyncio.sleep(RETRY_SECONDS)
 
     def drop(self) -> None:
-        """Tell the pages to look again."""
+        """Mark the source as stopped, and wake the pages so that they replace it."""
         self.is_dropped = True
-        self._tell()
+        self._notify()
 
-    def _tell(self) -> None:
+    def _notify(self) -> None:
         self.changes += 1
         for each in self.waiting:
             each.set()
 
 
 async def any_change(sources: Collection[Source], within_seconds: float) -> None:
-    """Wait until one of some sources changes, or for so long."""
-    news = asyncio.Event()
+    """Wait until any of the sources changes, or until the time is up."""
+    event = asyncio.Event()
     for source in sources:
-        source.waiting.add(news)
+        source.waiting.add(event)
     try:
         with suppress(TimeoutError):
             async with asyncio.timeout(within_seconds):
-                await news.wait()
+                await event.wait()
     finally:
         for source in sources:
-            source.waiting.discard(news)
+            source.waiting.discard(event)
 
 
 class SourceCache:
-    """All that the pages of one person follow."""
+    """The running sources of one user."""
 
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         self.etcd = etcd
@@ -117,12 +117,12 @@ class SourceCache:
         self._sweeping: asyncio.TimerHandle | None = None
 
     def use(self, kind: Callable[..., S], *about: Hashable) -> S:
-        """Return the source of a thing, which begins to follow it if none does yet."""
+        """Return the source of this class and these arguments, and start it if necessary."""
         name = (kind, about)
         if name not in self._sources:
             source = kind(self.etcd, self.notes, *about)
             source.drop_keys = self._drop_keys
-            self._sources[name] = source, _begin(source.run_forever())
+            self._sources[name] = source, _start(source.run_forever())
         self._used_at[name] = monotonic()
         if self._sweeping is None:
             self._sweep_later()
@@ -132,7 +132,7 @@ class SourceCache:
         self._sweeping = asyncio.get_running_loop().call_later(IDLE_SECONDS, self._sweep)
 
     def _sweep(self) -> None:
-        """Stop following what nobody has looked at for a while."""
+        """Stop the sources that are idle."""
         self._sweeping = None
         for name, used_at in list(self._used_at.items()):
             if monotonic() - used_at >= IDLE_SECONDS and not self._sources[name][0].waiting:
@@ -152,10 +152,10 @@ class SourceCache:
         source.drop()
 
     async def close(self) -> None:
-        """Stop following everything."""
+        """Stop all sources."""
         if self._sweeping is not None:
             self._sweeping.cancel()
-            self._sweeping = None  # what an open page begins after this has to end, too
+            self._sweeping = None  # A source that an open page starts later needs a new timer.
         tasks = [task for _, task in self._sources.values()]
         self._sources.clear()
         self._used_at.clear()
@@ -164,16 +164,16 @@ class SourceCache:
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-def _begin(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-    return asyncio.get_running_loop().create_task(work)
+def _start(job: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+    return asyncio.get_running_loop().create_task(job)
 
 
-async def together(*works: Coroutine[Any, Any, None]) -> None:
-    """Do several things at the same time, and raise what the first one raises.
+async def together(*jobs: Coroutine[Any, Any, None]) -> None:
+    """Run coroutines concurrently. On the first error, cancel the others and raise it.
 
-    A TaskGroup loses a cancellation that meets an error, and a source would then never end.
+    A TaskGroup loses a cancellation that coincides with an error, so the source would never stop.
     """
-    tasks = [_begin(work) for work in works]
+    tasks = [_start(job) for job in jobs]
     try:
         for done in asyncio.as_completed(tasks):
             await done

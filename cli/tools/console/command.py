@@ -132,7 +132,7 @@ def _check_installed(*modules: str) -> None:
 
 def _serve_cluster(session: Session, options: Options) -> None:
     """Serve the console for the cluster that the connection flags select."""
-    from ....console.access.sessions import asks_for_users
+    from ....console.access.sessions import has_auth_enabled
     from ....console.api import ConsoleConfig
     from ....console.notes import Notes
     from ....console.notes_file import notes_folder
@@ -143,7 +143,7 @@ def _serve_cluster(session: Session, options: Options) -> None:
         certificate = Certificate(Path(options.https_cert), Path(options.https_key))
         certificate.context()  # fails early if a file is unusable
         try:
-            has_auth = asyncio.run(asks_for_users(session.config))
+            has_auth = asyncio.run(has_auth_enabled(session.config))
         except CallError:  # etcd is unreachable; each login repeats the check
             has_auth = True
         if not has_auth:

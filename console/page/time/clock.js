@@ -1,31 +1,31 @@
-// Revisions and times. etcd numbers its changes and knows no times; the console notes both every ten seconds.
+// Conversion between revisions and times. etcd has no timestamps, so the console records them (see notes.py).
 //
 // A moment is a revision, or an object with a `time` (milliseconds since 1970), a `revision`, or both.
 
-let ahead = 0; // how far the server's clock is ahead of this machine's
-let first = 1; // the first revision that is left
-let latest = 0; // etcd has not told it yet
-let notes = []; // [revision, time, whether nobody has looked since the note before], in order
+let clockOffset = 0; // How far the console's clock is ahead of the browser's
+let first = 1; // The oldest uncompacted revision
+let latest = 0; // The latest revision, or 0 until it is known
+let notes = []; // [revision, time, whether a gap precedes the note], in chronological order
 
-export const now = () => Date.now() + ahead;
+export const now = () => Date.now() + clockOffset;
 export const firstRevision = () => first;
 export const latestRevision = () => latest;
 
-/** Take what a message says about revisions and times. */
+/** Update the revisions and times from a message. */
 export function setClock(message) {
-  if (message.now) ahead = message.now - Date.now();
+  if (message.now) clockOffset = message.now - Date.now();
   if (message.clock) ({ first, revision: latest } = message.clock);
   if (message.notes) ({ notes } = message);
   else if (message.now && !message.trouble && latest >= notes.at(-1)?.[0]) notes.push([latest, message.now, 0]);
 }
 
-/** Return the first note for which `is` holds, and the one before it. After the last note comes the present. */
-function around(is) {
+/** Return the note before the first one that matches, and that match. The present acts as a final note. */
+function around(matches) {
   let low = 0;
   let high = notes.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (is(notes[middle])) high = middle;
+    if (matches(notes[middle])) high = middle;
     else low = middle + 1;
   }
   return [notes[low - 1], notes[low] ?? [latest, now(), 0]];
@@ -33,7 +33,7 @@ function around(is) {
 
 const aroundRevision = (moment) => around(([revision]) => revision >= (moment.revision ?? moment));
 
-/** Return where a moment belongs in time, though nobody may have looked then; null: before the first note. */
+/** Interpolate a moment's time, even within a gap. Return null before the first note. */
 export function guessTime(moment) {
   if (moment === null) return now();
   if (moment.time) return moment.time;
@@ -44,17 +44,17 @@ export function guessTime(moment) {
   return revision >= r1 ? t1 : t0 + ((t1 - t0) * (revision - r0)) / (r1 - r0);
 }
 
-/** Return the two times between which a revision was made while nobody looked; null: it was not. */
+/** Return the start and the end of the gap that contains a revision, or null if there is none. */
 export function gapOf(moment) {
   if (moment === null || moment.time) return null;
   const [before, [, end, isGap]] = aroundRevision(moment);
   return before && isGap ? [before[1], end] : null;
 }
 
-/** Return when a moment was; null: nobody knows. */
+/** Return a moment's time, or null if it is unknown. */
 export const timeOf = (moment) => (gapOf(moment) ? null : guessTime(moment));
 
-/** Return how far the revisions had come at a time, with a fraction; null: that is before the first note. */
+/** Interpolate the fractional revision at a time. Return null before the first note. */
 export function progressAt(time) {
   const [before, [r1, t1]] = around(([, noted]) => noted > time);
   if (!before) return null;
@@ -62,18 +62,18 @@ export function progressAt(time) {
   return time >= t1 ? r1 : r0 + ((r1 - r0) * (time - t0)) / (t1 - t0);
 }
 
-/** Return about which revision was the latest at a time; null: that is before the first note. */
+/** Estimate the latest revision at a time. Return null before the first note. */
 export function revisionAt(time) {
   const progress = progressAt(time);
   return progress === null ? null : Math.floor(progress);
 }
 
-/** Whether nobody looked at a time, and revisions were made meanwhile. */
+/** Return whether a time lies in a gap during which the revision advanced. */
 export function isInGap(time) {
   const [before, [revision, , isGap]] = around(([, noted]) => noted > time);
   return Boolean(before && isGap && revision > before[0]);
 }
 
-/** Return the moment from which on times are known. */
+/** Return the earliest moment with a known time. */
 export const knownSince = () =>
   notes.length ? { revision: notes[0][0], time: notes[0][1] } : { revision: latest, time: now() };

@@ -1,4 +1,4 @@
-"""The console in a program of one's own, which says whose client each request gets."""
+"""The console inside a host application that chooses the client for each request."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.process
 
 
 class MountedConsole(ServedConsole):
-    """A program that knows people by a header, as behind a sign-on."""
+    """An application that identifies users by a header, as it would behind a sign-on proxy."""
 
     def application(self, etcd):
         self.clients = {}
@@ -54,7 +54,7 @@ def endpoint():
         yield member.endpoint
 
 
-def test_each_person_has_their_own_rights(endpoint):
+def test_each_user_has_their_own_permissions(endpoint):
     with MountedConsole([endpoint], write=True) as served:
 
         def names(user):
@@ -65,10 +65,11 @@ def test_each_person_has_their_own_rights(endpoint):
         assert names("root") == ["billing/", "salaries/"]
         assert names("billing") == ["billing/"]
         change = {"name": "billing/tax", "value": "19", "known": 0}
-        status, told = served.ask("team/etcd/api/keys/save", change, headers={"x-user": "billing"})
-        assert (status, told["trouble"]["kind"]) == (403, "denied")
+        status, body = served.ask("team/etcd/api/keys/save", change, headers={"x-user": "billing"})
+        assert (status, body["trouble"]["kind"]) == (403, "denied")
+        assert body["trouble"]["cause"] == "write-denied"
 
 
-def test_a_blocking_client_is_refused_at_once():
+def test_a_blocking_client_is_rejected():
     with Client("127.0.0.1:1") as etcd, pytest.raises(InvalidArgument, match="an AsyncClient"):
         console(etcd)

@@ -1,4 +1,4 @@
-"""What follows the cluster for a person: it reads in parts, and ends when it is told to."""
+"""Sources: reading history in chunks, cancellation, and idle timeouts."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.real_etcds import release
 
 
-async def test_a_cancellation_that_meets_an_error_is_not_lost():
-    """So it is when a program closes its client, and ends."""
+async def test_a_cancellation_that_coincides_with_an_error_is_not_lost():
+    """This happens when an application closes its client and exits."""
 
     async def fail_when_cancelled():
         try:
@@ -88,7 +88,7 @@ async def test_a_long_history_is_read_from_its_end_and_never_whole(etcd_member):
 
 
 class Slow(Source):
-    """It answers after several idle times."""
+    """A source whose first data takes longer than the idle timeout."""
 
     async def follow(self):
         await asyncio.sleep(0.05)
@@ -100,7 +100,7 @@ class Endless(Source):
         await asyncio.Event().wait()
 
 
-async def test_what_is_awaited_is_not_idle_and_everything_else_ends(monkeypatch):
+async def test_only_sources_without_waiters_are_stopped_as_idle(monkeypatch):
     monkeypatch.setattr("etcd_pinwheel.console.sources.source.IDLE_SECONDS", 0.01)
     sources = SourceCache(None, Notes())
     sources.use(Slow)

@@ -1,4 +1,4 @@
-"""Rights change, history is compacted, or the store is replaced, while pages are open."""
+"""Open pages during a permission change, a compaction, or a replacement of the store."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etc
 
 
 @pytest.fixture(autouse=True)
-def in_a_hurry(monkeypatch):
+def short_intervals(monkeypatch):
     monkeypatch.setattr("etcd_pinwheel.console.sources.present.INTERVAL_SECONDS", 0.05)
     monkeypatch.setattr("etcd_pinwheel.console.messages.MIN_INTERVAL_SECONDS", 0.01)
 
@@ -29,18 +29,20 @@ def console_cluster(make):
 
 
 class Page:
-    """An open page: it keeps what it was told last."""
+    """An open page, which merges each message with the previous view."""
 
     def __init__(self, etcd, screen, thing=""):
         self._visitor = Visitor(etcd, Notes(), {})
         self._messages = messages(self._visitor, SCREENS[screen], thing, {})
-        self.told = {}
+        self.message = {}
 
-    async def until(self, is_so):
+    async def until(self, condition):
         while True:
-            self.told = {"view": self.told.get("view")} | json.loads(await anext(self._messages))
-            if is_so(self.told):
-                return self.told
+            self.message = {"view": self.message.get("view")} | json.loads(
+                await anext(self._messages)
+            )
+            if condition(self.message):
+                return self.message
 
     async def __aenter__(self):
         return self
@@ -57,8 +59,8 @@ def root(console_cluster, etcd):
         etcd.auth.add_user(name, "secret")
         etcd.auth.add_role(name)
         etcd.auth.grant_role(name, name)
-    for folder in ("a/", "b/"):
-        etcd.auth.grant_permission("ann", folder, prefix=True, write=False)
+    for prefix in ("a/", "b/"):
+        etcd.auth.grant_permission("ann", prefix, prefix=True, write=False)
     etcd.put("b/key", "old")
     etcd.auth.enable()
     with Client(console_cluster.endpoints, username="root", password="secret") as client:
@@ -69,39 +71,39 @@ def as_ann(cluster):
     return AsyncClient(cluster.endpoints, username="ann", password="secret")
 
 
-@pytest.mark.parametrize("is_all", [False, True])
-async def test_who_loses_a_right_sees_no_more(console_cluster, root, is_all):
-    """etcd asks for rights only when a watch begins."""
+@pytest.mark.parametrize("revokes_role", [False, True])
+async def test_a_revoked_permission_hides_the_view(console_cluster, root, revokes_role):
+    """etcd checks permissions only when a watch is created."""
     async with Page(as_ann(console_cluster), "keys", "b/key") as page:
-        await page.until(lambda told: told["view"]["timeline"]["progress"] is None)
-        if is_all:
+        await page.until(lambda message: message["view"]["timeline"]["progress"] is None)
+        if revokes_role:
             root.auth.revoke_role("ann", "ann")
         else:
             root.auth.revoke_permission("ann", "b/", prefix=True)
-        await page.until(lambda told: "trouble" in told)
+        await page.until(lambda message: "trouble" in message)
         root.put("b/key", "new")
         for _ in range(3):
-            told = await page.until(bool)
-            assert (told["trouble"]["kind"], told["view"]) == ("denied", None)
+            message = await page.until(bool)
+            assert (message["trouble"]["kind"], message["view"]) == ("denied", None)
 
 
 @pytest.mark.parametrize("screen", ["settings", "services"])
-async def test_missing_rights_are_not_taken_for_an_empty_cluster(console_cluster, root, screen):
+async def test_missing_permissions_do_not_look_like_an_empty_cluster(console_cluster, root, screen):
     async with Page(as_ann(console_cluster), screen) as page:
         assert (await page.until(bool))["partly"]
         root.auth.grant_permission("ann", f"{screen}/", prefix=True, write=False)
-        await page.until(lambda told: told.get("partly") is False)
+        await page.until(lambda message: message.get("partly") is False)
 
 
-async def test_what_was_compacted_is_not_offered_any_more(console_cluster, etcd):
+async def test_compacted_keys_are_no_longer_offered_for_restore(console_cluster, etcd):
     etcd.put("sale/boots", "1")
     etcd.delete_prefix("sale/")
     async with Page(AsyncClient(console_cluster.endpoints), "keys", "sale/") as page:
-        await page.until(lambda told: told["view"].get("missing") == 1)
+        await page.until(lambda message: message["view"].get("missing") == 1)
         first = etcd.put("other", "1").revision
         etcd.compact(first)
-        told = await page.until(lambda told: "missing" not in told["view"])
-        assert ("trouble" in told, told["view"]["count"]) == (False, 0)
+        message = await page.until(lambda message: "missing" not in message["view"])
+        assert ("trouble" in message, message["view"]["count"]) == (False, 0)
 
 
 async def test_another_store_at_the_same_address(make):
@@ -110,23 +112,25 @@ async def test_another_store_at_the_same_address(make):
         for n in range(5):
             etcd.put("key", f"former {n}")
         async with Page(AsyncClient(cluster.endpoints), "keys", "key") as page:
-            await page.until(lambda told: told["view"]["value"]["text"] == "former 4")
+            await page.until(lambda message: message["view"]["value"]["text"] == "former 4")
             cluster.close()
             with new_cluster(make, size=1, client_ports=[port]):
-                told = await page.until(lambda told: told.get("clock", {}).get("revision") == 1)
-                told = await page.until(lambda told: "value" not in told["view"])
-                assert told["view"]["timeline"]["marks"] == []
+                message = await page.until(
+                    lambda message: message.get("clock", {}).get("revision") == 1
+                )
+                message = await page.until(lambda message: "value" not in message["view"])
+                assert message["view"]["timeline"]["marks"] == []
 
 
-async def test_a_page_has_to_ask_again_after_a_while(console_cluster, monkeypatch):
+async def test_a_stream_ends_with_a_request_to_reconnect(console_cluster, monkeypatch):
     monkeypatch.setattr("etcd_pinwheel.console.messages.STREAM_SECONDS", 0.2)
     async with Page(AsyncClient(console_cluster.endpoints), "keys") as page:
-        await page.until(lambda told: "again" in told)
+        await page.until(lambda message: "again" in message)
         with pytest.raises(StopAsyncIteration):
             await page.until(bool)
 
 
-async def test_while_nobody_asks_for_users_their_roles_hide_nothing(console_cluster, etcd):
+async def test_roles_are_ignored_while_authentication_is_disabled(console_cluster, etcd):
     etcd.auth.add_user("ann", "secret")
     etcd.put("key", "1")
     async with Page(as_ann(console_cluster), "keys") as page:

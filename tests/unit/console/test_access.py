@@ -1,4 +1,4 @@
-"""Who may ask the console for what: every address, with every method."""
+"""Access control for every route and method."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.standalone import standalone
 from tests.support.console.asgi_browser import Browser
 
-NOWHERE = Config(endpoints=("http://127.0.0.1:1",), timeout=0.02)
-"""Nothing listens there: what is asked here needs no etcd, or has to do without it."""
+UNREACHABLE = Config(endpoints=("http://127.0.0.1:1",), timeout=0.02)
+"""An unreachable cluster. These requests need no etcd, or must cope without it."""
 
-ANSWERS = {
+STATUSES = {
     #                        GET              POST
     "/": ((200, 200, 200), (405, 405, 405)),
     "/app.js": ((200, 200, 200), (405, 405, 405)),
@@ -36,68 +36,67 @@ ANSWERS = {
     "/api/keys/delete": ((401, 404, 404), (405, 405, 400)),
     "/api/keys/nothing": ((401, 404, 404), (405, 405, 404)),
 }
-"""What a stranger gets, somebody who has come in, and somebody who has where writing is allowed.
-A POST has an empty object as its body: 400 means that the console would do it."""
+"""The statuses without a session, with a read-only session, and with a writable session.
+Each POST has an empty object as its body, so 400 means that the request reached its handler."""
 
 OTHER_METHODS = ("PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT", "PROPFIND", "get")
 
 
 class Console:
-    """A console, and browsers for it."""
+    """A standalone console that creates its own test browsers."""
 
     def __init__(self, *, write=False, **options):
-        self.sessions = Sessions(NOWHERE, Notes(), {}, port=2378, **options)
-        place = ConsoleConfig("shop", False, write, {})
-        self.app = standalone(self.sessions, place, LOCAL_HOSTS | {"shop.example"})
+        self.sessions = Sessions(UNREACHABLE, Notes(), {}, port=2378, **options)
+        config = ConsoleConfig("shop", False, write, {})
+        self.app = standalone(self.sessions, config, LOCAL_HOSTS | {"shop.example"})
 
-    def stranger(self):
+    def anonymous(self):
         return Browser(self.app)
 
-    async def known(self):
-        browser = self.stranger()
+    async def authenticated(self):
+        browser = self.anonymous()
         assert (await browser.ask("GET", f"/enter?token={self.sessions.token}")).status == 200
         return browser
 
 
 @pytest.fixture
-async def looking():
-    """A console that only shows."""
+async def read_only():
     console = Console()
     yield console
     await console.sessions.close()
 
 
 @pytest.fixture
-async def writing():
+async def writable():
     console = Console(write=True)
     yield console
     await console.sessions.close()
 
 
 @pytest.fixture
-async def browsers(looking, writing):
-    """A stranger, somebody who has come in, and somebody who has where writing is allowed."""
-    return [looking.stranger(), await looking.known(), await writing.known()]
+async def browsers(read_only, writable):
+    """Browsers without a session, with a read-only session, and with a writable session."""
+    return [read_only.anonymous(), await read_only.authenticated(), await writable.authenticated()]
 
 
-@pytest.mark.parametrize("path", ANSWERS)
-async def test_who_gets_what(browsers, path):
-    reading, posting = ANSWERS[path]
+@pytest.mark.parametrize("path", STATUSES)
+async def test_status_of_each_route(browsers, path):
+    reading, posting = STATUSES[path]
     gets = [(await browser.ask("GET", path)).status for browser in browsers]
     heads = [(await browser.ask("HEAD", path)).status for browser in browsers]
     posts = [(await browser.ask("POST", path, {})).status for browser in browsers]
     assert (gets, heads, posts) == (list(reading), list(reading), list(posting))
 
 
-async def test_the_table_has_every_route(writing):
-    asked = [path.partition("?")[0] for path in ANSWERS]
-    for route in writing.app.routes:
-        assert any(route.path_regex.match(path) for path in asked), route.path
+async def test_the_table_has_every_route(writable):
+    paths = [path.partition("?")[0] for path in STATUSES]
+    for route in writable.app.routes:
+        assert any(route.path_regex.match(path) for path in paths), route.path
 
 
 @pytest.mark.parametrize("method", OTHER_METHODS)
-async def test_other_methods_are_not_served(browsers, method):
-    for path in ANSWERS:
+async def test_other_methods_are_rejected(browsers, method):
+    for path in STATUSES:
         for browser in browsers:
             assert (await browser.ask(method, path, {})).status == 405, path
 
@@ -116,26 +115,27 @@ async def test_other_methods_are_not_served(browsers, method):
         "",
     ],
 )
-async def test_another_name_that_leads_here(browsers, host):
-    """After DNS rebinding a foreign page has the origin that it asks, and so even the cookie."""
-    own = {"host": host, "origin": f"http://{host}", "sec_fetch_site": "same-origin"}
-    for path in ANSWERS:
+async def test_unknown_host_names_are_rejected(browsers, host):
+    """After DNS rebinding, another site's requests are same-origin and even carry the cookie."""
+    headers = {"host": host, "origin": f"http://{host}", "sec_fetch_site": "same-origin"}
+    for path in STATUSES:
         for browser in browsers:
             for method in ("GET", "HEAD", "POST"):
-                answer = await browser.ask(method, path, {}, **own)
-                assert answer.status == 403, (method, path)
-                assert "--allowed-host" in answer.body.decode()
+                response = await browser.ask(method, path, {}, **headers)
+                assert response.status == 403, (method, path)
+                assert "--allowed-host" in response.body.decode()
+                assert response.headers["pinwheel-cause"] == "host-not-allowed"
 
 
 @pytest.mark.parametrize(
     "host", ["localhost", "LOCALHOST:2378", "127.0.0.1:80", "[::1]", "[::1]:2378", "Shop.Example"]
 )
-async def test_names_of_its_own(browsers, host):
+async def test_allowed_host_names(browsers, host):
     assert (await browsers[1].ask("GET", "/api/console", host=host)).status == 200
 
 
 @pytest.mark.parametrize(
-    ("headers", "is_own"),
+    ("headers", "is_allowed"),
     [
         ({"sec_fetch_site": "same-origin"}, True),
         ({"sec_fetch_site": "none"}, True),
@@ -149,46 +149,46 @@ async def test_names_of_its_own(browsers, host):
         ({"origin": "http://evil.example/127.0.0.1:2378"}, False),
         ({"origin": "http://["}, False),
         ({"origin": "null"}, False),
-        ({}, True),  # a program
+        ({}, True),  # not a browser
     ],
 )
-async def test_requests_that_other_pages_forge(browsers, headers, is_own):
-    """Only writes: what a page elsewhere reads, its browser does not show it."""
+async def test_cross_site_writes_are_rejected(browsers, headers, is_allowed):
+    """Reads need no check, because the browser hides the response from the other site."""
     assert (await browsers[1].ask("GET", "/api/console", **headers)).status == 200
-    for path, (_, posting) in ANSWERS.items():
+    for path, (_, posting) in STATUSES.items():
         for browser, posted in zip(browsers, posting, strict=True):
-            answer = await browser.ask("POST", path, {}, **headers)
-            assert answer.status == (posted if is_own else 403), path
+            response = await browser.ask("POST", path, {}, **headers)
+            assert response.status == (posted if is_allowed else 403), path
 
 
-async def test_every_answer_protects_the_page(browsers):
-    for path in ANSWERS:
+async def test_every_response_has_the_security_headers(browsers):
+    for path in STATUSES:
         for browser in browsers:
             for host in ("localhost", "evil.example"):
-                answer = await browser.ask("GET", path, host=host)
-                assert answer.headers.keys() >= {name.lower() for name in HEADERS}, path
+                response = await browser.ask("GET", path, host=host)
+                assert response.headers.keys() >= {name.lower() for name in HEADERS}, path
 
 
-async def test_a_body_that_is_too_large(browsers):
+async def test_an_oversized_body_is_rejected(browsers):
     fields = {"name": "a", "known": 0, "value": "a" * MAX_BODY_BYTES}
     assert (await browsers[2].ask("POST", "/api/keys/save", fields)).status == 413
 
 
-async def test_the_cookie_of_somebody_who_has_come_in(looking):
-    browser = looking.stranger()
-    answer = await browser.ask("GET", f"/enter?token={looking.sessions.token}")
+async def test_the_session_cookie(read_only):
+    browser = read_only.anonymous()
+    response = await browser.ask("GET", f"/enter?token={read_only.sessions.token}")
     ((name, cookie),) = browser.cookies.items()
     assert name == "pinwheel-2378", "all ports of a host share their cookies"
     assert (cookie["httponly"], cookie["samesite"], cookie["path"]) == (True, "strict", "/")
-    assert looking.sessions.token not in answer.body.decode()
+    assert read_only.sessions.token not in response.body.decode()
     cookie.set(name, "another", "another")
     assert (await browser.ask("GET", "/api/console")).status == 401
 
 
-async def test_the_token_opens_nothing_for_other_machines():
+async def test_a_shared_console_does_not_accept_the_token():
     console = Console(is_shared=True)
-    browser = console.stranger()
+    browser = console.anonymous()
     assert (await browser.ask("GET", f"/enter?token={console.sessions.token}")).status == 403
-    answer = await browser.ask("GET", "/api/console")
-    assert (answer.status, answer.json["trouble"]["kind"]) == (401, "login")
+    response = await browser.ask("GET", "/api/console")
+    assert (response.status, response.json["trouble"]["kind"]) == (401, "login")
     await console.sessions.close()

@@ -1,4 +1,4 @@
-"""The times of revisions, and the roles of members."""
+"""The record of revision times and member roles."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def clock():
 
 
 def noted(clock, *steps, folder=None):
-    """Return notes: each step is (seconds later, revision)."""
+    """Return notes built from steps of (elapsed seconds, revision)."""
     notes = Notes(folder, clock)
     notes.open(CLUSTER)
     for seconds, revision in steps:
@@ -35,25 +35,25 @@ def noted(clock, *steps, folder=None):
     return notes
 
 
-def test_between_two_notes_times_are_estimated(clock):
+def test_times_between_notes_are_interpolated(clock):
     notes = noted(clock, (0, 100), (10, 200))
     assert notes.time_of(150) == pytest.approx(clock.now - 5)
     assert notes.revision_at(clock.now - 5) == 150
 
 
-def test_nobody_knows_what_was_before_the_first_note(clock):
+def test_times_before_the_first_note_are_unknown(clock):
     notes = noted(clock, (0, 100), (10, 200))
     assert notes.time_of(100) is None  # it may have been the latest one for days
     assert notes.revision_at(clock.now - 11) is None
 
 
-def test_a_revision_that_stays_was_made_when_it_was_first_seen(clock):
+def test_an_unchanged_revision_keeps_its_first_time(clock):
     notes = noted(clock, (0, 1), *[(10, 2)] * 100, (10, 3))
     assert notes.time_of(2) == pytest.approx(clock.now - 1000)
     assert notes.revision_at(clock.now - 500) == 2
 
 
-def test_a_release_tells_when_it_was_made(clock):
+def test_a_release_supplies_the_time_of_its_revision(clock):
     notes = noted(clock, (0, 100), (10, 200))
     notes.learn(40, clock.now - DAY)
     notes.learn(20, clock.now - 2 * DAY)
@@ -61,7 +61,7 @@ def test_a_release_tells_when_it_was_made(clock):
     assert [notes.time_of(each) for each in (19, 21, 39, 41)] == [None] * 4
 
 
-def test_nobody_knows_what_was_while_no_console_ran(clock, tmp_path):
+def test_times_are_unknown_while_no_console_ran(clock, tmp_path):
     noted(clock, (0, 100), (10, 200), folder=tmp_path).note_roles({"alder": "leads"})
     ended = clock.now
     noted(clock, (DAY, 900), (10, 1000), folder=tmp_path).note_roles({"alder": "leads"})
@@ -75,21 +75,21 @@ def test_nobody_knows_what_was_while_no_console_ran(clock, tmp_path):
     assert [notes.time_of(each) for each in (499, 500, 501)] == [None, ended + 100, None]
 
 
-def test_if_nothing_has_changed_meanwhile_nothing_was_missed(clock):
+def test_a_pause_without_writes_is_not_a_gap(clock):
     notes = noted(clock, (0, 100), (10, 200), (DAY, 200))
     assert notes.revision_at(clock.now - 100) == 200
 
 
 @pytest.mark.parametrize("seconds", [-5, 60])
-def test_a_time_that_does_not_fit_is_left_out(clock, seconds):
-    """Publishers have clocks of their own."""
+def test_an_inconsistent_time_is_ignored(clock, seconds):
+    """A publisher's clock may be wrong."""
     notes = noted(clock, (0, 100), (10, 200), (10, 300))
     notes.learn(150, clock.now + seconds)
     notes.learn(50, clock.now + seconds)
     assert (notes.time_of(50), notes.time_of(150)) == (None, pytest.approx(clock.now - 15))
 
 
-def test_a_slower_answer_changes_nothing(clock):
+def test_a_delayed_response_is_ignored(clock):
     notes = noted(clock, (0, 100), (10, 200), (1, 150))
     assert notes.revision_at(clock.now) == 200
 
@@ -115,20 +115,20 @@ def test_another_cluster_has_its_own_notes(clock, tmp_path):
     assert other.revision_at(clock.now) is None
 
 
-def test_a_cluster_that_was_restored_begins_anew(clock, tmp_path):
+def test_a_restore_discards_later_notes(clock, tmp_path):
     noted(clock, (0, 100), (10, 900), folder=tmp_path)
     noted(clock, (10, 50), (10, 60), folder=tmp_path)
     assert noted(clock, (10, 70), folder=tmp_path).time_of(55) == pytest.approx(clock.now - 15)
 
 
-def test_a_line_that_a_crash_has_cut_off_is_left_out(clock, tmp_path):
+def test_invalid_lines_are_skipped(clock, tmp_path):
     noted(clock, (0, 100), (10, 200), folder=tmp_path)
     (file,) = tmp_path.iterdir()
     file.write_bytes(file.read_bytes() + b'\xff\0\n[]\n{"time": 1, "roles": 2}\n{"revision": 3')
     assert noted(clock, (10, 300), folder=tmp_path).time_of(250) == pytest.approx(clock.now - 5)
 
 
-def test_without_a_place_to_write_the_console_goes_on(clock, tmp_path, caplog):
+def test_an_unwritable_file_logs_one_warning(clock, tmp_path, caplog):
     occupied = tmp_path / "file"
     occupied.touch()
     notes = noted(clock, (0, 100), (10, 200), (10, 300), folder=occupied)
@@ -137,8 +137,8 @@ def test_without_a_place_to_write_the_console_goes_on(clock, tmp_path, caplog):
 
 
 @pytest.mark.parametrize("busy_share", [0.001, 0.1, 1])
-def test_the_page_gets_few_notes_that_tell_the_same_times(clock, busy_share):
-    """``busy_share``: of the ten seconds between two notes, in how many something is written."""
+def test_thinning_preserves_times(clock, busy_share):
+    """``busy_share`` is the fraction of ten-second intervals that contain writes."""
     random, revision, steps = Random(busy_share), 1, []
     for n in range(MAX_NOTES // 2):
         revision += random.randrange(1, 1000) if random.random() < busy_share else 0
@@ -167,7 +167,7 @@ def test_the_file_stays_small_while_the_console_runs(clock, tmp_path, monkeypatc
     assert later.role_at("alder", began) == "leads"
 
 
-def test_what_a_watch_tells_after_an_outage_has_not_just_happened(clock):
+def test_watch_events_after_an_outage_get_no_time(clock):
     notes = noted(clock, (0, 90), (10, 100))
     clock.now += 3600
     for revision in range(101, 151):

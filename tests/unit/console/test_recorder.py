@@ -1,4 +1,4 @@
-"""Revisions and roles are noted while no page is open."""
+"""Recording of revisions and roles while no page is open."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from etcd_pinwheel.console.sources.present import Present
 from etcd_pinwheel.console.sources.source import SourceCache
 
 
-async def test_another_client_goes_on_when_one_is_closed(etcd_member, monkeypatch):
-    monkeypatch.setattr("etcd_pinwheel.console.noting.LOOK_SECONDS", 0.01)
+async def test_another_client_takes_over_when_one_is_closed(etcd_member, monkeypatch):
+    monkeypatch.setattr("etcd_pinwheel.console.recorder.INTERVAL_SECONDS", 0.01)
     monkeypatch.setattr("etcd_pinwheel.console.sources.present.INTERVAL_SECONDS", 0.01)
     notes, recorder = Notes(), Recorder()
     for _ in range(2):

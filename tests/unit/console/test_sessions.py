@@ -1,4 +1,4 @@
-"""People who log in with an own user of etcd."""
+"""Sessions of users who log in with their etcd credentials."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.console.access import sessions
 from etcd_pinwheel.console.access.gate import LOCAL_HOSTS
-from etcd_pinwheel.console.access.sessions import Sessions, asks_for_users
+from etcd_pinwheel.console.access.sessions import Sessions, has_auth_enabled
 from etcd_pinwheel.console.api import ConsoleConfig
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.standalone import standalone
@@ -21,8 +21,8 @@ ALICE = {"user": "alice", "password": "wonder"}
 
 
 @pytest.fixture(scope="module")
-def guarded():
-    """The settings of root, of an etcd where alice may read what begins with ``a``."""
+def root_config():
+    """The configuration of root, for a cluster in which alice can read the prefix ``a``."""
     with LocalCluster("--bcrypt-cost=4", size=1) as cluster:
         with Client(cluster.endpoints) as etcd:
             for user, password in (("root", "secret"), ("alice", "wonder")):
@@ -37,32 +37,31 @@ def guarded():
 
 
 @pytest.fixture
-async def doors():
-    """Return a function that makes the console of a cluster."""
-    made = []
+async def make_console():
+    """Return a function that creates a console, and returns its sessions and a browser factory."""
+    created = []
 
-    def authenticator(config, **options):
-        made.append(Sessions(config, Notes(), {}, port=2378, **options))
-        place = ConsoleConfig("shop", False, True, {})
-        app = standalone(made[-1], place, LOCAL_HOSTS)
-        return made[-1], lambda: Browser(app)
+    def create(config, **options):
+        created.append(Sessions(config, Notes(), {}, port=2378, **options))
+        app = standalone(created[-1], ConsoleConfig("shop", False, True, {}), LOCAL_HOSTS)
+        return created[-1], lambda: Browser(app)
 
-    yield authenticator
-    for each in made:
+    yield create
+    for each in created:
         await each.close()
 
 
 async def user_of(browser):
-    """Return whom the console knows; the status if nobody."""
-    answer = await browser.ask("GET", "/api/console")
-    return answer.json["user"] if answer.status == 200 else answer.status
+    """Return the browser's etcd user, or the HTTP status if it has no session."""
+    response = await browser.ask("GET", "/api/console")
+    return response.json["user"] if response.status == 200 else response.status
 
 
-async def test_everybody_has_their_own_rights(doors, guarded):
-    _, browser = doors(guarded, is_shared=True)
+async def test_each_user_has_their_own_permissions(make_console, root_config):
+    _, browser = make_console(root_config, is_shared=True)
     alice, root = browser(), browser()
-    answer = await alice.ask("POST", "/api/login", ALICE)
-    assert (answer.status, "Secure" in answer.headers["set-cookie"]) == (204, True)
+    response = await alice.ask("POST", "/api/login", ALICE)
+    assert (response.status, "Secure" in response.headers["set-cookie"]) == (204, True)
     assert (
         await root.ask("POST", "/api/login", {"user": "root", "password": "secret"})
     ).status == 204
@@ -81,42 +80,42 @@ async def test_everybody_has_their_own_rights(doors, guarded):
         {"user": "nobody", "password": "wonder"},
     ],
 )
-async def test_who_is_not_known_gets_nobody_elses_rights(doors, guarded, fields):
-    _, browser = doors(guarded, is_shared=True)
-    stranger = browser()
-    answer = await stranger.ask("POST", "/api/login", fields)
-    assert (answer.status, answer.json["trouble"]["kind"]) == (401, "login")
-    assert await user_of(stranger) == 401
+async def test_invalid_credentials_start_no_session(make_console, root_config, fields):
+    _, browser = make_console(root_config, is_shared=True)
+    anonymous = browser()
+    response = await anonymous.ask("POST", "/api/login", fields)
+    assert (response.status, response.json["trouble"]["kind"]) == (401, "login")
+    assert await user_of(anonymous) == 401
 
 
-async def test_an_etcd_that_takes_any_password(doors, etcd_member):
+async def test_login_fails_if_etcd_accepts_any_password(make_console, etcd_member):
     """Authentication may be turned off while the console serves other machines."""
     config = Config(endpoints=(etcd_member.endpoint,))
-    assert not await asks_for_users(config)
-    _, browser = doors(config, is_shared=True)
-    stranger = browser()
-    assert (await stranger.ask("POST", "/api/login", ALICE)).status == 401
-    assert await user_of(stranger) == 401
+    assert not await has_auth_enabled(config)
+    _, browser = make_console(config, is_shared=True)
+    anonymous = browser()
+    assert (await anonymous.ask("POST", "/api/login", ALICE)).status == 401
+    assert await user_of(anonymous) == 401
 
 
-async def test_on_this_machine_one_logs_in_after_the_token(doors, guarded):
-    """The command line named no user, and etcd wants one."""
-    assert await asks_for_users(guarded)
-    nobody = replace(guarded, username=None, password=None)
-    known, browser = doors(nobody)
-    person = browser()
-    assert (await person.ask("POST", "/api/login", ALICE)).json["trouble"]["kind"] == "enter"
-    await person.ask("GET", f"/enter?token={known.token}")
-    refused = await person.ask("GET", "/api/keys/value?thing=abc")
-    assert (refused.status, refused.json["trouble"]["kind"]) == (401, "login")
-    assert (await person.ask("POST", "/api/login", ALICE)).status == 204
-    assert (await person.ask("GET", "/api/keys/value?thing=abc")).body == b"for alice"
-    assert (await person.ask("POST", "/api/logout")).status == 204
-    assert await user_of(person) == ""
+async def test_a_local_login_requires_the_token_first(make_console, root_config):
+    """The command line has no user, but etcd requires one."""
+    assert await has_auth_enabled(root_config)
+    no_user = replace(root_config, username=None, password=None)
+    store, browser = make_console(no_user)
+    user = browser()
+    assert (await user.ask("POST", "/api/login", ALICE)).json["trouble"]["kind"] == "enter"
+    await user.ask("GET", f"/enter?token={store.token}")
+    rejected = await user.ask("GET", "/api/keys/value?thing=abc")
+    assert (rejected.status, rejected.json["trouble"]["kind"]) == (401, "login")
+    assert (await user.ask("POST", "/api/login", ALICE)).status == 204
+    assert (await user.ask("GET", "/api/keys/value?thing=abc")).body == b"for alice"
+    assert (await user.ask("POST", "/api/logout")).status == 204
+    assert await user_of(user) == ""
 
 
-async def test_a_session_ends(doors, guarded):
-    known, browser = doors(guarded, is_shared=True)
+async def test_a_session_ends_on_logout_or_when_idle(make_console, root_config):
+    store, browser = make_console(root_config, is_shared=True)
     alice, elsewhere = browser(), browser()
     for each in (alice, elsewhere):
         await each.ask("POST", "/api/login", ALICE)
@@ -124,26 +123,26 @@ async def test_a_session_ends(doors, guarded):
     assert (await elsewhere.ask("POST", "/api/logout")).status == 204
     elsewhere.cookies["pinwheel-2378"] = elsewhere_cookie
     assert [await user_of(each) for each in (alice, elsewhere)] == ["alice", 401]
-    for visitor in known._visitors.values():
+    for visitor in store._visitors.values():
         visitor.used_at -= sessions.IDLE_SECONDS
     assert await user_of(alice) == 401
-    assert not known._visitors
+    assert not store._visitors
 
 
-async def test_a_session_ends_though_its_browser_never_comes_back(doors, guarded):
-    known, browser = doors(guarded, is_shared=True)
+async def test_an_abandoned_session_is_swept(make_console, root_config):
+    store, browser = make_console(root_config, is_shared=True)
     await browser().ask("POST", "/api/login", ALICE)
-    await known.end_idle()
-    (visitor,) = known._visitors.values()
+    await store.end_idle()
+    (visitor,) = store._visitors.values()
     visitor.used_at -= sessions.IDLE_SECONDS
-    await known.end_idle()
-    assert not known._visitors
+    await store.end_idle()
+    assert not store._visitors
 
 
-async def test_there_are_not_too_many_sessions(doors, guarded, monkeypatch):
+async def test_the_number_of_sessions_is_limited(make_console, root_config, monkeypatch):
     monkeypatch.setattr(sessions, "MAX_SESSIONS", 3)
-    known, browser = doors(guarded)
-    people = [browser() for _ in range(5)]
-    for each in people:
-        await each.ask("GET", f"/enter?token={known.token}")
-    assert [await user_of(each) for each in people] == [401, 401, "root", "root", "root"]
+    store, browser = make_console(root_config)
+    users = [browser() for _ in range(5)]
+    for each in users:
+        await each.ask("GET", f"/enter?token={store.token}")
+    assert [await user_of(each) for each in users] == [401, 401, "root", "root", "root"]
