@@ -41,6 +41,7 @@ class Options:
     write: bool
     name: str | None
     production: bool
+    model: tuple[str, ...]
     demo: bool
     port: int | None
     no_browser: bool
@@ -74,7 +75,15 @@ class Options:
 @click.option("--write", is_flag=True, help="Allow changes.  [default: read-only]")
 @click.option("--name", metavar="NAME", help="Display name of the cluster.  [default: etcd]")
 @click.option(
-    "--production", is_flag=True, help="Require typing the cluster's name to confirm a deletion."
+    "--production",
+    is_flag=True,
+    help="Confirm destructive actions by typing the cluster's name.",
+)
+@click.option(
+    "--model",
+    multiple=True,
+    metavar="APP=MODULE:CLASS",
+    help="Label and validate an application's settings with its model. Repeatable.",
 )
 @click.option("--demo", is_flag=True, help="Start a local cluster with a sample shop.")
 @click.option(
@@ -108,6 +117,9 @@ def console(session: Session, /, **flags: Any) -> None:
     The console shows settings, services, keys, locks and members, at any revision since the last
     compaction. It accepts only local connections by default. With --listen, everyone must log in as
     an etcd user.
+
+    --model imports a pydantic model, a dataclass or a TypedDict from an installed module or from
+    the current directory, as in --model billing=billing.config:Settings.
     """
     options = Options(**flags)
     options.check()
@@ -136,8 +148,10 @@ def _serve_cluster(session: Session, options: Options) -> None:
     from ....console.api import ConsoleConfig
     from ....console.notes import Notes
     from ....console.notes_file import notes_folder
+    from .models import load_models
     from .server import Certificate, Server, listen
 
+    models = load_models(options.model)
     certificate = None
     if options.https_cert and options.https_key:
         certificate = Certificate(Path(options.https_cert), Path(options.https_key))
@@ -154,11 +168,11 @@ def _serve_cluster(session: Session, options: Options) -> None:
     hosts = options.allowed_host
     if options.listen and options.listen not in WILDCARD_ADDRESSES:
         hosts = (*hosts, f"[{options.listen}]" if ":" in options.listen else options.listen)
-    place = ConsoleConfig(options.name or "etcd", options.production, options.write, {})
+    settings = ConsoleConfig(options.name or "etcd", options.production, options.write, models)
     listener = listen(options.listen or LOOPBACK, options.port)
     notes = Notes(notes_folder())
     server = Server(
-        place,
+        settings,
         session.config,
         notes,
         listener=listener,
@@ -175,12 +189,18 @@ def _serve_demo(out: Output, options: Options) -> None:
     from ....console.api import ConsoleConfig
     from ....console.notes import Notes
     from ....server_stub.local.cluster import LocalCluster
+    from .models import load_models
     from .server import Server, listen
     from .shop.faults import periodic_faults
     from .shop.models import MODELS
     from .shop.shop import Shop
 
-    place = ConsoleConfig(options.name or "shop", options.production, may_write=True, models=MODELS)
+    models = load_models(options.model)
+    if taken := models.keys() & MODELS.keys():
+        raise BadArguments(f"--demo already has an application {min(taken)!r}; use another name")
+    models.update(MODELS)
+    name = options.name or "shop"
+    settings = ConsoleConfig(name, options.production, may_write=True, models=models)
     listener = listen(LOOPBACK, options.port)
     try:
         with (
@@ -192,7 +212,7 @@ def _serve_demo(out: Output, options: Options) -> None:
             notes = Notes()  # not saved, because the cluster is temporary
             notes.note(revision=1)
             server = Server(
-                place, config, notes, listener=listener, allowed_hosts=options.allowed_host
+                settings, config, notes, listener=listener, allowed_hosts=options.allowed_host
             )
             _run(server, out, with_browser=not options.no_browser, workload=Shop(config))
     except LocalMemberError as error:

@@ -69,7 +69,7 @@ class Server(uvicorn.Server):
     """A uvicorn server that serves the console on an open socket.
 
     Args:
-        place: The console's name, write mode and settings models.
+        console: The console's name, write mode and settings models.
         config: The client configuration.
         notes: The record of revision timestamps and member roles.
         listener: The listening socket.
@@ -80,7 +80,7 @@ class Server(uvicorn.Server):
 
     def __init__(
         self,
-        place: ConsoleConfig,
+        console: ConsoleConfig,
         config: Config,
         notes: Notes,
         *,
@@ -91,9 +91,9 @@ class Server(uvicorn.Server):
         self._socket = listener
         host, port = listener.getsockname()[:2]
         is_shared = certificate is not None
-        sessions = Sessions(config, notes, place.models, port=port, is_shared=is_shared)
+        sessions = Sessions(config, notes, console.models, port=port, is_shared=is_shared)
         hosts = LOCAL_HOSTS | {name.lower() for name in allowed_hosts}
-        app = standalone(sessions, place, hosts)
+        app = standalone(sessions, console, hosts)
         if is_shared:
             self.address = f"https://{next(iter(allowed_hosts), host)}:{port}/"
         else:
