@@ -58,6 +58,8 @@ class SettingsKeys:
         self.layers: dict[Layer, Active] = {}
         self.reports: dict[bytes, Report] = {}
         """The latest report of each running instance, by key."""
+        self.is_truncated = False
+        """Whether the scan stopped at :data:`MAX_LAYERS`."""
 
     def put(self, kv: KeyValue) -> None:
         """Apply a put."""
@@ -127,11 +129,14 @@ async def read_settings_keys(
     found = SettingsKeys()
     for part in parts:
         position, requests = part.start, 0
-        while position < part.end and requests < MAX_LAYERS:
+        while position < part.end:
             requests += 1
             page = await etcd.range(position, part.end, limit=1, keys_only=True, revision=revision)
             revision = revision or page.revision
             if not page.kvs:
+                break
+            if requests > MAX_LAYERS:
+                found.is_truncated = True
                 break
             position = await _read_layer(etcd, found, page[0].key, part, revision)
     return found, revision

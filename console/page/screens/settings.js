@@ -1,146 +1,123 @@
-// Settings: which release is in force, who runs it, and how to publish the next one.
-import { html, useEffect, useRef, useState } from '../ui.js';
+// The Settings screen: the active release, the instances that run it, and publishing.
+import { html, useEffect, useRef } from '../ui.js';
 import { address, read } from '../connection.js';
 import { useDraft } from '../drafts.js';
-import { Plain, Tag, Title, notify, useCurrentInView } from '../parts.js';
+import { Plain, Title, notify, notifyError } from '../parts.js';
 import { href } from '../route.js';
-import { clock, names, number, t } from '../text/text.js';
+import { names, t } from '../text/text.js';
+import { Applications } from './settings/applications.js';
+import { ReleaseBar } from './settings/bar.js';
+import { Canary } from './settings/canary.js';
 import { changesOf } from './settings/draft.js';
-import { Band, Trial } from './settings/instances.js';
+import { Instances } from './settings/instances.js';
 import { NewApplication, Tools } from './settings/management.js';
+import { Releases, republishVerb } from './settings/releases.js';
 import { Review, usePreview } from './settings/review.js';
 import { Settings, useRows } from './settings/rows.js';
-
-const MANY = 20;
-const MAX_LISTED = 200;
+import { Message } from './settings/value.js';
 
 export function Screen({ view, ...tools }) {
   if (!view.apps.length)
-    return html`<div class="stage"><${Title} title=${view.title} /><p class="lead">${t('settings.begin')}</p>
+    return html`<div class="stage"><${Title} title=${view.title} /><p class="lead">${t('settings.empty-help')}</p>
       <${NewApplication} view=${view} isFirst ...${tools} /></div>`;
-  return html`<${Applications} apps=${view.apps} thing=${view.thing} at=${tools.at}>
+  return html`<${Applications} apps=${view.apps} isTruncated=${view.is_truncated} thing=${view.thing} at=${tools.at}>
     <${NewApplication} view=${view} ...${tools} /><//><${Application} key=${view.thing} view=${view} ...${tools} />`;
 }
 
-function stateOf({ release, trial }) {
-  if (release === null) return ''; // it did not exist yet
-  if (trial) return t('settings.trying', release, trial);
-  return release ? t('settings.release', release) : t('settings.no-release-yet');
-}
-
-function Applications({ apps, thing, at, children }) {
-  const list = useCurrentInView(thing);
-  const [text, setText] = useState('');
-  const found = apps.filter((each) => each.thing.toLowerCase().includes(text.trim().toLowerCase()));
-  const filter = t('settings.filter-applications', apps.length);
-  return html`<aside class="side"><h2>${t('settings.applications')}</h2>
-    ${
-      apps.length > MANY &&
-      html`<input type="search" class="narrow-down" placeholder=${filter} aria-label=${filter} value=${text}
-      onInput=${(event) => setText(event.target.value)} />`
-    }
-    <ul class="things" ref=${list}>${found.slice(0, MAX_LISTED).map(
-      (each) => html`<li key=${each.thing}>
-      <a href=${href('settings', each.thing, at)} aria-current=${each.thing === thing ? 'true' : undefined}>
-        <b><${Plain} text=${each.app} />${each.env && html` <span>${t('settings.env', each.env)}</span>`}</b><small>${stateOf(each)}</small>
-        <${Band} groups=${each.band.map(([release, count]) => ({ release, count, names: [] }))} thin /></a></li>`,
-    )}</ul>
-    ${found.length > MAX_LISTED && html`<p class="quiet">${t('settings.listed', MAX_LISTED, found.length)}</p>`}${children}</aside>`;
-}
-
-/** Say who could not use the release in force, and why. */
-function Trouble({ trouble: [name, instances, count, why] }) {
+/** The instances that rejected a release or use a fallback, and their error. */
+function Problem({ problem: [name, instances, count, error], masked }) {
   const who =
     count > instances.length
       ? t('settings.and-more', instances.join(', '), count - instances.length)
       : names(instances);
-  return html`<p class="stuck"><b>${t(name, who, count)}</b> <${Plain} text=${why} /></p>`;
+  return html`<p class="stuck"><b><${Plain} text=${t(name, who, count)} /></b>${' '}
+    <${Message} text=${error} masked=${masked} name=${t('settings.error-of', who)} /></p>`;
 }
 
-const Unreadable = ({ what, why, children }) => html`<div class="stuck"><p><b>${what}</b> ${children}</p>
-  <p class="quiet"><${Plain} text=${why} /></p></div>`;
+const Unreadable = ({ title, error, children }) => html`<div class="stuck"><p><b>${title}</b> ${children}</p>
+  <p class="quiet"><${Plain} text=${error} /></p></div>`;
+
+/** The state of the rollout: the release bar, the canaries, and any problems. */
+const Rollout = ({ view, canWrite, showInstances }) => html`
+  <${ReleaseBar} groups=${view.groups} select=${showInstances} />
+  ${view.trials.map(
+    (each, i) =>
+      html`<${Canary} key=${each.release} canary=${each} view=${view} canWrite=${canWrite} isFirst=${i === 0} />`,
+  )}
+  ${view.troubles.map((each) => html`<${Problem} key=${each[0] + each[3]} problem=${each} masked=${view.masked} />`)}
+  ${
+    view.trouble &&
+    html`<${Unreadable} title=${t('settings.pointer-unreadable')} error=${view.trouble}>
+    <a href=${href('keys', `settings/${view.thing}/current`)}>${t('settings.pointer-history')}</a><//>`
+  }`;
+
+/** Return a ref for the element that takes the focus when editing starts or ends, which removes the focused button. */
+function useFocusFallback(isEditing) {
+  const element = useRef();
+  const wasEditing = useRef(isEditing);
+  useEffect(() => {
+    if (wasEditing.current !== isEditing && document.activeElement === document.body) element.current.focus();
+    wasEditing.current = isEditing;
+  }, [isEditing]);
+  return element;
+}
 
 function Application({ view, at, isPast, place, canWrite, options, setOptions, go }) {
   const { thing, release, present } = view;
   const [draft, setDraft] = useDraft('settings', thing);
   const isEditing = draft !== null && !isPast;
-  const chosen = isEditing ? 0 : Number(options.release) || 0;
-  const shown = isEditing ? draft.base : chosen || release;
-  const other = chosen && chosen !== release ? release : 0;
-  const { rows, trouble, isOld } = useRows(thing, shown, other, at);
+  const selected = isEditing ? 0 : Number(options.release) || 0;
+  const shown = isEditing ? draft.base : selected || release;
+  const compared = selected && selected !== release ? release : 0;
+  const { rows, trouble, isStale } = useRows(thing, shown, compared, at);
   const { preview, isCurrent } = usePreview(thing, isEditing ? draft : null, present);
   const mayWrite = place.write && view.may_write;
-  const heading = useRef();
-  const wasEditing = useRef(isEditing);
-  useEffect(() => {
-    // The button that had the focus is gone
-    if (wasEditing.current !== isEditing && document.activeElement === document.body) heading.current.focus();
-    wasEditing.current = isEditing;
-  }, [isEditing]);
+  const heading = useFocusFallback(isEditing);
 
-  /** Begin to edit. What somebody has typed before can be had back. */
-  const begin = (changes, comment) => {
-    setDraft({ base: present, changes, comment });
-    if (draft && Object.keys(draft.changes).length) notify(t('settings.replaced'), () => setDraft(draft));
+  /** Start a draft. If it replaces unpublished changes, the user can undo that. */
+  const startDraft = (fields) => {
+    setDraft({ base: present, ...fields });
+    if (draft && Object.keys(draft.changes).length) notify(t('settings.draft-replaced'), () => setDraft(draft));
     go('settings', thing, null);
   };
-  /** Put the settings of another release into the fields: nothing is published before somebody has seen it. */
-  const restore = async () => {
-    const url = address('settings', 'rows', thing, null, { release: shown, with: present });
-    const found = await read(url).catch(() => ({ trouble: t('lost') }));
-    if (found.trouble) notify(found.trouble);
-    else begin(changesOf(found.rows), t('settings.back-to', shown));
+  /** Load another release into a draft, so that the user reviews the rollback before it is published. */
+  const republish = async (number) => {
+    const url = address('settings', 'rows', thing, null, { release: number, with: present });
+    const found = await read(url).catch(notifyError);
+    if (!found) return;
+    if (found.trouble) {
+      notify(found.trouble);
+      return;
+    }
+    const changes = changesOf(found.rows);
+    const rollback = number < present ? { to: number, changes } : null;
+    startDraft({ changes, rollback, comment: t(`${republishVerb(number, present)}-to`, number) });
   };
-  const canRestore = mayWrite && !isEditing && (chosen || isPast) && shown && shown !== present && !trouble;
-  const canChange = mayWrite && canWrite && !isEditing && !chosen && !view.trouble;
-  const title = isEditing ? t('settings.change') : chosen ? t('settings.release-of', chosen) : t('settings');
+  const showInstances = (selection) => setOptions({ instances: String(selection), filter: '' });
+  const canRepublish = mayWrite && !isEditing && (selected || isPast) && shown > 0 && shown !== present && !trouble;
+  const canEdit = mayWrite && canWrite && !isEditing && !selected && !view.trouble;
+  const title = isEditing ? t('settings.edit') : selected ? t('settings.compared', selected, compared) : t('settings');
 
   return html`<div class="stage settings"><${Title} title=${view.title} />
-    <${Band} groups=${view.groups} />
-    ${view.trials.map(
-      (trial, i) => html`<${Trial} key=${trial.release} trial=${trial} view=${view} canWrite=${mayWrite && canWrite}
-      isFirst=${i === 0} />`,
-    )}
-    ${view.troubles.map((each) => html`<${Trouble} trouble=${each} />`)}
-    ${
-      view.trouble &&
-      html`<${Unreadable} what=${t('settings.no-pointer')} why=${view.trouble}>
-      <a href=${href('keys', `settings/${thing}/current`)}>${t('settings.see-key')}</a><//>`
-    }
+    <${Rollout} view=${view} canWrite=${mayWrite && canWrite} showInstances=${showInstances} />
     <div class="columns"><section class="values">
-        <div class="bar"><h2 ref=${heading} tabindex="-1">${title}</h2>
-          ${chosen > 0 && html`<button onClick=${() => setOptions({ release: '' })}>${t('settings.close')}</button>`}
-          ${canRestore && html`<button class="main" onClick=${restore}>${t('settings.restore')}</button>`}
+        <div class="bar wrap"><h2 ref=${heading} tabindex="-1">${title}</h2>
+          ${selected > 0 && html`<button onClick=${() => setOptions({ release: '' })}>${t('settings.close')}</button>`}
           ${!isEditing && html`<${Tools} view=${view} release=${shown} place=${place} at=${at} canWrite=${mayWrite && canWrite} go=${go} />`}
-          ${canChange && html`<button class="main" onClick=${() => begin({}, '')}>${t('settings.change')}</button>`}</div>
+          ${canRepublish && html`<button class="main" onClick=${() => republish(shown)}>${t(republishVerb(shown, present))}</button>`}
+          ${canEdit && html`<button class="main" onClick=${() => startDraft({ changes: {}, comment: '' })}>${t('settings.edit')}</button>`}</div>
         ${
           trouble
-            ? html`<${Unreadable} what=${t('settings.unreadable')} why=${trouble} />`
-            : html`<${Settings} rows=${rows} isOld=${isOld}
-          isEditing=${isEditing} draft=${draft} setDraft=${setDraft} remarks=${preview?.remarks ?? []} isCompared=${other > 0} />`
+            ? html`<${Unreadable} title=${t('settings.unreadable')} error=${trouble} />`
+            : html`<${Settings} rows=${rows} isStale=${isStale} draft=${isEditing ? draft : null} setDraft=${setDraft}
+          preview=${preview} isCompared=${compared > 0} highlighted=${options.setting} />`
         }
-        ${!view.checked && rows?.length > 0 && html`<p class="quiet">${t('settings.not-checked')}</p>`}</section>
+        ${!view.checked && rows?.length > 0 && html`<p class="quiet">${t('settings.no-model')}</p>`}</section>
       ${
         isEditing
           ? html`<${Review} view=${view} draft=${draft} setDraft=${setDraft} preview=${preview} isCurrent=${isCurrent} canWrite=${canWrite} />`
-          : html`<${Releases} view=${view} chosen=${chosen} choose=${(n) => setOptions({ release: n || '' })} />`
-      }</div></div>`;
-}
-
-function Releases({ view, chosen, choose }) {
-  const tried = new Set(view.trials.map((trial) => trial.release));
-  const about = ({ number: n, author, seconds, revision }) => {
-    const state = n === view.release ? t('settings.in-force') : tried.has(n) && t('settings.on-trial');
-    const when = clock(seconds === null ? { revision } : { time: seconds * 1000 });
-    return [author, when, state].filter(Boolean).join(t('settings.comma'));
-  };
-  const comment = (release) => release.comment || t(release.trouble ? 'settings.unreadable' : 'settings.no-comment');
-  const press = (n) => choose(chosen === n || n === view.release ? 0 : n);
-  return html`<section class="releases"><h2>${t('settings.releases')}</h2>
-    <ol>${view.releases.map(
-      (each) => html`<li key=${each.number}>
-      <button aria-pressed=${chosen === each.number} onClick=${() => press(each.number)}><${Tag} release=${each.number} />
-        <span><b><${Plain} text=${comment(each)} /></b><small><${Plain} text=${about(each)} /></small></span></button></li>`,
-    )}</ol>
-    ${view.earlier > 0 && html`<p class="quiet">${t('settings.earlier', number(view.earlier))}</p>`}</section>`;
+          : html`<${Releases} view=${view} selected=${selected} select=${(n) => setOptions({ release: n || '' })}
+          showInstances=${showInstances} republish=${mayWrite && republish} />`
+      }</div>
+    ${options.instances && html`<${Instances} view=${view} isPast=${isPast} options=${options} setOptions=${setOptions} />`}</div>`;
 }

@@ -88,6 +88,7 @@ async def view(context: ViewContext, thing: str) -> View:
         "title": title(layer, layer.env if environments[layer.app] > 1 else "", active, instances),
         "thing": str(layer),
         "apps": [_application(each, environments, keys, reports) for each in layers],
+        "is_truncated": now.is_truncated,
         "release": pointer.release,
         "present": now.layers.get(layer, Active()).pointer.release,
         "trouble": active.trouble,

@@ -8,6 +8,7 @@ from typing import Any, Final
 from ....client.errors import SettingsError
 from ....nesting import MAX_DEPTH, TooDeep, check_depth
 from ...fields import Fields
+from ...masking import mask
 from ...sentences import say
 from ...sources.applications import Active, SettingsKeys
 from ...sources.releases import Releases
@@ -83,7 +84,8 @@ async def _newer(
     try:
         release = await releases.get(number) if number else None
     except SettingsError as error:
-        return {"release": number, "author": "", "trouble": str(error), "changes": [], "both": []}
+        trouble = mask("", str(error))
+        return {"release": number, "author": "", "trouble": trouble, "changes": [], "both": []}
     description = description_of(context.models.get(layer.app))
     before = await values_or_empty(context, layer, base)
     theirs = changes(before, release.values if release else {}, description)

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from ....client.errors import InvalidArgument, SettingsError
 from ....client.recipes.configuration.values import differences
+from ...masking import mask
 from ...view_context import ViewContext
 from .described import NOTHING, Described, Description, description_of
 from .merging import applications, inherited, parse_layer, values_of, values_or_empty
@@ -62,7 +63,7 @@ async def rows(context: ViewContext, thing: str) -> Mapping[str, Any]:
         values = await values_of(context, layer, release)
         before = await values_or_empty(context, layer, other) if other else {}
     except SettingsError as error:
-        return {"rows": [], "trouble": str(error)}
+        return {"rows": [], "trouble": mask("", str(error))}  # it may quote the stored JSON
     fallback = (
         await inherited(context, await applications(context), layer)
         if context.moment.is_now
@@ -87,7 +88,10 @@ def rows_of(
             continue  # a free-form mapping, whose entries have their own rows
         about = description.of(path) if description else None
         value, compared, inherited_value = (_typed(each, path) for each in (own, old, inherits))
-        secret = is_secret(path, description, *(each.get(path) for each in (own, old, inherits)))
+        default = about.default.text if about and about.default else None
+        secret = is_secret(
+            path, description, own.get(path), old.get(path), inherits.get(path), default
+        )
         found.append(Row(path, about, value, compared, inherited_value, secret))
     return found
 

@@ -1,4 +1,4 @@
-"""The screen of settings, as people use it who do not program."""
+"""The Settings screen in a browser."""
 
 from __future__ import annotations
 
@@ -6,15 +6,21 @@ import json
 
 import pytest
 from playwright.sync_api import expect
-from pydantic import BaseModel, Field
+from pydantic import BaseModel, Field, SecretStr, field_validator
 
+from etcd_pinwheel.cli.tools.console.shop.data import INITIAL_RELEASES, WINTER
+from etcd_pinwheel.cli.tools.console.shop.models import Checkout
+from etcd_pinwheel.console.masking import DOTS
 from tests.support.console.served_console import ServedConsole
 
 pytestmark = pytest.mark.process
 
-
-AFTER_PAINT = "() => new Promise((done) => requestAnimationFrame(() => setTimeout(done)))"
-"""Waits until Preact has run the effects of the last render."""
+PASTE = """(field, text) => {
+    const clipboardData = new DataTransfer();
+    clipboardData.setData('text', text);
+    field.select();
+    field.dispatchEvent(new ClipboardEvent('paste', { clipboardData, cancelable: true }));
+}"""
 
 
 class Sale(BaseModel):
@@ -26,101 +32,127 @@ class Shop(BaseModel):
     sale: Sale = Sale()
 
 
-def knowing_models(cluster):
-    return ServedConsole(cluster.endpoints, write=True, models={"sale": Shop, "axe": Shop})
+class Vault(BaseModel):
+    pin: SecretStr
+
+    @field_validator("pin")
+    @classmethod
+    def has_no_spaces(cls, pin):
+        if " " in pin.get_secret_value():
+            raise ValueError(f"{pin.get_secret_value()!r} contains a space")
+        return pin
+
+
+def console_with_models(cluster):
+    models = dict.fromkeys(["sale", "axe", "fresh", "fleet"], Shop)
+    models |= {"vault": Vault, "checkout": Checkout}
+    return ServedConsole(cluster.endpoints, write=True, models=models)
 
 
 @pytest.fixture
 def served(shared, console_cluster):
-    """A console that knows the models of two applications."""
-    return shared(knowing_models, console_cluster)
+    return shared(console_with_models, console_cluster)
 
 
-def report(etcd, app, count, release):
-    """Report what instances of an application run, as they do themselves."""
-    for n in range(count):
-        user = {"instance": f"{app}-{n}", "releases": {f"{app}/prod": release}}
-        user |= {"source": "etcd", "trouble": ""}
-        etcd.put(f"settings/{app}/prod/instances/{n}", json.dumps(user))
+def report(etcd, app, numbers, release, error=""):
+    """Store the reports of simulated instances."""
+    for n in numbers:
+        fields = {"instance": f"{app}-{n}", "releases": {f"{app}/prod": release}}
+        fields |= {"source": "etcd", "trouble": error}
+        etcd.put(f"settings/{app}/prod/instances/{n}", json.dumps(fields))
 
 
-def test_a_setting_is_published_and_its_program_takes_it(open_page, etcd):
+def button(scope, name):
+    return scope.get_by_role("button", name=name, exact=True)
+
+
+def publish_draft(page, number):
+    page.get_by_label("Comment", exact=True).fill("A reason")
+    button(page, "Publish").click()
+    expect(page.get_by_role("heading", level=1)).to_contain_text(f"uses release {number}.")
+
+
+def test_a_published_setting_reaches_the_application(open_page, etcd):
     releases = etcd.releases("sale", env="prod")
     releases.publish({"sale": {"banner": "Boots", "discount": 10}}, comment="The first")
-    with etcd.settings("sale", Shop, env="prod", instance="till") as program:
+    with etcd.settings("sale", Shop, env="prod", instance="till") as application:
         page = open_page("settings/sale/prod")
-        page.get_by_role("button", name="Change settings").click()
+        page.get_by_role("button", name="Edit settings").click()
         discount = page.get_by_label("Discount", exact=True)
         discount.fill("70")
-        page.get_by_label("Why?").fill("Boots have to go")
+        page.get_by_label("Comment").fill("Boots have to go")
         expect(page.locator(".is-bad")).to_have_text("At most 60.")
         publish = page.get_by_role("button", name="Publish")
         expect(publish).to_be_disabled()
         discount.fill("50")
         expect(page.locator(".diff")).to_have_text("Discount10 % 50 %")
         publish.click()
-        expect(page.get_by_role("heading", name="Sale uses release 2.")).to_be_visible()
-        expect(page.get_by_text("Its one instance runs it.")).to_be_visible()
-        assert program.current.sale == Sale(banner="Boots", discount=50)
+        expect(page.get_by_role("heading", level=1)).to_contain_text("sale uses release 2.")
+        expect(page.get_by_text("1 instance runs it.")).to_be_visible()
+        assert application.current.sale == Sale(banner="Boots", discount=50)
         assert releases.current().comment == "Boots have to go"
         page.get_by_role("button", name="Undo").click()
-        expect(page.get_by_role("heading", name="Sale uses release 3.")).to_be_visible()
+        expect(page.get_by_role("heading", name="sale uses release 3.")).to_be_visible()
         assert releases.current().values["sale"]["discount"] == 10
 
 
-def test_two_people_lose_nothing(open_page, etcd):
+def test_concurrent_edits_are_merged(open_page, etcd):
     releases = etcd.releases("pair", env="prod")
     releases.publish({"size": 1, "name": "a", "rate": 1.0})
     page = open_page("settings/pair/prod")
-    page.get_by_role("button", name="Change settings").click()
+    page.get_by_role("button", name="Edit settings").click()
     page.get_by_label("size", exact=True).fill("2")
-    page.get_by_label("Why?").fill("Mine")
+    page.get_by_label("Comment").fill("Mine")
     releases.publish({"size": 3, "name": "b", "rate": 1.0}, author="Ann")
-    expect(page.get_by_text("Ann has published release 2 since you began.")).to_be_visible()
-    expect(page.get_by_text("You have changed this, too.")).to_have_count(1)
+    expect(page.get_by_text("Ann published release 2 while you were editing.")).to_be_visible()
+    expect(page.get_by_text("You changed this setting too.")).to_have_count(1)
     publish = page.get_by_role("button", name="Publish")
     expect(publish).to_be_disabled()
-    page.get_by_role("button", name="Put my changes on top of it").click()
+    page.get_by_role("button", name="Apply my changes on top").click()
     publish.click()
-    expect(page.get_by_role("heading", name="Pair uses release 3.")).to_be_visible()
+    expect(page.get_by_role("heading", name="pair uses release 3.")).to_be_visible()
     assert releases.current().values == {"size": 2, "name": "b", "rate": 1.0}
     assert isinstance(releases.current().values["rate"], float)
 
 
-def test_a_trial_is_pulled_over_more_instances(open_page, etcd):
-    releases = etcd.releases("trial", env="prod")
+def test_a_canary_is_widened_promoted_and_rolled_back(open_page, etcd):
+    releases = etcd.releases("canary", env="prod")
     releases.publish({"page": "classic"})
-    report(etcd, "trial", 12, 1)
-    page = open_page("settings/trial/prod")
-    page.get_by_role("button", name="Change settings").click()
+    report(etcd, "canary", range(12), 1)
+    page = open_page("settings/canary/prod")
+    page.get_by_role("button", name="Edit settings").click()
     page.get_by_label("page", exact=True).fill("one step")
-    page.get_by_label("Why?").fill("Faster?")
-    count = page.get_by_label("Instances that try it")
+    page.get_by_label("Comment").fill("Faster?")
+    count = page.get_by_label("Number of canary instances")
     count.clear()
-    expect(page.get_by_role("button", name="Try it first")).to_be_disabled()
+    expect(page.get_by_role("button", name="Start canary")).to_be_disabled()
     count.press_sequentially("3")
-    page.get_by_role("button", name="Try it first").click()
-    handle = page.get_by_role("slider", name="Instances that try release 2")
+    page.get_by_role("button", name="Start canary").click()
+    handle = page.get_by_role("slider", name="Instances in canary 2")
     expect(handle).to_have_value("3")
-    page.evaluate(AFTER_PAINT)  # an effect resets the new slider to the trial's count
     handle.press("ArrowRight")
-    page.get_by_role("button", name="Try on 4").click()
-    expect(page.get_by_role("heading", level=1)).to_contain_text("2 is being tried on 4 of 12.")
-    page.get_by_role("button", name="Use for all 12").click()
-    expect(page.get_by_role("heading", name="Trial uses release 2.")).to_be_visible()
+    page.get_by_role("button", name="Widen to 4").click()
+    expect(page.get_by_role("heading", level=1)).to_contain_text(
+        "Canary 2 is on 4 of 12 instances."
+    )
+    page.get_by_role("button", name="Promote to all 12").click()
+    expect(page.get_by_role("heading", name="canary uses release 2.")).to_be_visible()
     assert releases.trials() == ()
     # The previous notice, with its own Undo, stays until the response arrives
-    expect(page.get_by_text("Release 2 is now in force for all.")).to_be_visible()
+    expect(page.get_by_text("Promoted release 2 to all instances.")).to_be_visible()
     page.get_by_role("button", name="Undo").click()
     expect(page.get_by_role("heading", level=1)).to_have_text(
-        "Trial uses release 3. 2 is being tried on 4 of 12."
+        "canary uses release 3. Canary 2 is on 4 of 12 instances."
     )
+    button(page, "Roll back canary").click()
+    expect(page.get_by_text("Rolled back canary 2.")).to_be_visible()
+    assert releases.trials() == ()
 
 
-def test_a_long_text_is_typed_and_a_reload_asks_first(open_page, etcd):
+def test_a_growing_text_keeps_the_focus_and_a_reload_asks_first(open_page, etcd):
     etcd.releases("long", env="prod").publish({"text": ""})
     page = open_page("settings/long/prod")
-    page.get_by_role("button", name="Change settings").click()
+    page.get_by_role("button", name="Edit settings").click()
     field = page.get_by_label("text", exact=True)
     field.fill("a" * 59)
     page.keyboard.type("bcd/e")
@@ -129,36 +161,165 @@ def test_a_long_text_is_typed_and_a_reload_asks_first(open_page, etcd):
     asked.value.dismiss()
     expect(field).to_have_value("a" * 59 + "bcd/e")
     page.evaluate("() => { location.hash = '#/settings/nothing' }")
-    expect(page.get_by_role("heading", level=1)).to_contain_text("Nothing has no release yet.")
+    expect(page.get_by_role("heading", level=1)).to_contain_text("nothing has no release yet.")
 
 
-def test_a_former_release_is_restored_after_it_was_seen(open_page, etcd):
+def test_a_rollback_from_the_timeline_is_reviewed_first(open_page, etcd):
     releases = etcd.releases("former", env="prod")
     releases.publish({"list": ["a", "b"], "gone": None}, comment="Good")
     releases.publish({"list": ["c"], "new": {"deep": True}}, comment="Bad")
     page = open_page("settings/former/prod")
     expect(page.get_by_text("new.deep")).to_be_visible()
-    page.keyboard.press("ArrowLeft")  # to the change that is shown
+    page.keyboard.press("ArrowLeft")  # to the revision of release 2
     page.keyboard.press("ArrowLeft")
-    expect(page.get_by_role("heading", name="Former uses release 1.")).to_be_visible()
-    page.get_by_role("button", name="Restore…").click()
+    expect(page.get_by_role("heading", name="former uses release 1.")).to_be_visible()
+    button(page, "Roll back…").click()
     expect(page.locator(".diff li")).to_have_count(3)
     assert releases.current().number == 2
-    page.get_by_role("button", name="Publish").click()
-    expect(page.get_by_role("heading", name="Former uses release 3.")).to_be_visible()
+    button(page, "Roll back").click()
+    expect(page.get_by_role("heading", name="former uses release 3.")).to_be_visible()
     assert releases.current().values == {"list": ["a", "b"], "gone": None}
 
 
+def test_the_release_list_offers_a_rollback(open_page, etcd):
+    releases = etcd.releases("listed", env="prod")
+    releases.publish({"size": 1, "url": "db://app:hunter2-old@db"})
+    releases.publish({"size": 2})
+    page = open_page("settings/listed/prod")
+    button(page, "Roll back to release 1").click()
+    expect(page.locator(".diff li")).to_have_count(2)
+    expect(page.get_by_label("url", exact=True)).to_have_attribute("type", "password")
+    page.get_by_label("Comment").fill("Size 2 is too slow")
+    button(page, "Roll back").click()
+    expect(page.get_by_text("Rolled back to the values of release 1")).to_be_visible()
+    assert releases.current().values == releases.get(1).values
+    assert releases.current().comment == "Size 2 is too slow"
+
+
+def test_the_instances_of_each_release_are_listed(open_page, etcd, axe):
+    releases = etcd.releases("fleet", env="prod")
+    releases.publish({"sale": {"discount": 10}})
+    with (
+        etcd.settings("fleet", Shop, env="prod", instance="strict", labels={"zone": "a"}),
+        etcd.settings("fleet", env="prod", instance="lenient", labels={"zone": "b"}),
+    ):
+        page = open_page("settings/fleet/prod")
+        button(page, "Release 1: 2 instances").click()
+        dialog = page.get_by_role("dialog")
+        rows = dialog.locator("tbody tr")
+        expect(rows).to_have_text(["lenient1Up to datezone=b", "strict1Up to datezone=a"])
+        before = etcd.range("settings/fleet/prod/current").revision
+        releases.publish({"sale": {"discount": 70}})
+        expect(rows).to_have_count(1)
+        expect(rows).to_contain_text(["Update rejectedsale.discount: Input should be less than"])
+        assert axe(page) == []
+        button(dialog, "Close").click()
+        button(page, "1 instance on release 2").click()
+        expect(rows).to_have_text(["lenient2Up to datezone=b"])
+        dialog.get_by_role("combobox").select_option("all")
+        dialog.get_by_role("searchbox").fill("zone=a")
+        expect(dialog.get_by_role("status")).to_have_text("1 matching instance")
+        expect(rows).to_contain_text(["strict"])
+    page.evaluate(f"() => {{ location.hash = '#/settings/fleet/prod?at={before}' }}")
+    button(page, "Release 1: 2 instances").click()
+    expect(rows).to_have_text(["lenient1Up to datezone=b", "strict1Up to datezone=a"])
+
+
+def test_secrets_are_masked_until_they_are_revealed(open_page, etcd):
+    releases = etcd.releases("masked", env="prod")
+    values = {"api_key": "secret://vault/key", "tls_key": "hunter2\nline"}
+    releases.publish({**values, "password": "hunter2-old"})
+    releases.publish({**values, "password": "hunter2-now"}, comment="Rotate to hunter2-now")
+    releases.start_trial({**values, "password": "hunter2-new"}, percent=50)
+    report(etcd, "masked", [1], 2, "'hunter2-new' is too short")
+    page = open_page("settings/masked/prod?release=1")
+    rows, canary = page.locator(".values"), page.locator(".canary")
+    expect(rows.locator(".differs dd")).to_have_text(f"{DOTS} {DOTS}Reveal")
+    expect(rows).to_contain_text("secret://vault/key")
+    expect(page.get_by_text(f"'{DOTS}' is too short")).to_be_visible()
+    assert "hunter2" not in page.content()
+    button(rows, "Reveal password").click()
+    expect(rows).to_contain_text("hunter2-now hunter2-old")
+    button(canary, "Reveal password").click()
+    expect(canary).to_contain_text("hunter2-now hunter2-new")
+    button(canary, "Hide password").click()
+    button(page, "Close").click()
+
+    button(page, "Edit settings").click()
+    field = page.get_by_label("password", exact=True)
+    field.fill("hunter2-typed")
+    expect(page.locator(".diff")).to_have_text(f"password{DOTS} {DOTS}Reveal")
+    expect(field).to_have_attribute("type", "password")
+    expect(page.get_by_label("api_key", exact=True)).to_have_attribute("type", "text")
+    expect(page.get_by_label("tls_key", exact=True)).to_have_count(0)
+    button(rows, "Reveal tls_key").click()
+    expect(page.get_by_label("tls_key", exact=True)).to_have_value("hunter2\nline")
+    button(rows, "Reveal password").click()
+    expect(field).to_have_attribute("type", "text")
+    expect(field).to_have_value("hunter2-typed")
+    field.evaluate(PASTE, "two\nlines")
+    publish_draft(page, 4)
+    assert releases.current().values == {**values, "password": "two\nlines"}
+
+
+def test_a_secret_field_of_the_model_is_masked_in_validation_errors(open_page, etcd, served):
+    etcd.releases("vault", env="prod").publish({"pin": "4711"}, comment="Set the PIN to 4711")
+    page = open_page("settings/vault/prod")
+    expect(page.locator(".value dd")).to_have_text(f"{DOTS}Reveal")
+    button(page, "Edit settings").click()
+    page.get_by_label("Pin", exact=True).fill("open sesame")
+    expect(page.locator(".is-bad")).to_contain_text(f"'{DOTS}' contains a space")
+    draft = {"thing": "vault/prod", "base": 1, "comment": "x", "changes": {"pin": ["text", "a b"]}}
+    _, rejection = served.ask("api/settings/publish", draft)
+    assert f"'{DOTS}' contains a space" in rejection["cannot"][1]
+    (mark,) = served.ask("api/settings?thing=vault/prod")[1]["view"]["timeline"]["marks"]
+    assert mark["text"] == ["settings.mark", 1, f"Set the PIN to {DOTS}"]
+
+
+def test_a_field_of_the_model_is_set_and_removed(open_page, etcd):
+    page = open_page("settings/fresh")
+    button(page, "Edit settings").click()
+    button(page, "Set Discount").click()
+    page.get_by_label("Discount", exact=True).fill("5")
+    publish_draft(page, 1)
+    assert etcd.releases("fresh").current().values == {"sale": {"discount": 5}}
+    button(page, "Edit settings").click()
+    button(page, "Remove Discount").click()
+    publish_draft(page, 2)
+    assert etcd.releases("fresh").current().values == {}
+
+
+def test_a_link_scrolls_to_a_setting_beyond_the_row_limit(open_page, etcd):
+    etcd.releases("many", env="prod").publish({f"s{n:03}": n for n in range(210)})
+    page = open_page("settings/many/prod?setting=s205")
+    row = page.locator(".value[aria-current]")
+    expect(row).to_have_text("s205205")
+    expect(row).to_be_in_viewport()
+
+
+def test_all_settings_of_the_demo_fit_a_short_window(open_page, etcd):
+    releases, values = etcd.releases("checkout", env="prod"), INITIAL_RELEASES[0].values
+    releases.publish({**values, "sale": {"banner": WINTER, "discount": 15}})
+    releases.start_trial({**values, "payment": {"invoice": True, "page": "one step"}}, percent=25)
+    report(etcd, "checkout", range(11), 1)
+    report(etcd, "checkout", [11], 1, "db.pool_size: Input should be less than or equal to 30")
+    page = open_page("settings/checkout/prod")
+    page.set_viewport_size({"width": 1366, "height": 640})  # this collapses the timeline
+    expect(page.get_by_text("checkout-11 rejected the update.")).to_be_in_viewport()
+    expect(page.locator(".value")).to_have_count(8)
+    expect(page.locator(".value").last).to_be_in_viewport(ratio=1)
+
+
 @pytest.mark.parametrize("theme", ["light", "dark"])
-def test_axe_finds_nothing(open_page, etcd, axe, theme):
+def test_the_screen_is_accessible(open_page, etcd, axe, theme):
     releases = etcd.releases("axe", env="prod")
     releases.publish({"sale": {"banner": "<b>Boots</b>", "discount": 5}})
     releases.start_trial({"sale": {"banner": "Coats"}}, percent=50)
-    report(etcd, "axe", 4, 1)
+    report(etcd, "axe", range(4), 1)
     page = open_page("settings/axe/prod", theme=theme)
     expect(page.get_by_text("<b>Boots</b>").first).to_be_visible()
     assert axe(page) == []
-    page.get_by_role("button", name="Change settings").click()
+    page.get_by_role("button", name="Edit settings").click()
     page.get_by_label("Discount", exact=True).fill("70")
     expect(page.locator(".is-bad")).to_have_text("At most 60.")
     assert axe(page) == []

@@ -1,4 +1,4 @@
-"""Who runs which release, and who tries one."""
+"""The releases that instances run, and the sizes of canaries."""
 
 from __future__ import annotations
 
@@ -6,8 +6,10 @@ import json
 
 import pytest
 
-from etcd_pinwheel.client.recipes.configuration.release import Canary, Layer, Pointer, SettingsUser
+from etcd_pinwheel.client.recipes.configuration.release import Canary, Layer, Pointer
 from etcd_pinwheel.client.results import KeyValue
+from etcd_pinwheel.console.masking import DOTS
+from etcd_pinwheel.console.screens.settings.instance_list import MAX_ROWS, instance_list
 from etcd_pinwheel.console.screens.settings.instances import (
     canary_size,
     groups,
@@ -18,71 +20,156 @@ from etcd_pinwheel.console.screens.settings.instances import (
 )
 from etcd_pinwheel.console.screens.settings.lanes import MAX_BANDS, bands
 from etcd_pinwheel.console.sentences import say
-from etcd_pinwheel.console.sources.applications import Active, SettingsKeys
+from etcd_pinwheel.console.sources.applications import Active, Report, SettingsKeys
 from etcd_pinwheel.console.sources.versions import Version, Versions
 
 SHOP = Layer("shop", "prod")
 
 
-def user(name, release=None, *, source="etcd", trouble="", **others):
+def instance(name, release=None, *, source="etcd", trouble="", labels=None, layer=SHOP, **others):
     releases = {f"{app}/prod": number for app, number in others.items()}
     own = {} if release is None else {"shop/prod": release}
-    return SettingsUser(name, releases | own, source, trouble)
+    return Report(name, releases | own, source, trouble, layer, labels)
 
 
-def test_the_band_begins_with_those_who_try_something():
-    users = [user("a", 3), user("b", 2), user("c", 5), user("d", 3), user("e")]
+def test_canaries_come_first_in_the_release_bar():
+    reports = [
+        instance("a", 3),
+        instance("b", 2),
+        instance("c", 5),
+        instance("d", 3),
+        instance("e"),
+    ]
     pointer = Pointer(3, 5, (Canary(5, {}, 20),))
-    found = [(each.release, each.names) for each in groups(users, SHOP, pointer)]
+    found = [(each.release, each.names) for each in groups(reports, SHOP, pointer)]
     assert found == [(5, ["c"]), (3, ["a", "d"]), (2, ["b"]), (None, ["e"])]
 
 
-def test_of_many_instances_only_the_number_is_told():
-    (group,) = groups([user(f"{n}", 1) for n in range(1000)], SHOP, Pointer(1, 1))
+def test_the_bar_of_a_large_fleet_has_no_names():
+    (group,) = groups([instance(f"{n}", 1) for n in range(1000)], SHOP, Pointer(1, 1))
     assert (group.count, list(group.names)) == (1000, [])
 
 
 @pytest.mark.parametrize("count", [1, 12, 300])
-def test_as_many_instances_try_a_release_as_were_asked_for(count):
-    users = [user(f"shop-{n}") for n in range(count)]
+def test_a_canary_has_the_requested_size(count):
+    reports = [instance(f"shop-{n}") for n in range(count)]
     for wanted in {1, count // 3 + 1, count}:
-        percent = percent_for(7, users, wanted)
-        assert canary_size(Canary(7, {}, percent), users, SHOP) == wanted
+        percent = percent_for(7, reports, wanted)
+        assert canary_size(Canary(7, {}, percent), reports, SHOP) == wanted
 
 
-def test_instances_with_the_same_name_try_a_release_together():
-    users = [user("host"), user("host"), user("host")]
-    assert canary_size(Canary(7, {}, percent_for(7, users, 1)), users, SHOP) == 3
+def test_instances_with_the_same_name_join_a_canary_together():
+    reports = [instance("host"), instance("host"), instance("host")]
+    assert canary_size(Canary(7, {}, percent_for(7, reports, 1)), reports, SHOP) == 3
 
 
 @pytest.mark.parametrize(
-    ("users", "pointer", "second"),
+    ("reports", "pointer", "second"),
     [
         ([], Pointer(2, 2), say("settings.all-run", 0)),
-        ([user("a", 2), user("b", 2)], Pointer(2, 2), say("settings.all-run", 2)),
-        ([user("a", 2), user("b", 1)], Pointer(2, 2), say("settings.to-take", 1, 2)),
-        ([user("a", 2), user("b", 1, trouble="bad")], Pointer(2, 2), []),
-        ([user("a", 3)], Pointer(2, 3, (Canary(3, {}, 100),)), say("settings.tried", 3, 1, 1)),
+        ([instance("a", 2), instance("b", 2)], Pointer(2, 2), say("settings.all-run", 2)),
+        ([instance("a", 2), instance("b", 1)], Pointer(2, 2), say("settings.to-take", 1, 2)),
+        ([instance("a", 2), instance("b", 1, trouble="bad")], Pointer(2, 2), []),
+        ([instance("a", 3)], Pointer(2, 3, (Canary(3, {}, 100),)), say("settings.tried", 3, 1, 1)),
     ],
 )
-def test_the_title_says_what_is_notable(users, pointer, second):
-    assert title(SHOP, "", Active(pointer), users) == [say("settings.uses", "shop", "", 2), second]
+def test_the_title_reports_the_state_of_the_rollout(reports, pointer, second):
+    assert title(SHOP, "", Active(pointer), reports) == [
+        say("settings.uses", "shop", "", 2),
+        second,
+    ]
 
 
 def test_without_a_release_the_title_says_what_instances_use():
-    first, second = title(SHOP, "prod", Active(), [user("a", base=3), user("b")])
+    first, second = title(SHOP, "prod", Active(), [instance("a", base=3), instance("b")])
     assert first == say("settings.no-release", "shop", "prod")
     assert second == say("settings.without", 2, 1)
 
 
-def test_instances_with_the_same_trouble_are_named_together():
-    users = [user(f"{n}", 1, trouble="size: too many") for n in range(5)]
-    users += [user("x", 1, source="copy", trouble="etcd is away"), user("y", source="defaults")]
-    assert problems(users) == [
+def test_instances_with_the_same_error_are_grouped():
+    reports = [instance(f"{n}", 1, trouble="size: too many") for n in range(5)]
+    reports += [
+        instance("x", 1, source="copy", trouble="etcd is unavailable"),
+        instance("y", source="defaults"),
+    ]
+    assert problems(reports) == [
         say("settings.kept", ["0", "1", "2"], 5, "size: too many"),
-        say("settings.copy", ["x"], 1, "etcd is away"),
+        say("settings.copy", ["x"], 1, "etcd is unavailable"),
         say("settings.defaults", ["y"], 1, ""),
     ]
+
+
+def listed(reports, pointer=None, **options):
+    return instance_list(reports, SHOP, pointer or Pointer(2, 2), {"instances": "all", **options})
+
+
+def test_instances_are_only_listed_on_request():
+    assert listed([instance("a", 2)], instances="") is None
+
+
+@pytest.mark.parametrize(
+    ("running", "state"),
+    [
+        (instance("a", 2, labels={"zone": "b"}), "current"),
+        (instance("a", 3, labels={"zone": "a"}), "current"),
+        (instance("a", 2, labels={"zone": "a"}), "pending"),
+        (instance("a", 3, labels={}), "pending"),
+        (instance("a", 2), "current"),
+        (instance("a", 3), "current"),
+        (instance("a", 1), "pending"),
+        (instance("a"), "pending"),
+        (instance("a", 1, trouble="size: too large"), "rejected"),
+        (instance("a", 1, source="copy", trouble="timed out"), "cache"),
+        (instance("a", source="defaults"), "defaults"),
+    ],
+)
+def test_the_state_compares_an_instance_with_its_expected_release(running, state):
+    (row,) = listed([running], Pointer(2, 3, (Canary(3, {"zone": "a"}, 100),))).rows
+    assert row.state == state
+
+
+@pytest.mark.parametrize(
+    ("options", "names"),
+    [
+        ({}, ["web-11", "mail", "web-2", "web-10"]),
+        ({"instances": "2"}, ["web-2", "web-10"]),
+        ({"instances": "none"}, ["mail"]),
+        ({"instances": "7"}, []),
+        ({"filter": "WEB zone=a"}, ["web-10"]),
+        ({"filter": "large"}, ["web-11"]),
+        ({"filter": "mail/prod"}, ["mail"]),
+    ],
+)
+def test_the_list_is_filtered_and_starts_with_problems(options, names):
+    reports = [
+        instance("web-10", 2, labels={"zone": "a"}),
+        instance("web-2", 2, labels={"zone": "b"}),
+        instance("web-11", 1, trouble="size: too large"),
+        instance("mail", layer=Layer("mail", "prod")),
+    ]
+    assert [row.name for row in listed(reports, **options).rows] == names
+
+
+def test_the_list_of_a_large_fleet_is_bounded():
+    reports = [*(instance(f"{n}", 2) for n in range(1000)), instance("z", 1, trouble="bad " * 9999)]
+    found = listed(reports)
+    assert (found.count, len(found.rows), found.rows[0].name) == (1001, MAX_ROWS, "z")
+    assert len(found.rows[0].error) < 3000
+    assert [row.name for row in listed(reports, filter="999").rows] == ["999"]
+
+
+@pytest.mark.parametrize(
+    ("stored", "labels"),
+    [
+        ({}, None),
+        ({"labels": ["a"]}, None),
+        ({"labels": {}}, []),
+        ({"labels": {"zone": 1, "token": "abc"}}, [f"token={DOTS}", "zone=1"]),
+    ],
+)
+def test_labels_are_read_from_the_report(stored, labels):
+    parsed = Report.parse(SHOP, json.dumps(report("a", shop=2) | stored).encode())
+    assert listed([parsed]).rows[0].labels == labels
 
 
 def kv(key, value, revision=1):
@@ -94,22 +181,22 @@ def report(name, **releases):
     return {"instance": name, "releases": named, "source": "etcd", "trouble": ""}
 
 
-def test_those_who_inherit_settings_use_them_too():
+def test_instances_count_for_the_layers_that_they_inherit():
     keys = SettingsKeys()
     keys.put(kv("settings/shop/prod/current", {"release": 2, "latest": 2}))
     keys.put(kv("settings/shop/prod/instances/a", report("a", base=1, shop=2)))
     keys.put(kv("settings/mail/prod/instances/b", report("b", base=1)))
     keys.put(kv("settings/mail/prod/instances/c", "no report"))
     keys.put(kv("settings/other", 1))
-    users = keys.instances()
-    assert [each.instance for each in users[Layer("base", "prod")]] == ["a", "b"]
-    assert [each.instance for each in users[SHOP]] == ["a"]
-    assert inherits_of(users[SHOP], "shop") == ("base",)
+    reports = keys.instances()
+    assert [each.instance for each in reports[Layer("base", "prod")]] == ["a", "b"]
+    assert [each.instance for each in reports[SHOP]] == ["a"]
+    assert inherits_of(reports[SHOP], "shop") == ("base",)
     keys.delete(b"settings/shop/prod/instances/a")
     assert SHOP not in keys.instances()
 
 
-def test_a_pointer_that_cannot_be_read_is_named():
+def test_an_unreadable_pointer_is_reported():
     keys = SettingsKeys()
     keys.put(kv("settings/shop/prod/current", "?"))
     assert "cannot be read" in keys.layers[SHOP].trouble
@@ -123,13 +210,13 @@ def history(*changes):
     return [versions]
 
 
-def test_an_instance_has_one_band_though_it_restarts():
+def test_an_instance_keeps_its_band_across_restarts():
     changes = [(1, b"k1", "a", 1), (5, b"k1", "a", 2), (7, b"k2", "a", 2), (8, b"k1", None, 0)]
     changes += [(9, b"k2", None, 0), (12, b"k3", "a", 3)]
     (runs,) = bands(history(*changes), SHOP)
     assert [(run.start, run.release) for run in runs] == [(1, 1), (5, 2), (9, None), (12, 3)]
 
 
-def test_of_many_instances_some_have_bands():
+def test_the_timeline_samples_a_large_fleet():
     changes = [(n + 1, str(n).encode(), f"i{n}", 1) for n in range(1000)]
     assert MAX_BANDS / 2 < len(bands(history(*changes), SHOP)) <= MAX_BANDS

@@ -1,4 +1,4 @@
-"""Settings as people see, type and change them."""
+"""Parsing, changing, describing and validating settings."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ VALUES = [
 
 
 @pytest.mark.parametrize("value", VALUES, ids=repr)
-def test_a_value_that_is_shown_and_sent_back_stays_what_it_was(value):
+def test_a_value_survives_the_round_trip_through_text(value):
     typed = Typed.of(value)
     back = Typed(typed.kind, typed.text).value()
     assert (back, type(back)) == (value, type(value))
@@ -52,7 +52,7 @@ def test_a_value_that_is_shown_and_sent_back_stays_what_it_was(value):
 @pytest.mark.parametrize(
     ("text", "value"), [("7", 7), (" +7 ", 7), ("2.50", 2.5), (".5", 0.5), ("1e3", 1000.0)]
 )
-def test_numbers_may_be_written_as_people_do(text, value):
+def test_common_number_formats_are_accepted(text, value):
     assert Typed("number", text).value() == value
 
 
@@ -69,7 +69,7 @@ def test_numbers_may_be_written_as_people_do(text, value):
         ("json", "[" * 100_000),
     ],
 )
-def test_a_text_that_is_no_value_is_refused(kind, text):
+def test_invalid_text_is_rejected(kind, text):
     with pytest.raises(InvalidValue):
         Typed(kind, text).value()
 
@@ -78,17 +78,17 @@ def test_a_text_that_is_no_value_is_refused(kind, text):
     ("path", "names"),
     [("a", ["a"]), ("a.b.c", ["a", "b", "c"]), ('a."b.c".d', ["a", "b.c", "d"]), ('"a"', ["a"])],
 )
-def test_a_path_names_a_setting(path, names):
+def test_a_path_is_split_into_names(path, names):
     assert list(split_path(path)) == names
 
 
 @pytest.mark.parametrize("path", ['"a', '"a"b', 'a."b'])
-def test_what_is_no_path_is_refused(path):
+def test_an_invalid_path_is_rejected(path):
     with pytest.raises(InvalidValue):
         split_path(path)
 
 
-def test_changes_touch_nothing_else():
+def test_changes_leave_other_settings_alone():
     before = {"db": {"size": 1, "host": "a"}, "a.b": {"x": [1]}, "only": {"one": 1}, "empty": {}}
     new = {"db.size": 2, "db.host": ABSENT, '"a.b".y': None, "only.one": ABSENT, "new.deep": "z"}
     assert apply_changes(before, new) == {
@@ -100,15 +100,15 @@ def test_changes_touch_nothing_else():
     assert before["db"] == {"size": 1, "host": "a"}
 
 
-def test_a_section_can_take_the_place_of_a_value():
+def test_a_section_can_replace_a_value():
     assert apply_changes({"db": 5}, {"db.size": 1, "db": ABSENT}) == {"db": {"size": 1}}
 
 
-def test_what_the_page_sends_is_checked():
+def test_invalid_changes_are_reported_by_path():
     sent = {"a": ["number", "x"], "b": None, "c": ["text", "t"], "d": ["other", ""], '"e': None}
-    values, misfits = read_changes(sent)
+    values, invalid = read_changes(sent)
     assert values == {"b": ABSENT, "c": "t"}
-    assert [misfit.path for misfit in misfits] == ["a", "d", '"e']
+    assert [remark.path for remark in invalid] == ["a", "d", '"e']
 
 
 @dataclass
@@ -127,7 +127,7 @@ class Shop(BaseModel):
     parent: Annotated[Db | None, Field(description="x" * 100)] = None
 
 
-def test_the_model_says_what_settings_mean():
+def test_the_model_describes_its_settings():
     description = description_of(Shop)
     assert list(description.settings) == [
         "free_from", "page", "db.size", "tags", "hosts", "parent.size",
@@ -147,11 +147,18 @@ def test_the_model_says_what_settings_mean():
     assert description_of(dict) is None
 
 
+def test_the_default_of_a_section_overrides_those_of_its_fields():
+    class Tuned(BaseModel):
+        db: Db = Db(size=9)
+
+    assert description_of(Tuned).of("db.size").default == Typed("number", "9")
+
+
 def remarks(before, after, model=None):
     return all_remarks(before, after, model, [after])
 
 
-def test_without_a_model_lost_names_and_other_types_are_told():
+def test_without_a_model_removals_and_type_changes_get_warnings():
     before = {"a": 1, "b": "secret://x", "c": 1.5, "d": [1], "e": None}
     after = {"a": "1", "b": "plain", "c": 2, "d": ["x"], "e": 4, "new": 1}
     assert remarks(before, after) == [
@@ -161,7 +168,7 @@ def test_without_a_model_lost_names_and_other_types_are_told():
     assert remarks({"a": {"b": 1}}, {}) == [Remark("a.b", say("settings.disappears"), stops=False)]
 
 
-def test_what_the_model_refuses_cannot_be_published():
+def test_validation_errors_prevent_publishing():
     good = {"free_from": 10, "page": "classic", "tags": ["a"]}
     assert remarks(good, {**good, "free_from": "secret://x"}, Shop) == []
     bad = {"free_from": 501, "page": "none", "tags": ["a", 1], "db": {"size": 1.5}}
@@ -172,11 +179,11 @@ def test_what_the_model_refuses_cannot_be_published():
         "db.size": say("settings.no-fraction"),
     }
     assert remarks(good, {}, Shop) == [Remark("free_from", say("settings.missing"))]
-    (misspelt,) = remarks(good, {**good, "pages": "classic"}, Shop)
-    assert misspelt == Remark("", say("settings.model-says", "the model has no pages"))
+    (misspelled,) = remarks(good, {**good, "pages": "classic"}, Shop)
+    assert misspelled == Remark("", say("settings.model-says", "the model has no pages"))
 
 
-def test_rows_have_all_that_can_be_set():
+def test_rows_include_unset_and_inherited_settings():
     description = description_of(Shop)
     rows = rows_of({"free_from": 5, "hosts": {"a": 1}}, {"free_from": 6}, {"x": 1}, description)
     assert [row.path for row in rows] == [
@@ -186,17 +193,17 @@ def test_rows_have_all_that_can_be_set():
     assert rows[1].value is None
 
 
-def test_changes_stand_in_the_order_of_the_rows():
-    differ = changes(
+def test_changes_are_in_row_order():
+    changed = changes(
         {"x": 1, "page": "a"}, {"free_from": 1, "page": "b" * 500}, description_of(Shop)
     )
-    assert [(change.path, change.label) for change in differ] == [
+    assert [(change.path, change.label) for change in changed] == [
         ("free_from", "Free delivery from"),
         ("page", "Payment page"),
         ("x", ""),
     ]
-    assert len(differ[1].after.text) < 300
-    assert (differ[0].before, differ[2].after) == (None, None)
+    assert len(changed[1].after.text) < 300
+    assert (changed[0].before, changed[2].after) == (None, None)
 
 
 @pytest.mark.parametrize(("in_path", "in_value"), [(1, 100), (1, 100_000), (60, 41), (5000, 0)])

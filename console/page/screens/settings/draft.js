@@ -1,15 +1,19 @@
-// A draft of settings has the release that it is `base`d on, a `comment`, and the `changes`: by path the kind and the
-// text of a value, or null if the setting is to be removed.
+// A draft has the number of its `base` release, a `comment`, and `changes`. The changes map each path to the
+// `[kind, text]` of its new value, or to null to remove the setting. A draft that started as a rollback also has
+// `rollback`: the target release `to`, and the `changes` that lead to it.
 
-/** Return what the page sends for a value. */
+/** Return a value in the form that the API expects. */
 export const fieldsOf = (value) => (value ? [value.kind, value.text] : null);
 
-/** Whether two values are the same; null: there is none. */
+/** Return whether two values are equal. A missing value is null. */
 export const isSame = (one, other) =>
   one && other ? one.kind === other.kind && one.text === other.text : one === other;
 
-/** Return the changes that make the settings what they are in rows which were compared with the present ones. */
+/** Return the changes that turn each row's compared value into its own value. */
 export const changesOf = (rows) =>
   Object.fromEntries(
     rows.filter((row) => !isSame(row.value, row.before)).map((row) => [row.path, fieldsOf(row.value)]),
   );
+
+/** Return the release that a draft rolls back to, or 0 if it is no rollback or has been edited since. */
+export const rollbackTarget = ({ rollback, changes }) => (rollback?.changes === changes ? rollback.to : 0);

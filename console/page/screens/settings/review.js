@@ -1,112 +1,118 @@
-// The difference is on the page all the time, so nothing can be published unseen.
+// The review of a draft. It is visible next to the form at all times, so no change is published unseen.
 import { html, useEffect, useRef, useState } from '../../ui.js';
 import { act } from '../../connection.js';
 import { Plain, notify, perform } from '../../parts.js';
 import { t, tell } from '../../text/text.js';
+import { rollbackTarget } from './draft.js';
 import { Change } from './value.js';
 
-const PAUSE_MS = 150;
+const DEBOUNCE_MS = 150;
 const RETRY_MS = 2000;
-const FEW = 2;
-const FIRST_SHARE = 6;
+const MIN_CANARY_FLEET = 3;
+const DEFAULT_CANARY_SHARE = 1 / 6;
+const NOT_LOADED = { request: '', preview: null };
+const EMPTY_PREVIEW = { changes: [], count: 0, remarks: [], labels: {}, stops: 0, newer: null };
 
 /**
- * Ask what a draft would change, and what speaks against it, whenever somebody has paused. Nothing is written.
- * `present` is the release in force: another one makes a difference, too.
+ * Fetch a draft's changes and validation errors whenever the user stops typing, or the `active` release changes.
+ * Until the response arrives, the previous preview is returned with `isCurrent` false.
  */
-export function usePreview(thing, draft, present) {
-  const wanted = draft && JSON.stringify([thing, draft.base, draft.changes, present]);
-  const [found, setFound] = useState({ of: '', preview: null });
+export function usePreview(thing, draft, active) {
+  const request = draft && JSON.stringify([thing, draft.base, draft.changes, active]);
+  const [loaded, setLoaded] = useState(NOT_LOADED);
   const latest = useRef();
-  latest.current = wanted;
+  latest.current = request;
   useEffect(() => {
-    if (!wanted) return undefined;
+    if (!request) return setLoaded(NOT_LOADED); // the next draft must not inherit this one's preview
     let timer;
-    const ask = async () => {
+    const load = async () => {
       try {
         const preview = await act('settings', 'preview', { thing, base: draft.base, changes: draft.changes });
-        if (latest.current === wanted) setFound({ of: wanted, preview });
+        if (latest.current === request) setLoaded({ request, preview });
       } catch {
-        if (latest.current === wanted) timer = setTimeout(ask, RETRY_MS); // the view says what is wrong
+        if (latest.current === request) timer = setTimeout(load, RETRY_MS); // the live view reports the error
       }
     };
-    timer = setTimeout(ask, PAUSE_MS);
+    timer = setTimeout(load, DEBOUNCE_MS);
     return () => clearTimeout(timer);
-  }, [wanted]);
-  return { preview: draft && found.preview, isCurrent: found.of === wanted };
+  }, [request]);
+  return { preview: draft && loaded.preview, isCurrent: loaded.request === request };
 }
 
-const NOTHING = { changes: [], count: 0, remarks: [], labels: {}, stops: 0, newer: null };
-
 export function Review({ view, draft, setDraft, preview, isCurrent, canWrite }) {
-  const { thing, count: all, trials } = view;
-  const { changes, count, remarks, labels, stops, newer } = preview ?? NOTHING;
+  const { thing, count: total, trials: canaries } = view;
+  const { changes, count, remarks, labels, stops, newer } = preview ?? EMPTY_PREVIEW;
   const [isSending, setSending] = useState(false);
   const latest = useRef();
   latest.current = draft.changes;
 
-  const why = whyNot({ canWrite, stops, newer, draft });
-  const isReady = isCurrent && !isSending && count > 0 && !why;
-  /** Publish for all, or for so many instances first. */
-  const send = async (share) => {
+  const to = rollbackTarget(draft);
+  const blocker = blockerOf({ canWrite, stops, newer, draft });
+  const isReady = isCurrent && !isSending && count > 0 && !blocker;
+  /** Publish to `canarySize` instances, or to all of them if it is 0. */
+  const publish = async (canarySize) => {
     setSending(true);
-    const { base, changes: typed, comment } = draft;
-    const isDone = await perform('settings', 'publish', { thing, base, changes: typed, comment, count: share });
+    const { base, changes: sent, comment } = draft;
+    const isDone = await (to && !canarySize
+      ? perform('settings', 'back', { thing, base, to, comment })
+      : perform('settings', 'publish', { thing, base, changes: sent, comment, count: canarySize }));
     setSending(false);
-    if (isDone && latest.current === typed) setDraft(null); // else somebody has gone on typing
+    if (isDone && latest.current === sent) setDraft(null); // otherwise the user has kept typing
   };
-  const drop = () => {
+  const discard = () => {
     setDraft(null);
-    if (count) notify(t('settings.dropped'), () => setDraft(draft));
+    if (count) notify(t('settings.draft-discarded'), () => setDraft(draft));
   };
-  return html`<section class="review"><h2>${t('settings.what-changes')}</h2>
-    ${newer && html`<${Newer} newer=${newer} take=${() => setDraft({ ...draft, base: newer.release })} />`}
+  // A rebased draft keeps the other user's changes, so it no longer equals the rollback's target
+  const rebase = () => setDraft({ ...draft, base: newer.release, rollback: null });
+  return html`<section class="review"><h2>${to ? t('settings.roll-back-to', to) : t('settings.review')}</h2>
+    ${newer && html`<${Conflict} newer=${newer} rebase=${rebase} />`}
     ${
       count
         ? html`<ul class="diff">${changes.map((each) => html`<${Change} key=${each.path} change=${each} />`)}</ul>`
-        : html`<p class="quiet">${t('settings.nothing-changes')}</p>`
+        : preview && html`<p class="quiet">${t(to ? 'settings.same-values' : 'settings.no-changes', to)}</p>`
     }
     ${count > changes.length && html`<p class="quiet">${t('settings.more-changes', count - changes.length)}</p>`}
     ${remarks
-      .filter((remark) => !(remark.path in draft.changes))
+      .filter((remark) => !Object.hasOwn(draft.changes, remark.path))
       .map(
         (remark) => html`<p class=${remark.stops ? 'is-bad' : 'is-warn'}>
       ${remark.path && html`<b><${Plain} text=${labels[remark.path] || remark.path} />:</b> `}${tell(remark.text)}</p>`,
       )}
-    ${trials.length > 0 && html`<p class="quiet">${t('settings.ends-trial', trials.map((trial) => trial.release).join(', '))}</p>`}
-    <label class="comment">${t('settings.why')}<textarea rows="2" value=${draft.comment}
+    ${canaries.length > 0 && html`<p class="quiet">${t('settings.ends-canaries', canaries.map((each) => each.release).join(', '))}</p>`}
+    <label class="comment">${t('settings.comment')}<textarea rows="2" value=${draft.comment} placeholder=${t('settings.comment-hint')}
       onInput=${(event) => setDraft({ ...draft, comment: event.target.value })}></textarea></label>
-    <div class="buttons"><button class="main" disabled=${!isReady} onClick=${() => send(0)}>${t('settings.publish', all)}</button>
-      <button onClick=${drop}>${t('cancel')}</button></div>
-    ${!trials.length && all > FEW && html`<${TryFirst} all=${all} isReady=${isReady} send=${send} />`}
-    ${count > 0 && why && html`<p class="quiet" role="status">${t(why, stops)}</p>`}
+    <div class="buttons"><button class="main" disabled=${!isReady} onClick=${() => publish(0)}>${t(to ? 'settings.roll-back-all' : 'settings.publish', total)}</button>
+      <button onClick=${discard}>${t('cancel')}</button></div>
+    ${!canaries.length && total >= MIN_CANARY_FLEET && html`<${StartCanary} total=${total} isReady=${isReady} start=${publish} />`}
+    ${count > 0 && blocker && html`<p class="quiet" role="status">${t(blocker, stops)}</p>`}
   </section>`;
 }
 
-/** Return the name of the sentence that says why a draft cannot be published yet; empty: it can. */
-function whyNot({ canWrite, stops, newer, draft }) {
-  if (!canWrite) return 'settings.wait';
-  if (newer) return 'settings.newer-first';
-  if (stops) return 'settings.stops';
+/** Return the text key of the reason why a draft cannot be published yet, or '' if it can. */
+function blockerOf({ canWrite, stops, newer, draft }) {
+  if (!canWrite) return 'settings.offline';
+  if (newer) return 'settings.review-newer';
+  if (stops) return 'settings.fix-errors';
   return draft.comment.trim() ? '' : 'settings.say-why';
 }
 
-function TryFirst({ all, isReady, send }) {
-  const [typed, setTyped] = useState(String(Math.max(1, Math.round(all / FIRST_SHARE))));
-  const some = Number(typed);
-  const fits = Number.isInteger(some) && some > 0 && some < all;
-  const field = html`<input type="number" min="1" max=${all - 1} value=${typed} aria-label=${t('settings.try-count')}
-    aria-invalid=${fits ? undefined : 'true'} onInput=${(event) => setTyped(event.target.value)} />`;
-  return html`<p class="try"><button disabled=${!isReady || !fits} onClick=${() => send(some)}>${t('settings.try-first')}</button> ${t(
-    'settings.on',
-  )} ${field} ${t('settings.of-all', all)}</p>`;
+function StartCanary({ total, isReady, start }) {
+  const [text, setText] = useState(String(Math.max(1, Math.round(total * DEFAULT_CANARY_SHARE))));
+  const size = Number(text);
+  const isValid = Number.isInteger(size) && size > 0 && size < total;
+  return html`<p class="start-canary"><button disabled=${!isReady || !isValid} onClick=${() => start(size)}>${t('settings.start-canary')}</button>
+    ${t('settings.before-size')}<input type="number" min="1" max=${total - 1} value=${text} aria-label=${t('settings.canary-instances')}
+      aria-invalid=${isValid ? undefined : 'true'} onInput=${(event) => setText(event.target.value)} />${t('settings.after-size', total)}</p>`;
 }
 
-/** Somebody else has published meanwhile: what they have changed, and how to put one's own changes on top of it. */
-const Newer = ({ newer: { release, author, trouble, changes, both }, take }) => html`<div class="stuck" role="status">
-  <p><b>${t('settings.published-meanwhile', author, release)}</b> <${Plain} text=${trouble} /></p>
-  <ul class="diff">${changes.map(
-    (each) => html`<${Change} key=${each.path} change=${each}>
-    ${both.includes(each.path) && html`<p class="is-warn">${t('settings.both')}</p>`}<//>`,
-  )}</ul>
-  <button class="main" onClick=${take}>${t('settings.on-top')}</button></div>`;
+/** The changes of a release that another user published in the meantime, and the button that rebases the draft. */
+function Conflict({ newer: { release, author, trouble, changes, both }, rebase }) {
+  return html`<div class="stuck" role="status">
+    <p><b>${t('settings.conflict', author, release)}</b> <${Plain} text=${trouble} /></p>
+    <ul class="diff">${changes.map(
+      (each) => html`<${Change} key=${each.path} change=${each}>
+      ${both.includes(each.path) && html`<p class="is-warn">${t('settings.changed-by-both')}</p>`}<//>`,
+    )}</ul>
+    <button class="main" onClick=${rebase}>${t('settings.rebase')}</button></div>`;
+}

@@ -1,73 +1,92 @@
-// All settings of a release: read, compared with another one, or in fields.
-import { html, useEffect, useRef, useState } from '../../ui.js';
+// The settings of a release as rows: read-only, compared with another release, or editable.
+import { html, useEffect, useLayoutEffect, useRef, useState } from '../../ui.js';
 import { address, read } from '../../connection.js';
-import { Plain } from '../../parts.js';
-import { number, t, tell } from '../../text/text.js';
+import { Plain, useCurrentInView } from '../../parts.js';
+import { t, tell } from '../../text/text.js';
 import { fieldsOf, isSame } from './draft.js';
-import { Adding, Editor } from './fields.js';
-import { Value } from './value.js';
+import { AddSetting, Editor, initialValue } from './fields.js';
+import { BeforeAndAfter, Value } from './value.js';
 
 const RETRY_MS = 2000;
-const MANY = 30;
-const MAX_SHOWN = 200;
-const UNKNOWN = { label: '', help: '', unit: '', kind: null, choices: [], limits: [], default: null };
+const FILTER_THRESHOLD = 30;
+const MAX_ROWS = 200;
+const NO_METADATA = { label: '', help: '', unit: '', kind: null, choices: [], limits: [], default: null };
 
 /**
- * Return the `rows` of a release, compared with another one unless that is 0, or the `trouble` with it. They may be
- * long and never change, so they are read once, apart from the view. Meanwhile there are the former ones: `isOld`.
+ * Load the `rows` of a release, compared with the release `other` unless that is 0. `trouble` is the error if it cannot
+ * be read. Rows may be large and never change, so they are fetched once instead of with the live view. While they load,
+ * the previous rows are returned with `isStale`.
  */
 export function useRows(thing, release, other, at) {
-  const wanted = address('settings', 'rows', thing, at && { revision: at.revision }, { release, with: other });
-  const [found, setFound] = useState({ of: '', rows: null, trouble: '' });
+  const url = address('settings', 'rows', thing, at && { revision: at.revision }, { release, with: other });
+  const [loaded, setLoaded] = useState({ url: '', rows: null, trouble: '' });
   const latest = useRef();
-  latest.current = wanted;
+  latest.current = url;
   useEffect(() => {
     let timer;
-    const ask = async () => {
+    const load = async () => {
       try {
-        const answer = await read(wanted);
-        if (latest.current === wanted) setFound({ ...answer, of: wanted });
+        const response = await read(url);
+        if (latest.current === url) setLoaded({ ...response, url });
       } catch {
-        if (latest.current === wanted) timer = setTimeout(ask, RETRY_MS); // the view says what is wrong
+        if (latest.current === url) timer = setTimeout(load, RETRY_MS); // the live view reports the error
       }
     };
-    ask();
+    load();
     return () => clearTimeout(timer);
-  }, [wanted]);
-  return { ...found, isOld: found.of !== wanted };
+  }, [url]);
+  return { ...loaded, isStale: loaded.url !== url };
 }
 
-export function Settings({ rows, isOld, isEditing, draft, setDraft, remarks, isCompared }) {
-  const [text, setText] = useState('');
+const newRow = (path) => ({ path, about: NO_METADATA, value: null, before: null, inherited: null, secret: false });
+
+/** The rows are editable unless `draft` is null. `highlighted` is the path that a search result links to. */
+export function Settings({ rows, isStale, draft, setDraft, preview, isCompared, highlighted }) {
+  const list = useCurrentInView(rows && highlighted);
+  const [query, setQuery] = useState('');
+  const [added, setAdded] = useState(null);
+  useLayoutEffect(() => {
+    if (added) document.getElementById(`setting-${added.path}`)?.focus();
+  }, [added]);
   if (!rows) return null;
-  const byPath = new Map(rows.map((row) => [row.path, { ...row, about: row.about ?? UNKNOWN }]));
-  for (const path of isEditing ? Object.keys(draft.changes) : []) {
-    if (!byPath.has(path)) byPath.set(path, { path, about: UNKNOWN, value: null, before: null, inherited: null });
-  }
-  const change = (path, value) => {
-    const { [path]: _, ...others } = draft.changes;
-    const isBack = isSame(value, byPath.get(path)?.value ?? null);
-    setDraft({ ...draft, changes: isBack ? others : { ...others, [path]: fieldsOf(value) } });
+  const changes = new Map(Object.entries(draft?.changes ?? {}));
+  const byPath = new Map(rows.map((row) => [row.path, { ...row, about: row.about ?? NO_METADATA }]));
+  for (const path of changes.keys()) if (!byPath.has(path)) byPath.set(path, newRow(path));
+
+  const draftValue = (path) => {
+    const fields = changes.has(path) ? changes.get(path) : fieldsOf(byPath.get(path)?.value);
+    return fields && { kind: fields[0], text: fields[1] };
   };
-  const wanted = text.trim().toLowerCase();
+  const change = (path, value) => {
+    const next = new Map(changes).set(path, fieldsOf(value));
+    if (isSame(value, byPath.get(path)?.value ?? null)) next.delete(path);
+    setDraft({ ...draft, changes: Object.fromEntries(next) });
+  };
+  const add = (path) => {
+    change(path, initialValue(byPath.get(path) ?? newRow(path)));
+    setQuery('');
+    setAdded({ path });
+  };
+  const wanted = query.trim().toLowerCase();
   const found = [...byPath.values()].filter(({ path, about }) =>
     `${path} ${about.label}`.toLowerCase().includes(wanted),
   );
-  const filter = t('settings.filter', number(byPath.size));
+  const shown = found.filter((row, i) => i < MAX_ROWS || [added?.path, highlighted].includes(row.path));
+  const label = t('settings.filter', byPath.size);
   return html`${
-    byPath.size > MANY &&
-    html`<input type="search" class="long narrow-down" placeholder=${filter} aria-label=${filter} value=${text}
-      onInput=${(event) => setText(event.target.value)} />`
+    (byPath.size > FILTER_THRESHOLD || query) &&
+    html`<input type="search" class="list-filter" placeholder=${label} aria-label=${label} value=${query}
+      onInput=${(event) => setQuery(event.target.value)} />`
   }
-    <dl aria-busy=${isOld ? 'true' : undefined}>${found.slice(0, MAX_SHOWN).map((row) => {
-      const about = remarks.filter((remark) => remark.path === row.path);
-      return isEditing
-        ? html`<${Edited} key=${row.path} row=${row} changes=${draft.changes} remarks=${about} set=${(value) => change(row.path, value)} />`
-        : html`<${Shown} key=${row.path} row=${row} isCompared=${isCompared} />`;
-    })}</dl>
-    ${!byPath.size && html`<p class="quiet">${t('settings.nothing')}</p>`}
-    ${found.length > MAX_SHOWN && html`<p class="quiet">${t('settings.listed', MAX_SHOWN, number(found.length))}</p>`}
-    ${isEditing && html`<${Adding} isKnown=${(path) => byPath.has(path)} add=${(path) => change(path, { kind: 'text', text: '' })} />`}`;
+    <dl ref=${list} aria-busy=${isStale ? 'true' : undefined}>${shown.map((row) =>
+      draft
+        ? html`<${EditableRow} key=${row.path} row=${row} value=${draftValue(row.path)} isChanged=${changes.has(row.path)}
+          preview=${preview} set=${(value) => change(row.path, value)} />`
+        : html`<${ReadOnlyRow} key=${row.path} row=${row} isCompared=${isCompared} isHighlighted=${row.path === highlighted} />`,
+    )}</dl>
+    ${!byPath.size && html`<p class="quiet no-settings">${t(draft ? 'settings.add-first' : 'settings.no-settings')}</p>`}
+    ${found.length > shown.length && html`<p class="quiet">${t('settings.truncated', shown.length, found.length)}</p>`}
+    ${draft && html`<${AddSetting} exists=${(path) => draftValue(path) !== null} add=${add} />`}`;
 }
 
 const Name = ({ row: { path, about }, id }) => html`<dt>
@@ -76,27 +95,26 @@ const Name = ({ row: { path, about }, id }) => html`<dt>
 
 const Help = ({ about }) => about.help && html`<p class="quiet"><${Plain} text=${about.help} /></p>`;
 
-function Shown({ row, isCompared }) {
-  const { about, value, before, inherited } = row;
-  const below = inherited ?? about.default;
+function ReadOnlyRow({ row, isCompared, isHighlighted }) {
+  const { path, about, value, before, inherited, secret } = row;
+  const { label, unit } = about;
   const differs = isCompared && !isSame(value, before);
-  const isBelow = !value && !differs && below;
-  return html`<div class="value ${differs ? 'differs' : ''}"><${Name} row=${row} /><dd>
-    ${differs && html`<del><${Value} value=${before} unit=${about.unit} /></del> `}
-    ${
-      isBelow
-        ? html`<span class="quiet"><${Value} value=${below} unit=${about.unit} />, ${t(inherited ? 'settings.inherited' : 'settings.default')}</span>`
-        : html`<${Value} value=${value} unit=${about.unit} />`
-    }<${Help} about=${about} /></dd></div>`;
+  const fallback = value ? null : (inherited ?? about.default);
+  const text = html`<${Value} value=${value ?? fallback} unit=${unit} isSecret=${secret} name=${label || path} />`;
+  const single = fallback
+    ? html`<span class="quiet">${text} ${t(inherited ? 'settings.inherited' : 'settings.default')}</span>`
+    : text;
+  return html`<div class="value ${differs ? 'differs' : ''}" aria-current=${isHighlighted ? 'true' : undefined}><${Name} row=${row} /><dd>
+    ${differs ? html`<${BeforeAndAfter} change=${{ path, label, unit, before, after: value, secret }} />` : single}
+    <${Help} about=${about} /></dd></div>`;
 }
 
-function Edited({ row, changes, remarks, set }) {
-  const isChanged = row.path in changes;
-  const sent = isChanged ? changes[row.path] : fieldsOf(row.value);
-  const now = sent && { kind: sent[0], text: sent[1] };
+function EditableRow({ row, value, isChanged, preview, set }) {
   const id = `setting-${row.path}`;
-  return html`<div class="value editable ${isChanged ? 'differs' : ''}"><${Name} row=${row} id=${now ? id : undefined} /><dd>
-    <${Editor} id=${id} row=${row} now=${now} remarks=${remarks} set=${set} />
+  const remarks = preview?.remarks.filter((remark) => remark.path === row.path) ?? [];
+  const verdict = preview && Object.hasOwn(preview.secrets, row.path) ? preview.secrets[row.path] : undefined;
+  return html`<div class="value editable ${isChanged ? 'differs' : ''}"><${Name} row=${row} id=${value ? id : undefined} /><dd>
+    <${Editor} id=${id} row=${row} value=${value} isSecret=${row.secret || (isChanged && verdict)} remarks=${remarks} set=${set} />
     ${
       remarks.length > 0 &&
       html`<div id="${id}-remark">${remarks.map(

@@ -1,34 +1,64 @@
-// Values as people read them.
+// Read-only values, changes and messages, with their secrets masked.
 import { html, useState } from '../../ui.js';
 import { Plain } from '../../parts.js';
-import { number, t } from '../../text/text.js';
+import { DOTS, Secret } from '../../secret.js';
+import { t } from '../../text/text.js';
 
-const SHORT = 400;
-const SECRET = 'secret://';
+const MAX_COLLAPSED_LENGTH = 400;
 
-/** A value; null: the setting is not there. */
-export function Value({ value, unit }) {
-  const [isWhole, show] = useState(false);
+/** Return whether a value is a `secret://` reference, which names a secret but does not contain it. */
+export const isReference = (value) => value.kind === 'text' && /^secret:\/\/\S*$/.test(value.text);
+
+/** Return whether a value of a secret setting has any content to hide. */
+const isMaskable = (value) => Boolean(value?.text) && value.kind !== 'switch' && !isReference(value);
+
+export const Dots = () => html`<span class="masked">${DOTS}</span>`;
+
+/** A value, or "not set" for null. */
+function Text({ value, unit, isMasked }) {
+  const [isExpanded, setExpanded] = useState(false);
   if (!value) return html`<i>${t('settings.not-set')}</i>`;
+  if (isMasked && isMaskable(value)) return html`<${Dots} />`;
   const { kind, text } = value;
-  if (kind === 'none') return html`<i>${t('settings.null')}</i>`;
+  if (kind === 'none') return html`<i>null</i>`;
   if (kind === 'switch') return t(text ? 'settings.yes' : 'settings.no');
   if (!text) return html`<i>${t('settings.empty')}</i>`;
-  const isCode = kind === 'json' || text.startsWith(SECRET);
-  const isCut = text.length > SHORT && !isWhole;
-  return html`<span class="written ${isCode ? 'mono' : ''}"><${Plain} text=${isCut ? text.slice(0, SHORT) : text} /></span>${unit && ` ${unit}`}
-    ${isCut && html`… <button class="plain" onClick=${() => show(true)}>${t('settings.whole', number(text.length))}</button>`}`;
+  const isCode = kind === 'json' || isReference(value);
+  const isCut = text.length > MAX_COLLAPSED_LENGTH && !isExpanded;
+  return html`<span class="setting-text ${isCode ? 'mono' : ''}"><${Plain} text=${isCut ? text.slice(0, MAX_COLLAPSED_LENGTH) : text} /></span>${unit && ` ${unit}`}
+    ${isCut && html`… <button class="plain" onClick=${() => setExpanded(true)}>${t('settings.show-all', text.length)}</button>`}`;
+}
+
+/** A value. With `isSecret`, it is masked and has a button that reveals the setting called `name`. */
+export function Value({ value, unit, isSecret = false, name = '' }) {
+  return html`<${Secret} isSecret=${isSecret && isMaskable(value)} name=${name} masked=${html`<${Dots} />`}>
+    <${Text} value=${value} unit=${unit} /><//>`;
+}
+
+/** An old and a new value. One button reveals both. */
+export function BeforeAndAfter({ change: { path, label, unit, before, after, secret } }) {
+  const both = (isMasked) =>
+    html`<del><${Text} value=${before} unit=${unit} isMasked=${isMasked} /></del> <ins><${Text} value=${after} unit=${unit} isMasked=${isMasked} /></ins>`;
+  return html`<${Secret} isSecret=${secret && [before, after].some(isMaskable)} name=${label || path} masked=${both(true)}>${both(false)}<//>`;
 }
 
 const Name = ({ change: { path, label } }) =>
   label ? html`<b>${label}</b>` : html`<b class="mono"><${Plain} text=${path} /></b>`;
 
-const Both = ({ change: { unit, before, after } }) =>
-  html`<del><${Value} value=${before} unit=${unit} /></del> <ins><${Value} value=${after} unit=${unit} /></ins>`;
-
-/** What a setting was, and what it is to be, in a list. */
+/** A changed setting as a list item. */
 export const Change = ({ change, children }) =>
-  html`<li><${Name} change=${change} /><br /><${Both} change=${change} />${children}</li>`;
+  html`<li><${Name} change=${change} /><br /><${BeforeAndAfter} change=${change} />${children}</li>`;
 
-/** The same within a line of text. */
-export const ChangeInLine = ({ change }) => html`<${Name} change=${change} />: <${Both} change=${change} />. `;
+/** A changed setting within a paragraph. */
+export const InlineChange = ({ change }) =>
+  html`<span class="inline-change"><${Name} change=${change} /> <${BeforeAndAfter} change=${change} /></span> `;
+
+/** Return the masked form of a comment or error from the view's `masked`, or null if it contains no secret. */
+export const maskedForm = (text, masked) => (Object.hasOwn(masked, text) ? masked[text] : null);
+
+/** A message that may quote a secret. */
+export function Message({ text, masked, name }) {
+  const form = maskedForm(text, masked);
+  return html`<${Secret} isSecret=${form !== null} name=${name} masked=${html`<${Plain} text=${form ?? ''} />`}>
+    <${Plain} text=${text} /><//>`;
+}
