@@ -1,94 +1,124 @@
-// One search for everything. It always says what it has looked through.
+// The Find dialog: one search of settings, instances, members and keys, which reports what it has covered.
 import { html, useEffect, useRef, useState } from './ui.js';
-import { Refused, address, read } from './connection.js';
-import { Dialog, Plain, Rows, explain } from './parts.js';
-import { number, t } from './text/text.js';
+import { address, read } from './connection.js';
+import { explain, isTransient } from './errors.js';
+import { Dialog, Plain, Rows } from './parts.js';
+import { t, tell } from './text/text.js';
 
-const TYPING_MS = 120;
-const AGAIN_MS = 100;
+const DEBOUNCE_MS = 150;
+const POLL_MS = 150;
 const RETRY_MS = 3000;
+const ROW_HEIGHT = 48;
+const CODE_KINDS = ['setting', 'prefix', 'key'];
 
-const pause = (ms) =>
-  new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
-
-/** Poll for search results. The server pauses a search that no page is polling. */
+/**
+ * Poll for the results of `text`, and return `{ text, view, trouble }` of the latest response. The server searches only
+ * while a request is open, so changing the text or closing the dialog cancels the search.
+ */
 function useSearch(text, at) {
-  const [shown, setShown] = useState({ text: '' });
+  const [latest, setLatest] = useState({ text: '', view: null, trouble: null });
+  const hasCatalog = useRef(false);
   useEffect(() => {
-    const stopping = new AbortController();
-    const ask = async () => {
-      let isDone = !text;
-      while (!isDone && !stopping.signal.aborted) {
-        try {
-          const { view, trouble } = await read(address('find', '', text, at), { signal: stopping.signal });
-          if (view) setShown({ text, view });
-          else setShown({ text, trouble });
-          isDone = view?.done;
-          await pause(view ? AGAIN_MS : RETRY_MS);
-        } catch (error) {
-          if (stopping.signal.aborted) return;
-          setShown({ text, trouble: error instanceof Refused ? error.trouble : { kind: 'between', text: '' } });
-          await pause(RETRY_MS);
-        }
-      }
+    if (!text) return undefined;
+    const controller = new AbortController();
+    const poll = async (restart) => {
+      const url = address('find', '', text, at, restart ? { restart } : {});
+      const { view, trouble } = await read(url, { signal: controller.signal }).catch((error) => error);
+      if (controller.signal.aborted) return;
+      setLatest({ text, view, trouble: view ? null : trouble });
+      hasCatalog.current ||= Boolean(view);
+      if (view && !view.done) timer = setTimeout(poll, POLL_MS);
+      else if (!view && isTransient(trouble)) timer = setTimeout(poll, RETRY_MS, restart);
     };
-    const timer = setTimeout(ask, TYPING_MS);
+    let timer = setTimeout(poll, DEBOUNCE_MS, hasCatalog.current ? 'keys' : 'all');
     return () => {
       clearTimeout(timer);
-      stopping.abort();
+      controller.abort();
     };
   }, [text, JSON.stringify(at)]);
-  return text ? shown : { text };
+  return text ? latest : { text, view: null, trouble: null };
 }
 
 export function Finder({ close, go, at }) {
   const [typed, setTyped] = useState('');
-  const [chosen, setChosen] = useState(0);
+  const [selected, setSelected] = useState(0);
   const text = typed.trim();
-  const shown = useSearch(text, at);
-  const isCurrent = shown.text === text;
-  const found = shown.view?.found ?? [];
-  const isWaiting = useRef(false); // The user pressed Enter before the results arrived.
-  const open = (i) => {
-    const result = found[i];
+  const latest = useSearch(text, at);
+  const isCurrent = latest.text === text;
+  const results = latest.view?.found ?? [];
+  const isEnterPending = useRef(false); // The user pressed Enter before the results arrived.
+  const open = (index) => {
+    const result = results[index];
     if (!result) return;
     close();
-    go(result.screen, result.thing);
+    // A member in the Overview screen's URL would simulate its failure.
+    go(result.screen, result.kind === 'member' ? '' : result.thing, at, result.options);
   };
   useEffect(() => {
-    if (isWaiting.current && isCurrent && found.length) open(0);
+    if (isEnterPending.current && isCurrent) open(0);
   });
-  const press = (event) => {
+  const onKeyDown = (event) => {
+    if (event.isComposing) return; // Enter and the arrow keys belong to the input method.
     const direction = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (direction) {
       event.preventDefault();
-      setChosen((before) => Math.max(0, Math.min(found.length - 1, before + direction)));
-    }
-    if (event.key === 'Enter') {
+      setSelected((index) => Math.max(0, Math.min(results.length - 1, index + direction)));
+    } else if (event.key === 'Enter') {
       event.preventDefault();
-      if (isCurrent) open(chosen);
-      else isWaiting.current = true;
+      if (isCurrent && results.length) open(selected);
+      else isEnterPending.current = true;
     }
   };
-  const type = (event) => {
-    isWaiting.current = false;
+  const onInput = (event) => {
+    isEnterPending.current = false;
     setTyped(event.target.value);
-    setChosen(0);
+    setSelected(0);
   };
-  const row = (result) =>
-    html`<span class=${result.screen === 'keys' ? 'mono' : ''}><${Plain} text=${result.thing} /></span><em>${t(result.screen)}</em>`;
   return html`<${Dialog} close=${close} class="finder" aria-label=${t('find')}>
-    <input type="search" placeholder=${t('find.what')} aria-label=${t('find')} value=${typed} onInput=${type} onKeyDown=${press} spellcheck=${false} />
-    <${Rows} rows=${found} height=${36} selected=${found.length ? chosen : -1} onSelect=${setChosen} label=${t('find.results')} row=${row}
-      onOpen=${(i, how) => (how === 'click' || how === 'Enter') && open(i)} />
-    <p class="quiet" role="status">${text ? about(shown, isCurrent) : t('find.type')}</p>
+    <input type="search" placeholder=${t('find.placeholder')} aria-label=${t('find')} value=${typed} maxlength="500"
+      onInput=${onInput} onKeyDown=${onKeyDown} spellcheck=${false} />
+    <${Rows} rows=${results} height=${ROW_HEIGHT} selected=${Math.min(selected, results.length - 1)} onSelect=${setSelected}
+      label=${t('find.results')} row=${(result) => html`<${Result} ...${result} />`}
+      onOpen=${(index, how) => (how === 'click' || how === 'Enter') && open(index)} />
+    <div class="find-report">
+      <p role="status" class=${isCurrent && latest.trouble ? 'is-bad' : ''}>${text ? summary(latest, isCurrent) : t('find.hint')}</p>
+      ${latest.view && html`<${Coverage} view=${latest.view} isCurrent=${isCurrent} />`}
+    </div>
   <//>`;
 }
 
-function about({ view, trouble }, isCurrent) {
-  if (!isCurrent) return t('find.looking');
+function summary({ view, trouble }, isCurrent) {
+  if (!isCurrent) return t('find.searching');
   if (trouble) return explain({ trouble }, { isRetrying: true });
-  return t('find.looked', number(view.found.length), number(view.looked), number(view.count), view.done, view.full);
+  if (!view.done) return t('find.so-far', view.found.length);
+  return t(view.full || view.unlisted ? 'find.first' : 'find.count', view.found.length);
 }
+
+const Excerpt = ({ parts: [before, match, after] }) =>
+  html`<span><${Plain} text=${before} /></span><mark><${Plain} text=${match} /></mark><span><${Plain} text=${after} /></span>`;
+
+function Result({ kind, name, thing, options, detail, matched, excerpt }) {
+  const match = html`<${Excerpt} parts=${excerpt} />`;
+  const facts = [
+    thing !== name && html`<${Plain} text=${thing} />`,
+    options.release && t('find.canary', options.release),
+    matched === 'name'
+      ? detail && html`<span class="mono"><${Plain} text=${detail} /></span>`
+      : html`${t(`find.matched.${matched}`)}${match}`,
+  ].filter(Boolean);
+  return html`<div class="find-result">
+    <div class="find-name ${CODE_KINDS.includes(kind) ? 'mono' : ''}">${matched === 'name' ? match : html`<span><${Plain} text=${name} /></span>`}</div>
+    <em>${t(`find.kind.${kind}`)}</em>
+    ${facts.length > 0 && html`<small>${facts.map((fact, index) => [index > 0 && ' · ', fact])}</small>`}
+  </div>`;
+}
+
+/** The report of what was searched. It keeps its space while it is out of date, so that typing does not move the list. */
+const Coverage = ({ view, isCurrent }) => html`<dl class=${isCurrent ? '' : 'is-outdated'}>
+  ${view.searched.map(
+    ({ name, state, text, progress }) => html`<dt>${t(`find.scope.${name}`)}</dt>
+    <dd class=${['full', 'limit', 'skipped'].includes(state) ? 'is-warn' : ''}>${t(`find.state.${state}`, tell(text))}
+      ${progress !== null && html` <progress value=${progress} aria-label=${t(`find.scope.${name}`)}></progress>`}</dd>`,
+  )}
+  <dt>${t('find.not-searched')}</dt><dd>${t('find.list', view.not_searched.map(tell))}</dd>
+</dl>`;

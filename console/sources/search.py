@@ -1,134 +1,171 @@
-"""Keys whose names have some text in them."""
+"""The search of key names and key values."""
 
 from __future__ import annotations
 
 import asyncio
-import re
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import suppress
-from time import monotonic
-from typing import Final
+from dataclasses import dataclass, field
+from typing import Final, Literal, TypeAlias
 
+from ...client.results import KeyValue
 from ..key_range import KeyRange
+from ..masking import mask
+from ..matching import Entry, Query, Result
 from ..names import BadName, key_of, name_of
 from ..notes import Notes
 from ..reader import Reader
-from .source import Source
+from ..reading import pages
+from ..values import SHOWN_BYTES, text_in
+from .applications import layer_of
+from .scan import Scan
 
 PAGE_KEYS: Final = 5_000
-FIRST_KEYS: Final = 100
+PREFIX_KEYS: Final = 100
+"""The number of keys that start with the query to read before the scan."""
 MAX_FOUND: Final = 200
-UNSEEN_SECONDS: Final = 1.5
-"""A search that nobody has looked at for so long waits until somebody does again."""
-FRESH_SECONDS: Final = 5.0
-"""After so long the present keys are looked through again, if somebody asks."""
+"""The maximum number of results, for names and for values each."""
+MAX_NAMES: Final = 1_000_000
+MAX_VALUES: Final = 50_000
+MAX_VALUE_BYTES: Final = 64 << 20
+"""The total size of values after which the search stops."""
+MIN_VALUE_QUERY: Final = 2
+"""A shorter query matches almost any value, and is usually the start of a longer one."""
+
+State: TypeAlias = Literal["running", "done", "full", "limit", "skipped"]
+"""A pass ends early with ``full`` at ``MAX_FOUND`` results, or with ``limit`` at a read limit."""
 
 
-class Search(Source):
-    """Looks through all names in pieces. What it has found so far can be shown at any time."""
+@dataclass(slots=True)
+class Pass:
+    """The progress and results of one pass over the keys."""
+
+    state: State = "running"
+    keys: int = 0
+    found: dict[str, Result] = field(default_factory=dict)
+
+    def add(self, result: Result | None) -> None:
+        """Keep a result, or end the pass if there is no room for it."""
+        if result is None or result.thing in self.found:
+            return
+        if len(self.found) < MAX_FOUND:
+            self.found[result.thing] = result
+        else:
+            self.state = "full"
+
+
+class Search(Scan):
+    """A search of all readable keys: first their names, then their values."""
 
     def __init__(
         self, etcd: Reader, notes: Notes, text: str, readable: Sequence[KeyRange], revision: int
     ) -> None:
-        """``revision``: search the keys as of this one; 0: now."""
-        super().__init__(etcd, notes)
-        self._text = text
-        self._readable = readable
-        self._revision = revision
-        self._found: dict[str, None] = {}
-        self._looked_at = monotonic()
-        self._is_seen = asyncio.Event()
-        self._done_at = 0.0
-        self.looked_through = 0
+        super().__init__(etcd, notes, readable, revision)
+        self._query = Query(text)
+        self._reset()
+
+    def _reset(self) -> None:
         self.count = 0
-        """How many keys there are to look through."""
-        self.is_done = False
+        """The number of readable keys."""
+        self.names = Pass()
+        self.values = Pass("running" if len(self._query.text) >= MIN_VALUE_QUERY else "skipped")
+        self.omitted = Counter[str]()
+        """The number of values that are ``binary``, or too ``large`` to search in full."""
 
-    @property
-    def found(self) -> Sequence[str]:
-        """The keys, and the folders that have the text in their own names."""
-        return list(self._found)[:MAX_FOUND]
+    async def steps(self) -> AsyncIterator[None]:
+        self._reset()
+        for each in self.readable:
+            self.count += await self.etcd.count(each.start, each.end, revision=self.revision)
+        await self._search_prefix()
+        async for _ in self._search_names():
+            yield
+        if self.values.state == "running":
+            async for _ in self._search_values():
+                yield
 
-    @property
-    def is_full(self) -> bool:
-        """Whether it has ended because there is so much."""
-        return len(self._found) >= MAX_FOUND
-
-    async def results(self, within_seconds: float) -> None:
-        """Wait until it is done, or for so long. It goes on only while somebody asks for them."""
-        deadline = monotonic() + within_seconds
-        if self.is_done and not self._revision and monotonic() - self._done_at > FRESH_SECONDS:
-            self.is_done = False
-        while True:
-            self._looked_at = monotonic()
-            self._is_seen.set()
-            if self.is_done or (left := deadline - monotonic()) <= 0:
-                return
-            await self.next_change(left)
-
-    async def follow(self) -> None:
-        while True:
-            await self._search()
-            while self.is_done:
-                self._is_seen.clear()
-                await self._is_seen.wait()
-
-    async def _search(self) -> None:
-        self._found, self.looked_through, self.count, self.is_done = {}, 0, 0, False
-        for each in self._readable:
-            self.count += await self.etcd.count(each.start, each.end, revision=self._revision)
-        await self._look_at_beginnings()
-        for each in self._readable:
-            pages = self.etcd.pages(
-                each.start, each.end, page_size=PAGE_KEYS, revision=self._revision, keys_only=True
-            )
-            async for page in pages:
-                self._take(kv.key for kv in page)
-                self.looked_through += len(page)
-                if self.is_full:
-                    break
-                self.changed()
-                await self._until_seen()
-            if self.is_full:
-                break
-        else:
-            self.count = self.looked_through  # some may have come or gone meanwhile
-        self.is_done, self._done_at = True, monotonic()
-        self.changed()
-
-    async def _look_at_beginnings(self) -> None:
-        """Find the keys that begin with the text at once, wherever they are."""
+    async def _search_prefix(self) -> None:
+        """Find the keys that start with the query at once, however late the scan reaches them."""
         with suppress(BadName):
-            wanted = KeyRange.prefix(key_of(self._text))
-            for part in filter(None, (each.part(wanted) for each in self._readable)):
+            for part in self.readable_parts(KeyRange.prefix(key_of(self._query.text))):
                 page = await self.etcd.range(
-                    part.start,
-                    part.end,
-                    limit=FIRST_KEYS,
-                    keys_only=True,
-                    revision=self._revision,
+                    part.start, part.end, limit=PREFIX_KEYS, keys_only=True, revision=self.revision
                 )
-                self._take(kv.key for kv in page)
-        self.changed()
+                self._match_names(page)
 
-    def _take(self, keys: Iterable[bytes]) -> None:
-        for key in keys:
-            if entry := entry_with(self._text, name_of(key)):
-                self._found[entry] = None
+    async def _search_names(self) -> AsyncIterator[None]:
+        names = self.names
+        for each in self.readable:
+            async for page in self.etcd.pages(
+                each.start, each.end, page_size=PAGE_KEYS, revision=self.revision, keys_only=True
+            ):
+                names.keys += self._match_names(page)
+                if names.state == "running" and MAX_NAMES <= names.keys < self.count:
+                    names.state = "limit"
+                if names.state != "running":
+                    return
+                yield
+        names.state, self.count = "done", names.keys  # Keys may have changed since the count.
 
-    async def _until_seen(self) -> None:
-        """Wait while nobody looks: who types has another search by now."""
-        if monotonic() - self._looked_at > UNSEEN_SECONDS:
-            self._is_seen.clear()
-            await self._is_seen.wait()
+    def _match_names(self, kvs: Iterable[KeyValue]) -> int:
+        """Match key names until the results are full, and return how many were searched."""
+        searched = 0
+        for kv in kvs:
+            if name := outermost_match(self._query, name_of(kv.key)):
+                entry = Entry("prefix" if name.endswith("/") else "key", name, name)
+                self.names.add(self._query.match(entry))
+            if self.names.state == "full":
+                break
+            searched += 1
+        return searched
+
+    async def _search_values(self) -> AsyncIterator[None]:
+        values, size = self.values, 0
+        for each in self.readable:
+            limit = MAX_VALUES - values.keys
+            async for page in pages(self.etcd, each, revision=self.revision, limit=limit):
+                # Masking a page of values can take long enough to delay other requests.
+                for outcome in await asyncio.to_thread(list, map(self._match_value, page)):
+                    self._record(*outcome)
+                    if values.state == "full":
+                        return
+                size += sum(len(kv.value) for kv in page)
+                has_more = page.more or each != self.readable[-1]
+                if has_more and (values.keys >= MAX_VALUES or size >= MAX_VALUE_BYTES):
+                    values.state = "limit"
+                    return
+                yield
+        values.state = "done"
+
+    def _match_value(self, kv: KeyValue) -> tuple[Result | None, str]:
+        """Return a value's result, if any, and the reason if it was not searched in full."""
+        if layer_of(kv.key) is not None:
+            return None, ""  # The catalog searches releases, with the secrets that models declare.
+        is_large = len(kv.value) > SHOWN_BYTES
+        text = text_in(kv.value[:SHOWN_BYTES], is_cut=is_large)
+        if text is None:
+            return None, "binary"
+        result = None
+        if self._query.search(text):
+            name = name_of(kv.key)
+            entry = Entry("key", name, name, [("value", mask(name, text))])
+            result = self._query.match(entry, by_name=False)
+        return result, "large" if is_large else ""
+
+    def _record(self, result: Result | None, omission: str) -> None:
+        if result is not None and result.thing not in self.names.found:
+            self.values.add(result)
+        if self.values.state != "full":
+            self.values.keys += 1
+            self.omitted[omission] += bool(omission)
 
 
-def entry_with(text: str, name: str) -> str:
-    """Return the outermost folder with a text in its name, or else the key; empty: it has none.
+def outermost_match(query: Query, name: str) -> str:
+    """Return the shortest prefix of a key that contains the query, the key itself, or "".
 
-    So ``prices`` finds ``shop/prices/`` once, and not each key in it.
+    For example, ``prices`` finds ``shop/prices/`` once instead of every key under it.
     """
-    found = re.search(re.escape(text), name, re.IGNORECASE)
+    found = query.search(name)
     if found is None:
         return ""
     slash = name.find("/", max(found.end() - 1, 0))

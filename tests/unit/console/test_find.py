@@ -1,22 +1,80 @@
-"""The search for everything that has a name."""
+"""Find's results, limits and coverage report, against a real store without a browser."""
 
 from __future__ import annotations
 
 import asyncio
-from types import SimpleNamespace
+import json
 
 import pytest
+from pydantic import BaseModel, Field, SecretStr
 
+from etcd_pinwheel.client.aio.client import AsyncClient
+from etcd_pinwheel.client.errors import Compacted
+from etcd_pinwheel.console.json_text import as_json
 from etcd_pinwheel.console.key_range import ALL_KEYS, KeyRange
+from etcd_pinwheel.console.matching import Entry, Query
 from etcd_pinwheel.console.notes import Notes
-from etcd_pinwheel.console.screens.find import named
+from etcd_pinwheel.console.reader import Reader
+from etcd_pinwheel.console.screens import find
+from etcd_pinwheel.console.screens.find_coverage import not_searched
+from etcd_pinwheel.console.screens.find_settings import ModelIndexer
 from etcd_pinwheel.console.sources import search, titles
-from etcd_pinwheel.console.sources.search import MAX_FOUND, Search, entry_with
-from etcd_pinwheel.console.sources.titles import Titles
+from etcd_pinwheel.console.sources.search import Search, outermost_match
+from etcd_pinwheel.console.sources.titles import Catalog
+from etcd_pinwheel.console.values import SHOWN_BYTES
+from etcd_pinwheel.console.view_context import Moment
+from etcd_pinwheel.console.visitor import Visitor
+from tests.support.console.served_console import single_member
+
+
+class Billing(BaseModel):
+    pool_size: int = Field(5, title="Database connections")
+    pin: SecretStr = SecretStr("")
+
+
+@pytest.fixture
+def console_cluster(shared, make):
+    return shared(single_member, make)
+
+
+@pytest.fixture
+async def etcd(console_cluster):
+    """A client of an empty store."""
+    async with AsyncClient(console_cluster.endpoints) as client:
+        await client.delete(ALL_KEYS.start, range_end=ALL_KEYS.end)
+        yield client
+
+
+@pytest.fixture
+async def look_for(etcd):
+    """A function that polls like the page, and returns the last view as JSON."""
+    visitor = Visitor(etcd, Notes(), {"billing": Billing})
+
+    async def poll(text, options=None):
+        options = {"restart": "all"} if options is None else options
+        view = await find.view(visitor.context(Moment(), options), text)
+        while not view["done"]:
+            view = await find.view(visitor.context(Moment(), {}), text)
+        return json.loads(as_json(view))
+
+    yield poll
+    await visitor.close()
+
+
+def matches(view):
+    return [(each["kind"], each["name"], each["matched"]) for each in view["found"]]
+
+
+def scope(view, name):
+    return next((each["state"], each["text"]) for each in view["searched"] if each["name"] == name)
+
+
+async def register(etcd, key, **labels):
+    await etcd.put(key, json.dumps({"Addr": "10.0.0.7:80", "Metadata": {"metadata": labels}}))
 
 
 @pytest.mark.parametrize(
-    ("text", "name", "entry"),
+    ("text", "name", "expected"),
     [
         ("prices", "shop/prices/boots", "shop/prices/"),
         ("PRICES/", "shop/prices/boots", "shop/prices/"),
@@ -27,104 +85,191 @@ from etcd_pinwheel.console.sources.titles import Titles
         (".", "shop/banner", ""),
     ],
 )
-def test_a_folder_is_found_once_and_not_each_key_in_it(text, name, entry):
-    assert entry_with(text, name) == entry
+def test_a_prefix_matches_once_instead_of_every_key_under_it(text, name, expected):
+    assert outermost_match(Query(text), name) == expected
 
 
-def test_what_begins_with_the_text_comes_first():
-    found = named("Se", {"settings": ["b/se", "search"], "services": ["se", "web"]})
-    assert [(each["screen"], each["thing"]) for each in found] == [
-        ("settings", "search"),
-        ("services", "se"),
-        ("settings", "b/se"),
+def test_names_that_start_with_the_query_come_first(monkeypatch):
+    monkeypatch.setattr(find, "MAX_PER_KIND", 2)
+    entries = [
+        Entry("setting", "mode", "a/b", [("value", "serial")]),
+        Entry("service", "se", "se"),
+        Entry("service", "web", "web"),
+        *(Entry("application", name, name) for name in ("b/se", "c/se", "search/prod")),
+    ]
+    results, unlisted = find.best_results(Query("Se"), entries)
+    assert ([each.name for each in results], unlisted) == (["search/prod", "se", "b/se", "mode"], 1)
+
+
+def test_an_excerpt_surrounds_the_match():
+    entry = Entry("key", "k", "k", [("value", f"{'İ' * 500}Needle{'b' * 500}")])
+    assert Query("needle").match(entry).excerpt == (f"…{'İ' * 20}", "Needle", f"{'b' * 120}…")
+
+
+async def test_settings_match_by_name_title_and_value(etcd, look_for):
+    releases = etcd.releases("billing", env="prod")
+    await releases.publish({"pool_size": 1, "region": "mars"})
+    await releases.publish({"pool_size": 20, "region": "europe"})
+    await releases.start_trial({"pool_size": 40, "region": "europe"}, percent=10)
+    view = await look_for("pool_size")
+    assert [(each["thing"], each["options"], each["detail"]) for each in view["found"]] == [
+        ("billing/prod", {"setting": "pool_size"}, "20"),
+        ("billing/prod", {"setting": "pool_size", "release": "3"}, "40"),
+    ]
+    assert scope(view, "settings") == ("done", ["find.settings", 4, 1])
+    assert matches(await look_for("connections")) == [("setting", "pool_size", "title")] * 2
+    assert matches(await look_for("EUROPE")) == [("setting", "region", "value")]
+    inactive = await look_for("mars")
+    assert inactive["found"] == []
+    assert ["find.skip.history"] in inactive["not_searched"]
+
+
+async def test_a_model_is_searched_before_its_first_release(look_for):
+    [result] = (await look_for("connections"))["found"]
+    assert (result["screen"], result["thing"]) == ("settings", "billing/default")
+
+
+async def test_instances_match_by_id_address_and_label(etcd, look_for):
+    for lease in ("1f", "2f"):
+        await register(etcd, f"services/team/web/blue/{lease}", zone="west")
+    report = {"instance": "till", "releases": {}, "source": "etcd", "trouble": ""}
+    await etcd.put("settings/shop/prod/instances/1", json.dumps(report | {"labels": {"zone": "w"}}))
+    for text, attribute in [("blue", "name"), ("0.7:80", "address"), ("zone=west", "label")]:
+        [result] = [each for each in (await look_for(text))["found"] if each["screen"] != "keys"]
+        assert (result["thing"], result["matched"]) == ("team/web", attribute)
+    assert matches(await look_for("till")) == [("settings-instance", "till", "name")]
+    view = await look_for("zone=w")
+    assert matches(view) == [("instance", "blue", "label"), ("settings-instance", "till", "label")]
+    assert scope(view, "instances") == ("done", ["find.instances", 1, 1])
+
+
+async def test_members_match_by_name_address_and_id(etcd, look_for):
+    [member] = await etcd.members.list()
+    texts = {"name": member.name, "address": member.peer_urls[0], "id": f"{member.id:x}"}
+    for attribute, text in texts.items():
+        assert ("member", member.name, attribute) in matches(await look_for(text))
+
+
+async def test_secrets_are_neither_shown_nor_matched(etcd, look_for):
+    secrets = {"pin": "hunter2", "api": {"key": "hunter2"}, "dsn": "db://me:hunter2@host/"}
+    await etcd.releases("billing", env="prod").publish(secrets)
+    await register(etcd, "services/web/blue/1f", token="hunter2")
+    await etcd.put("db/password", "hunter2")
+    await etcd.put("db/config", "host: primary\npassword: hunter2\n")
+    for text in ("hunter2", "hunt", "••", "password: h", "token=h"):
+        assert (await look_for(text))["found"] == []
+    for text in ("pin", "api.key", "dsn", "token", "password", "primary"):
+        view = await look_for(text)
+        assert view["found"]
+        assert "hunter2" not in json.dumps(view)
+
+
+async def test_unsearchable_data_is_reported(etcd, look_for):
+    await etcd.put("settings/broken/prod/current", "{")
+    await etcd.put("settings/missing/prod/current", '{"release": 1, "latest": 1}')
+    await etcd.put("services/web/blue/1f", "[]")
+    await etcd.put("binary", b"\xffneedle")
+    await etcd.put("large/early", "needle".ljust(SHOWN_BYTES + 1))
+    await etcd.put("large/late", "needle".rjust(SHOWN_BYTES + 1))
+    view = await look_for("needle")
+    assert matches(view) == [("key", "large/early", "value")]
+    assert view["not_searched"] == [
+        ["find.skip.secrets"],
+        ["find.skip.history"],
+        ["find.skip.titles", 2],
+        ["find.skip.releases", 2],
+        ["find.skip.registrations", 1],
+        ["find.skip.binary", 1],
+        ["find.skip.large", 2, 64],
     ]
 
 
-class Page(list):
-    revision = 7
-
-    @property
-    def kvs(self):
-        return self
-
-
-class Keys:
-    """Reads keys as a client does, and counts the reads."""
-
-    def __init__(self, keys):
-        self._keys = sorted(keys)
-        self.reads = 0
-
-    def _in(self, start, end):
-        return [SimpleNamespace(key=key) for key in self._keys if key in KeyRange(start, end)]
-
-    async def count(self, start, end, revision):
-        return len(self._in(start, end))
-
-    async def range(self, start, end, limit, keys_only, revision):
-        self.reads += 1
-        return Page(self._in(start, end)[:limit])
-
-    async def pages(self, start, end, page_size, revision, keys_only):
-        found = self._in(start, end)
-        for position in range(0, len(found), page_size):
-            self.reads += 1
-            yield Page(found[position : position + page_size])
+@pytest.mark.parametrize(
+    ("limit", "value", "text", "name", "expected"),
+    [
+        ("MAX_FOUND", 3, "key", "names", ("full", ["find.some-keys", 3, 12])),
+        ("MAX_FOUND", 12, "key", "names", ("done", ["find.all-keys", 12])),
+        ("MAX_FOUND", 3, "value", "values", ("full", ["find.some-keys", 3, 12])),
+        ("MAX_NAMES", 5, "none", "names", ("limit", ["find.some-keys", 5, 12])),
+        ("MAX_VALUES", 11, "none", "values", ("limit", ["find.some-keys", 11, 12])),
+        ("MAX_VALUES", 12, "none", "values", ("done", ["find.all-keys", 12])),
+        ("MAX_VALUE_BYTES", 1, "none", "values", ("limit", ["find.some-keys", 10, 12])),
+        ("MIN_VALUE_QUERY", 2, "v", "values", ("skipped", ["find.too-short", 2])),
+    ],
+)
+async def test_key_limits_are_reported(
+    etcd, look_for, monkeypatch, limit, value, text, name, expected
+):
+    monkeypatch.setattr(search, "PAGE_KEYS", 5)
+    monkeypatch.setattr(search, "PREFIX_KEYS", 1)
+    monkeypatch.setattr(search, limit, value)
+    await asyncio.gather(*(etcd.put(f"key{n:02}", "value") for n in range(12)))
+    view = await look_for(text)
+    assert scope(view, name) == expected
+    assert view["full"] == (expected[0] == "full")
 
 
-async def _searched(source):
-    """Follow a source, and return the task and its search as soon as it has begun."""
-    task = asyncio.ensure_future(source.follow())
-    await source.next_change(10)
-    return task
+@pytest.mark.parametrize(
+    ("limit", "name"),
+    [
+        ("MAX_SETTINGS", "settings"),
+        ("MAX_RELEASE_BYTES", "settings"),
+        ("MAX_REGISTRATIONS", "instances"),
+    ],
+)
+async def test_catalog_limits_are_reported(etcd, look_for, monkeypatch, limit, name):
+    monkeypatch.setattr(titles, limit, 1)
+    for each in ("a", "b"):
+        await etcd.releases("billing", env=each).publish({"pool_size": 1})
+        await register(etcd, f"services/web/{each}/1f")
+    assert scope(await look_for("none"), name)[0] == "limit"
 
 
-def test_a_search_goes_on_only_while_somebody_looks(monkeypatch):
-    monkeypatch.setattr(search, "PAGE_KEYS", 10)
-    monkeypatch.setattr(search, "UNSEEN_SECONDS", -1.0)  # each page has to be asked for
-    keys = Keys(b"%03d" % n for n in range(100))
-
-    async def looked():
-        found = Search(keys, Notes(), "99", (ALL_KEYS,), 5)
-        task = await _searched(found)
-        for _ in range(50):
-            await asyncio.sleep(0)
-        unseen = found.looked_through
-        while not found.is_done:
-            await found.results(0)
-            await asyncio.sleep(0)
-        task.cancel()
-        return unseen, found.looked_through, found.found
-
-    assert asyncio.run(looked()) == (10, 100, ["099"])
+async def test_only_readable_keys_are_searched(etcd):
+    for app in ("mine", "theirs"):
+        await etcd.releases(app).publish({"name": "needle"})
+        await etcd.put(f"{app}/key", "needle")
+    readable = (KeyRange.prefix(b"mine/"), KeyRange.prefix(b"settings/mine/"))
+    catalog = Catalog(Reader(etcd), Notes(), readable, 0, ModelIndexer(()))
+    keys = Search(Reader(etcd), Notes(), "needle", readable, 0)
+    for scan in (catalog, keys):
+        await scan.advance(float("inf"))
+    assert {each.thing for each in catalog.settings.entries} == {"mine/default"}
+    assert list(keys.values.found) == ["mine/key"]
+    assert ["find.skip.denied"] in not_searched(catalog, keys, readable == (ALL_KEYS,), {})
 
 
-def test_a_search_that_finds_very_much_ends():
-    keys = Keys(b"key%04d" % n for n in range(MAX_FOUND + 50))
+async def test_a_search_reads_only_while_it_is_polled(etcd, monkeypatch):
+    monkeypatch.setattr(search, "PAGE_KEYS", 1)
+    for key in "abc":
+        await etcd.put(key, "")
+    keys = Search(Reader(etcd), Notes(), "none", (ALL_KEYS,), 0)
+    await keys.follow()
+    assert keys.names.keys == 0
+    for expected in (1, 2, 3):
+        await keys.advance(0)
+        assert (keys.names.keys, keys.finished_at) == (expected, None)
 
-    async def looked():
-        found = Search(keys, Notes(), "key", (ALL_KEYS,), 5)
-        task = await _searched(found)
-        await found.results(10)
-        task.cancel()
-        return found.is_full, len(found.found)
 
-    assert asyncio.run(looked()) == (True, MAX_FOUND)
+async def test_a_search_starts_over_after_an_error(etcd, monkeypatch):
+    monkeypatch.setattr(search, "PAGE_KEYS", 1)
+    for key in ("a1", "b1"):
+        await etcd.put(key, "")
+    keys = Search(Reader(etcd), Notes(), "1", (ALL_KEYS,), 0)
+    await keys.advance(0)
+    await etcd.compact((await etcd.put("c1", "")).revision)
+    with pytest.raises(Compacted):
+        await keys.advance(0)
+    await keys.advance(float("inf"))
+    assert list(keys.names.found) == ["a1", "b1", "c1"]
 
 
-def test_names_are_read_without_all_their_keys():
-    releases = [b"settings/billing/production/releases/%d" % n for n in range(50)]
-    instances = [b"services/team/web/web-%d/1f" % n for n in range(50)]
-    others = [b"services/search/one/2a", b"settings/billing/test/current", b"shop/banner"]
-    keys = Keys([*releases, *instances, *others])
-
-    async def read():
-        found = Titles(keys, Notes(), (ALL_KEYS,), 5)
-        await found.follow()
-        return found.names
-
-    assert asyncio.run(read()) == {
-        "settings": ["billing/production", "billing/test"],
-        "services": ["search", "team/web"],
-    }
-    assert keys.reads == 4 + len(titles.FOLDERS)
+async def test_a_finished_search_is_repeated_on_request_or_when_stale(etcd, look_for, monkeypatch):
+    monkeypatch.setattr(find, "FRESH_SECONDS", float("inf"))
+    await look_for("needle")
+    await etcd.put("needle/1", "")
+    assert len((await look_for("needle", {}))["found"]) == 0
+    assert len((await look_for("needle", {"restart": "keys"}))["found"]) == 1
+    await etcd.put("other", "needle")
+    monkeypatch.setattr(find, "FRESH_SECONDS", -1)
+    assert len((await look_for("needle", {}))["found"]) == 2
