@@ -53,8 +53,10 @@ class Scan(Source):
             async for _ in steps:
                 if monotonic() >= deadline:
                     self._steps = steps
-                    return
-            self.finished_at = monotonic()
+                    break
+            else:
+                self.finished_at = monotonic()
+            self.changed()  # A live view advances again at once.
 
     def readable_parts(self, keys: KeyRange) -> Iterator[KeyRange]:
         """Yield the parts of a range that the user may read."""

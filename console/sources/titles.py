@@ -22,7 +22,7 @@ from ..names import folder_name
 from ..notes import Notes
 from ..reader import Reader
 from ..reading import pages
-from .applications import MAX_LAYERS, Active, Report, read_settings_keys, readable_settings
+from .applications import Active, Report, read_settings_keys, readable_settings
 from .registrations import MAX_REGISTRATIONS, OTHERS, OWN
 from .scan import Scan
 
@@ -83,16 +83,15 @@ class Catalog(Scan):
         self.services.is_done = True
 
     async def _read_settings(self) -> AsyncIterator[None]:
-        section, parts = self.settings, readable_settings(self.readable)
+        section, counts = self.settings, self.settings.counts
+        parts = readable_settings(self.readable)
         keys, revision = await read_settings_keys(self.etcd, parts, self.revision)
         layers = self._indexer.layers(keys.layers)
-        section.is_truncated = len(keys.layers) >= MAX_LAYERS
+        section.is_truncated = keys.is_truncated
         section.add([Entry("application", str(layer), str(layer)) for layer in layers])
         section.add([_report_entry(each) for each in keys.reports.values()])
         for layer in layers:
-            if section.counts["setting"] >= MAX_SETTINGS or (
-                section.counts["bytes"] >= MAX_RELEASE_BYTES
-            ):
+            if counts["setting"] >= MAX_SETTINGS or counts["bytes"] >= MAX_RELEASE_BYTES:
                 section.is_truncated = True
                 return
             active = keys.layers.get(layer, Active())

@@ -247,8 +247,10 @@ async def test_a_search_reads_only_while_it_is_polled(etcd, monkeypatch):
     await keys.follow()
     assert keys.names.keys == 0
     for expected in (1, 2, 3):
+        changes = keys.changes
         await keys.advance(0)
         assert (keys.names.keys, keys.finished_at) == (expected, None)
+        assert keys.changes > changes  # This keeps api/find/live going.
 
 
 async def test_a_search_starts_over_after_an_error(etcd, monkeypatch):

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import json
 import re
+import threading
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel.console.syntax import MAX_CHARACTERS, check_syntax, language_of
+from etcd_pinwheel.client.errors import InvalidArgument
+from etcd_pinwheel.console import syntax
+from etcd_pinwheel.console.fields import Fields
+from etcd_pinwheel.console.syntax import MAX_CHARACTERS, check_syntax, language_of, preview
 
 ALIAS_BOMB = "a0: &a0 [x]\n" + "".join(
     f"a{n}: &a{n} [*a{n - 1}, *a{n - 1}]\n" for n in range(1, 80)
@@ -78,6 +82,17 @@ def test_problem_has_position_and_cause(language, text, expected):
 @pytest.mark.parametrize("language", ["json", "yaml"])
 def test_oversized_text_is_reported_as_unchecked(language):
     assert check_syntax("1" * (MAX_CHARACTERS[language] + 1), language).cause == "too-large"
+
+
+async def test_preview_checks_outside_the_event_loop(monkeypatch):
+    monkeypatch.setattr(syntax, "check_syntax", lambda *_: threading.current_thread())
+    response = await preview(None, Fields({"text": "a", "language": "yaml"}))
+    assert response["problem"] is not threading.current_thread()
+
+
+async def test_preview_rejects_an_unknown_language():
+    with pytest.raises(InvalidArgument, match="got 'xml'"):
+        await preview(None, Fields({"text": "a", "language": "xml"}))
 
 
 FRAGMENTS = [
