@@ -1,23 +1,28 @@
-"""The client that asks etcd here: which endpoints get its calls, and why the others get none."""
+"""The Client screen: where the balancer of the console's client sends requests, and why."""
 
 from __future__ import annotations
 
+import math
 import re
+import time
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
 
 from ...client.channel.endpoint_view import EndpointView
+from ...client.runtime.clock import monotonic
+from ..member_names import member_label
 from ..screen import Screen, View
-from ..sentences import Sentence, Value, say, when
-from ..sources.endpoints import Endpoints, Since, State, state_of
+from ..sentences import Sentence, say, when
+from ..sources.endpoints import Endpoints, Period, State, is_ejected, state_of
+from ..sources.members import Members
 from ..timeline import Lane, Segment, Timeline, Tone
-from ..view_context import ViewContext
+from ..view_context import SHORT_SECONDS, ViewContext
+from .client_routing import Route, Routing
 
-BALANCERS: Final = frozenset({"health_aware", "pinned_multi", "pinned_single", "round_robin"})
-GET_CALLS: Final = frozenset({"pinned", "serves"})
-COLOURS: Final[Mapping[State, Tone]] = {
+TONES: Final[Mapping[State, Tone]] = {
     "pinned": "live",
     "serves": "live",
     "ejected": "warn",
@@ -26,6 +31,7 @@ COLOURS: Final[Mapping[State, Tone]] = {
 
 REASONS: Final = (
     (re.compile(r"(\d+) calls in a row failed: (\w+)"), "client.failed"),
+    (re.compile(r"failed over: (\w+)"), "client.failed-over"),
     (re.compile(r"silent for ([\d.]+) s"), "client.silent"),
     (re.compile(r"no leader"), "client.no-leader"),
     (re.compile(r"a learner"), "client.learner"),
@@ -33,48 +39,109 @@ REASONS: Final = (
     (re.compile(r"corrupt"), "client.corrupt"),
     (re.compile(r"unhealthy"), "client.unhealthy"),
 )
-"""What the balancers say, and the page's sentence for it."""
+"""Translations of the built-in balancers' ejection reasons. Other reasons are shown verbatim."""
+
+
+@dataclass(frozen=True, slots=True)
+class MemberDirectory:
+    """The members behind the client's endpoints, as far as they are known."""
+
+    names: Mapping[int, str]
+    """Each member's name by its ID."""
+    ids: Mapping[str, int]
+    """The member ID behind each URL."""
+    leader_id: int = 0
+    """The leader according to the members themselves, or 0 if none reports one."""
+
+    @classmethod
+    def of(cls, source: Members | None) -> MemberDirectory:
+        if source is None:
+            return cls({}, {})
+        ids = {url: each.id for each in source.members for url in each.client_urls}
+        statuses = {url: each.status for url, each in source.answers.items() if each.status}
+        ids |= {url: each.header.member_id for url, each in statuses.items()}
+        current = [each for url, each in statuses.items() if source.answers[url].is_up]
+        latest = max(current, key=lambda each: (each.raft_term, each.leader != 0), default=None)
+        names = {each.id: each.name for each in source.members}
+        return cls(names, ids, latest.leader if latest else 0)
+
+    def label(self, member_id: int) -> str:
+        return member_label(self.names.get(member_id, ""), member_id)
+
+    def endpoint_label(self, url: str) -> str:
+        """Return the label of the member behind an endpoint, or else the endpoint's address."""
+        return self.label(self.ids[url]) if url in self.ids else address_of(url)
 
 
 async def view(context: ViewContext, thing: str) -> View:
-    """Show the endpoints as they are now: a client keeps no history."""
-    await context.present_if_known()  # the client's first call connects it
+    """Build the view. It always shows the present, because the client keeps no history."""
+    await context.present_if_known()  # the client connects on its first call
     endpoints = await context.use(Endpoints)
-    balancer = context.etcd.balancer
-    known = balancer if balancer in BALANCERS else "other"
+    members = MemberDirectory.of(await context.use_if_known(Members, timeout_seconds=SHORT_SECONDS))
+    views, held = list(endpoints.views.values()), endpoints.held_writes
+    routing = Routing(context.etcd.config, views)
+    reads, writes = routing.reads(), routing.writes(held.current)
     return {
         "title": [
-            headline(map(state_of, endpoints.views.values())),
+            headline(map(state_of, views), held.current),
             say("client.given" if context.etcd.is_given else "client.own"),
         ],
-        "balancer": say(f"client.{known}", balancer),
-        "endpoints": [_row(each) for each in endpoints.views.values()],
+        "policy": context.etcd.balancer,
+        "balancer": say(f"client.{routing.policy}", context.etcd.balancer),
+        "leader": _leader(members, views),
+        "reads": _route(reads, members),
+        "writes": _route(writes, members),
+        "zone": {"name": routing.config.zone, "why": routing.zone_rule()},
+        "held_writes": {"current": held.current, "total": held.total, "why": routing.hold_rule()},
+        "endpoints": [_row(each, endpoints.periods[each.url], members) for each in views],
         "timeline": Timeline(
             lanes=[
-                Lane(address_of(url), segments(states)) for url, states in endpoints.states.items()
+                Lane(members.endpoint_label(url), segments(periods))
+                for url, periods in endpoints.periods.items()
             ],
             label=say("client.each"),
         ),
     }
 
 
-def headline(states: Iterable[State]) -> Sentence:
-    """Say how many endpoints get calls."""
+def headline(states: Iterable[State], held_writes: int = 0) -> Sentence:
+    """Summarize the endpoints and held writes, most serious problem first."""
     counts = Counter(states)
     count, serving = counts.total(), counts["pinned"] + counts["serves"]
     if not serving:
         return say("client.none", count)
-    if trouble := counts["ejected"] + counts["failing"]:
-        return say("client.trouble", trouble, count)
+    if held_writes:
+        return say("client.holding", held_writes)
+    if excluded := counts["ejected"] + counts["failing"]:
+        return say("client.trouble", excluded, count)
     return say("client.one" if counts["pinned"] else "client.fine", serving, count)
 
 
-def _row(view: EndpointView) -> View:
-    state, latency = state_of(view), view.standing.latency_seconds
+def _leader(members: MemberDirectory, views: Sequence[EndpointView]) -> View:
+    if not members.leader_id:
+        return {"member": None, "why": say("client.leader-unknown")}
+    is_endpoint = any(members.ids.get(each.url) == members.leader_id for each in views)
+    why = say("client.leader-reported" if is_endpoint else "client.leader-elsewhere")
+    return {"member": members.label(members.leader_id), "why": why}
+
+
+def _route(route: Route, members: MemberDirectory) -> View:
+    labels = dict.fromkeys(map(members.endpoint_label, route.urls))
+    return {"members": list(labels), "why": route.why}
+
+
+def _row(view: EndpointView, periods: Sequence[Period], members: MemberDirectory) -> View:
+    latency, member_id = view.standing.latency_seconds, members.ids.get(view.url)
     return {
+        "member": members.endpoint_label(view.url),
+        "id": f"{member_id:x}" if member_id else "",
         "address": address_of(view.url),
-        "state": state,
-        "why": because(view),
+        "is_leader": member_id == members.leader_id,
+        "zone": view.zone,
+        "state": state_of(view),
+        "why": cause(view),
+        "since": _excluded_since(view, periods),
+        "recovery": recovery(view, monotonic()),
         "calls": view.calls,
         "failures": view.failures,
         "streams": view.streams,
@@ -83,33 +150,55 @@ def _row(view: EndpointView) -> View:
     }
 
 
-def because(view: EndpointView) -> Sentence:
-    """Say why an endpoint gets no calls; empty: it does, or only waits for its turn."""
-    if state_of(view) in GET_CALLS or not (reason := view.standing.reason or view.reason):
+def cause(view: EndpointView) -> Sentence:
+    """Explain why an endpoint is ejected or disconnected. Return an empty sentence if it is not."""
+    state = state_of(view)
+    if state in ("failing", "connecting") and view.reason:
+        return say("client.because", view.reason.removeprefix(f"{address_of(view.url)}: "))
+    if state == "pinned" or not (reason := view.standing.reason or view.reason):
         return []
     for pattern, name in REASONS:
         if found := pattern.fullmatch(reason):
-            values: Sequence[Value] = [*found.groups()]
-            return say(name, *values)
+            return say(name, *found.groups())
     return say("client.because", reason)
 
 
-def segments(states: Sequence[Since]) -> list[Segment]:
-    """Return what an endpoint has done, for the line of time."""
-    ends = [*(when(each.seconds) for each in list(states)[1:]), None]
+def _excluded_since(view: EndpointView, periods: Sequence[Period]) -> Mapping[str, object] | None:
+    """Return when an endpoint left the rotation, if the balancer or the console saw it happen."""
+    if is_ejected(view) and view.standing.ejected_at is not None:
+        return when(round(time.time() - (monotonic() - view.standing.ejected_at)))
+    if len(periods) > 1 and periods[-1].state in ("ejected", "failing"):
+        return when(periods[-1].start_seconds)
+    return None
+
+
+def recovery(view: EndpointView, now: float) -> Sentence:
+    """Say when an excluded endpoint is tried again. ``now`` is on the balancer's clock."""
+    status = view.standing
+    if state_of(view) == "failing":
+        return say("client.reconnects")
+    if not is_ejected(view):
+        return []
+    if status.probe_at is not None and math.isfinite(status.probe_at):
+        seconds = math.ceil(status.probe_at - now)
+        return say("client.next-probe", seconds) if seconds > 0 else say("client.probing")
+    if status.ejected_until is not None and now < status.ejected_until < math.inf:
+        return say("client.ejected-for", math.ceil(status.ejected_until - now))
+    return []
+
+
+def segments(periods: Iterable[Period]) -> list[Segment]:
+    """Build an endpoint's lane in the timeline."""
+    states = [(when(each.start_seconds), each.state) for each in periods]
+    ends = [*(start for start, _ in states[1:]), None]
     return [
-        Segment(
-            when(each.seconds),
-            end,
-            say(f"client.is-{each.state}"),
-            COLOURS.get(each.state, "quiet"),
-        )
-        for each, end in zip(states, ends, strict=True)
+        Segment(start, end, say(f"client.is-{state}"), TONES.get(state, "quiet"))
+        for (start, state), end in zip(states, ends, strict=True)
     ]
 
 
 def address_of(url: str) -> str:
-    """Return an endpoint as people write it."""
+    """Return an endpoint's ``host:port``, or the whole URL if it has no host."""
     return urlsplit(url).netloc or url
 
 

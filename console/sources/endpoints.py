@@ -1,4 +1,4 @@
-"""How this client sees its endpoints."""
+"""The source for the state of the client's balancer."""
 
 from __future__ import annotations
 
@@ -9,62 +9,68 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
-from ...client.channel.endpoint_view import ConnectivityState, EndpointView
+from ...client.channel.endpoint_view import ConnectivityState, EndpointView, HeldWrites
 from ..notes import Notes
 from ..reader import Reader
 from .source import Source
 
-INTERVAL_SECONDS: Final = 1.0
-FIRST_SECONDS: Final = 0.05
-"""How often to look while the client has not made its first call."""
-MAX_STATES: Final = 100
+POLL_SECONDS: Final = 1.0
+STARTUP_POLL_SECONDS: Final = 0.05
+"""The polling interval until the client's first call has given it endpoints."""
+MAX_PERIODS: Final = 100
+"""The number of state changes that are kept for each endpoint."""
 
 State: TypeAlias = Literal["pinned", "serves", "reserve", "ejected", "connecting", "failing"]
 
 
 @dataclass(frozen=True, slots=True)
-class Since:
-    """What state an endpoint has had from a time on, and why."""
+class Period:
+    """An endpoint's state from a point in time until its next change."""
 
-    seconds: float
+    start_seconds: float
+    """When the console first saw the state, as a Unix time."""
     state: State
-    reason: str
+
+
+def is_ejected(view: EndpointView) -> bool:
+    """Return whether the balancer has ejected an endpoint. A custom one may give no reason."""
+    return bool(view.standing.reason) or view.standing.ejected_until is not None
 
 
 def state_of(view: EndpointView) -> State:
-    """Return whether an endpoint gets calls, or why not."""
+    """Combine an endpoint's connectivity and its status in the balancer."""
     if view.standing.pinned:
         return "pinned"
-    if view.state is ConnectivityState.READY:
-        if view.standing.eligible:
-            return "serves"
-        return "ejected" if view.standing.reason else "reserve"
-    if view.state is ConnectivityState.CLOSED or (view.standing.connected and not view.reason):
-        return "ejected" if view.standing.reason else "reserve"
+    if view.state is ConnectivityState.READY and view.standing.eligible:
+        return "serves"
+    is_unused = view.state in (ConnectivityState.READY, ConnectivityState.CLOSED)
+    if is_unused or (view.standing.connected and not view.reason):
+        return "ejected" if is_ejected(view) else "reserve"
     return "failing" if view.state is ConnectivityState.FAILING else "connecting"
 
 
 class Endpoints(Source):
-    """The client's endpoints, and what became of them since somebody looks."""
+    """The client's endpoints and held writes, and each endpoint's states since polling began."""
 
     is_of_keys = False
 
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
         self.views: Mapping[str, EndpointView] = {}
-        self.states: dict[str, deque[Since]] = {}
+        self.held_writes = HeldWrites()
+        self.periods: dict[str, deque[Period]] = {}
 
     async def follow(self) -> None:
         while True:
-            views = dict(self.etcd.endpoints)
-            for url, view in views.items():
-                self._note(url, state_of(view), view.standing.reason or view.reason)
-            if views != self.views:
-                self.views = views
+            views, held_writes = dict(self.etcd.endpoints), self.etcd.held_writes
+            self.periods = {url: self._updated_periods(view) for url, view in views.items()}
+            if (views, held_writes) != (self.views, self.held_writes):
+                self.views, self.held_writes = views, held_writes
                 self.changed()
-            await asyncio.sleep(INTERVAL_SECONDS if views else FIRST_SECONDS)
+            await asyncio.sleep(POLL_SECONDS if views else STARTUP_POLL_SECONDS)
 
-    def _note(self, url: str, state: State, reason: str) -> None:
-        states = self.states.setdefault(url, deque(maxlen=MAX_STATES))
-        if not states or states[-1].state != state:
-            states.append(Since(time.time(), state, reason))
+    def _updated_periods(self, view: EndpointView) -> deque[Period]:
+        periods, state = self.periods.get(view.url) or deque(maxlen=MAX_PERIODS), state_of(view)
+        if not periods or periods[-1].state != state:
+            periods.append(Period(time.time(), state))
+        return periods
