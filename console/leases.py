@@ -1,4 +1,4 @@
-"""How long leases have left. Each costs a call, so only those in view are asked for."""
+"""Lease IDs and remaining TTLs. Each TTL costs a request, so only visible rows are polled."""
 
 from __future__ import annotations
 
@@ -10,26 +10,26 @@ from ..client.errors import EtcdError, InvalidArgument
 from .view_context import ViewContext
 
 MAX_LEASES: Final = 36
-PATIENCE_SECONDS: Final = 2.0
+TIMEOUT_SECONDS: Final = 2.0
 
 
 def lease_name(lease: int) -> str:
-    """Return a lease's id as etcdctl writes it; empty: there is none."""
+    """Format a lease ID in hex, as etcdctl does. Return an empty string for no lease."""
     return f"{lease:x}" if lease else ""
 
 
 def lease_id(name: str) -> int:
-    """Return the id that such a name stands for. Raises InvalidArgument."""
+    """Parse a lease ID in hex. Raises InvalidArgument."""
     try:
         return int(name, 16)
     except ValueError:
-        raise InvalidArgument(f"{name!r:.40} is no lease") from None
+        raise InvalidArgument(f"lease must be an ID in hex; got {name!r:.40}") from None
 
 
 async def times_left(context: ViewContext, thing: str) -> Mapping[str, Sequence[int]]:
-    """Return for each of the ``leases`` in the address its seconds: those left, and those granted.
+    """Return the remaining and the granted TTL, in seconds, of each ID in the ``leases`` option.
 
-    One that has ended, or that nobody answers for in time, is left out.
+    A lease is omitted if it has expired or its request fails.
     """
     names = context.options.get("leases", "").split(",")[:MAX_LEASES]
     ids = [lease_id(name) for name in names if name]
@@ -39,7 +39,7 @@ async def times_left(context: ViewContext, thing: str) -> Mapping[str, Sequence[
 
 async def _time_left(context: ViewContext, lease: int) -> Sequence[int] | None:
     try:
-        found = await context.etcd.time_to_live(lease, timeout=PATIENCE_SECONDS)
+        found = await context.etcd.time_to_live(lease, timeout=TIMEOUT_SECONDS)
     except EtcdError:
         return None
     return found.ttl, found.granted_ttl

@@ -1,63 +1,63 @@
-// How long leases have left. Each costs a call, so only those in view are asked for, again every few seconds.
+// Remaining TTLs of leases. Each costs a request, so only the visible rows are polled.
 import { html, useEffect, useState } from './ui.js';
 import { address, read } from './connection.js';
 import { Ring } from './parts.js';
 import { t } from './text/text.js';
 
-const ASK_MS = 2500;
+const POLL_MS = 2500;
 const TICK_MS = 1000;
-const MOST = 36;
+const MAX_LEASES = 36;
 
-/** Return the leases of the rows that can be seen; each row names its own in `data-lease`. */
-function inView() {
+/** Return the lease IDs of the visible rows, which have them in `data-lease`. */
+function visibleLeases() {
   const rows = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('main [data-lease]'))];
-  const seen = rows.filter((row) => {
+  const visible = rows.filter((row) => {
     const { top, bottom, height } = row.getBoundingClientRect();
     const stage = row.closest('.stage').getBoundingClientRect();
     return height > 0 && bottom > Math.max(stage.top, 0) && top < Math.min(stage.bottom, innerHeight);
   });
-  return [...new Set(seen.map((row) => row.dataset.lease))].filter(Boolean).slice(0, MOST);
+  return [...new Set(visible.map((row) => row.dataset.lease))].filter(Boolean).slice(0, MAX_LEASES);
 }
 
-/** Follow the leases in view. Returns a function that returns a lease's seconds, `{ left, of }`; undefined: not known. */
-export function useTimesLeft(screen, isWanted) {
+/** Poll the visible leases. Returns a function from a lease ID to `{ left, of }` in seconds, or undefined if unknown. */
+export function useTimesLeft(screen, isEnabled) {
   const [times, setTimes] = useState({});
   const [, redraw] = useState(0);
   useEffect(() => {
-    if (!isWanted) return undefined;
-    let isOver = false;
-    let asked = {}; // what was known of each lease when it was asked for last
-    let askedAt = 0;
-    const ask = async (leases) => {
-      askedAt = Date.now();
-      asked = Object.fromEntries(leases.map((lease) => [lease, null]));
+    if (!isEnabled) return undefined;
+    let isStopped = false;
+    let polled = {}; // the result of the last poll, with null for a lease that was not found
+    let polledAt = 0;
+    const poll = async (leases) => {
+      polledAt = Date.now();
+      polled = Object.fromEntries(leases.map((lease) => [lease, null]));
       try {
         const found = leases.length ? await read(address(screen, 'left', '', null, { leases: leases.join() })) : {};
-        asked = { ...asked, ...found };
+        polled = { ...polled, ...found };
       } catch {
-        // the view of the screen says what is wrong
+        // the screen's own view reports the error
       }
-      const known = Object.entries(asked).filter(([, time]) => time);
-      if (!isOver)
+      const known = Object.entries(polled).filter(([, time]) => time);
+      if (!isStopped)
         setTimes(
           Object.fromEntries(known.map(([lease, [left, of]]) => [lease, { end: Date.now() + left * 1000, of }])),
         );
     };
     const tick = () => {
       redraw((n) => n + 1);
-      const leases = document.hidden ? [] : inView();
-      if (Date.now() - askedAt > ASK_MS || leases.some((lease) => !(lease in asked))) ask(leases);
+      const leases = document.hidden ? [] : visibleLeases();
+      if (Date.now() - polledAt > POLL_MS || leases.some((lease) => !(lease in polled))) poll(leases);
     };
     tick();
     const timer = setInterval(tick, TICK_MS);
     return () => {
-      isOver = true;
+      isStopped = true;
       clearInterval(timer);
     };
-  }, [screen, isWanted]);
+  }, [screen, isEnabled]);
   return (lease) => times[lease] && { left: Math.max(0, (times[lease].end - Date.now()) / 1000), of: times[lease].of };
 }
 
-/** What a lease has left, as a ring, and a text beside it. */
+/** A lease's remaining TTL as a ring, followed by the children. */
 export const TimeLeft = ({ left, of, children }) =>
   html`<${Ring} left=${left} of=${of} label=${t('leases.left', Math.ceil(left))} />${children}`;

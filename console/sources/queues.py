@@ -1,8 +1,8 @@
-"""Who held which lock when, from the keys of their claims. No I/O.
+"""Lock queues, reconstructed from their keys. No I/O.
 
-How claims are stored is in client/recipes/lock_queue.py: a key ends with the id of its own lease,
-and who was there first holds the lock. An election is stored in the same way. How many may hold a
-semaphore is not stored, so it looks like a lock.
+client/recipes/lock_queue.py describes the layout: a claim is a key named after its own lease, and
+the oldest claim holds the lock. Elections use the same layout. A semaphore's limit is not stored,
+so a semaphore looks like a lock.
 """
 
 from __future__ import annotations
@@ -10,111 +10,158 @@ from __future__ import annotations
 import math
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Literal, NamedTuple, TypeAlias
 
 from ...client.recipes.lock_queue import SHARED
 from ...client.results import KeyValue
-from ..names import folder_name
+from ..masking import mask
+from ..names import folder_name, key_of, name_of
 from ..values import short
 
-_CLAIM: Final = re.compile(rb"(.+?)/(%s)?([1-9a-f][0-9a-f]{0,15})" % SHARED, re.DOTALL)
-_NO_LOCKS: Final = re.compile(
-    rb"(services|settings|/microservices|/skydns|traefik|/registry)/"  # those of other recipes
+MAX_LOCKS: Final = 50
+"""The number of locks that are listed."""
+MAX_NAMED: Final = 4
+"""The number of a lock's holders or waiters that are listed by name."""
+MAX_OWNER_LENGTH: Final = 80
+
+_CLAIM_KEY: Final = re.compile(rb"(.+?/)(%s)?([1-9a-f][0-9a-f]{0,15})" % SHARED, re.DOTALL)
+_OTHER_RECIPES: Final = re.compile(
+    rb"(services|settings|/microservices|/skydns|traefik|/registry)/"
     rb"|.*(\.party|\.barrier/arrived|\.queue/[^/]*|/[\d.]+:\d+|/\[[\da-f:]+\]:\d+)/[^/]*$",
     re.DOTALL,
 )
+"""Keys that are named after their leases, but do not belong to locks."""
 _REGISTRATION: Final = b'{"Op":'
-"""What the value of an instance begins with, whatever its service's keys begin with."""
-MAX_LOCKS: Final = 50
-"""How many locks are shown."""
-MAX_NAMED: Final = 4
-"""How many of those who hold a lock, or wait for it, are named."""
-MAX_LETTERS: Final = 80
+"""The start of a service instance's value, under any prefix."""
 _ONCE: Final = ".once/turn"
-"""What the name of work ends with that is done once in a period."""
+"""The name suffix of the election for a task that runs once per period."""
+
+BlockerKind: TypeAlias = Literal["no-lease", "other-lease", "nested"]
+"""A key without a lease, a key on a lease that it is not named after, or a nested lock's claim."""
+
+
+class ClaimName(NamedTuple):
+    """The parts of a key that has the form ``<lock>/[shared/]<lease ID in hex>``."""
+
+    prefix: bytes
+    is_shared: bool
+    lease: int
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """Somebody who holds a lock, waits for it, or did so."""
+    """An entry in a lock's queue: a current or former holder or waiter, or a blocker."""
 
     key: bytes
     lock: str
     is_shared: bool
     lease: int
     joined: int
-    """The revision since when it waits. Of two claims the earlier one comes first."""
+    """The key's create revision, which determines its position in the queue."""
     ended: int = 0
-    """The revision that ended it; 0: it is there."""
+    """The revision that deleted the key, or 0 if it still exists."""
     value: bytes = b""
-    """What it says about itself, if that was read."""
+    """The key's value, if it was read."""
+    blocker: BlockerKind | None = None
+    """Why the key is not a claim of this lock, although later claims wait for it."""
+    mod_revision: int = 0
 
     @property
-    def who(self) -> str:
-        """What to call it: what it says, or else its lease. etcdctl's locks say nothing."""
-        return short(self.value, MAX_LETTERS) if self.value else f"{self.lease:x}"
+    def prefix(self) -> bytes:
+        """The key prefix of the lock."""
+        return key_of(self.lock) + b"/"
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether the key blocks the queue, and no lock holder will release it."""
+        return self.blocker in ("no-lease", "other-lease")
+
+    @property
+    def owner(self) -> str:
+        """The display name: the masked value, or the lease ID, since etcdctl stores no value."""
+        if self.blocker:
+            return name_of(self.key)
+        if not self.value:
+            return f"{self.lease:x}"
+        # The key's name is left out, because a lock named "token-refresh" holds no token
+        masked = mask("", self.value.decode(errors="surrogateescape"))
+        return short(masked.encode(errors="surrogateescape"), MAX_OWNER_LENGTH)
 
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """A claim, and when it held the lock."""
+    """A claim, and when it reached the front of the queue."""
 
     claim: Claim
     begin: float
-    """The revision from which on it held; infinite: it waits, or left before."""
+    """The revision at which it acquired the lock, or infinity if it has not or never did."""
 
-    def is_there(self, revision: int) -> bool:
-        """Whether it held or waited at a revision; 0: now."""
+    def is_queued(self, revision: int) -> bool:
+        """Return whether the key existed at a revision (0 means now)."""
         if not revision:
             return not self.claim.ended
         return self.claim.joined <= revision and not 0 < self.claim.ended <= revision
 
     def holds(self, revision: int) -> bool:
-        """Whether it held the lock at a revision; 0: now."""
+        """Return whether it was at the front of the queue at a revision (0 means now)."""
         has_begun = self.begin <= revision if revision else self.begin < math.inf
-        return has_begun and self.is_there(revision)
+        return has_begun and self.is_queued(revision)
 
 
-def lease_in(key: bytes) -> int:
-    """Return the lease that a key may be named for; 0: it is named for none."""
-    found = _CLAIM.fullmatch(key)
-    return int(found[3], 16) if found else 0
+def parse_claim_key(key: bytes) -> ClaimName | None:
+    """Split a key that has the form of a claim, or return None for any other key."""
+    found = _CLAIM_KEY.fullmatch(key)
+    return ClaimName(found[1], found[2] is not None, int(found[3], 16)) if found else None
 
 
-def is_claim(key: bytes) -> bool:
-    """Whether a key that is named for its lease belongs to a lock, not to another recipe."""
-    return not _NO_LOCKS.match(key)
+def is_named_after(key: bytes, lease: int) -> bool:
+    """Return whether a key ends with a lease's ID."""
+    name = parse_claim_key(key)
+    return name is not None and name.lease == lease
+
+
+def is_lock_key(key: bytes) -> bool:
+    """Return whether a key that is named after a lease belongs to a lock, not another recipe."""
+    return not _OTHER_RECIPES.match(key)
 
 
 def claim_of(kv: KeyValue, ended: int = 0) -> Claim | None:
-    """Return the claim that a key stands for, which may have come without its value; None: none."""
-    found = _CLAIM.fullmatch(kv.key)
-    if found is None or kv.value.startswith(_REGISTRATION):
+    """Return the claim that a key represents, if any. The key may lack its value and lease."""
+    name = parse_claim_key(kv.key)
+    if name is None or kv.value.startswith(_REGISTRATION):
         return None
-    name, is_shared = folder_name(found[1]), found[2] is not None
-    lease = int(found[3], 16)
-    return Claim(kv.key, name, is_shared, lease, kv.create_revision, ended, kv.value)
+    lock = lock_name(name.prefix)
+    return Claim(kv.key, lock, name.is_shared, name.lease, kv.create_revision, ended, kv.value)
+
+
+def lock_name(prefix: bytes) -> str:
+    """Return the display name of the lock with a key prefix."""
+    return folder_name(prefix.removesuffix(b"/"))
 
 
 def by_lock(claims: Iterable[Claim]) -> Mapping[str, list[Claim]]:
-    """Return the claims of each lock, in the order in which they came."""
-    found: defaultdict[str, list[Claim]] = defaultdict(list)
+    """Group claims by lock, in queue order."""
+    queues: defaultdict[str, list[Claim]] = defaultdict(list)
     for claim in sorted(claims, key=lambda each: each.joined):
-        found[claim.lock].append(claim)
-    return found
+        queues[claim.lock].append(claim)
+    return queues
 
 
-def in_rank(queues: Mapping[str, Sequence[Claim]]) -> Sequence[Sequence[Claim]]:
-    """Return the queues that people want to see most: the longest ones, then the oldest."""
-    return sorted(queues.values(), key=lambda queue: (-len(queue), queue[0].joined))[:MAX_LOCKS]
+def top_locks(queues: Mapping[str, Sequence[Claim]], urgent: Collection[str]) -> Sequence[str]:
+    """Return the locks to list: the ``urgent`` ones, then the longest queues, then the oldest."""
+
+    def rank(lock: str) -> tuple[bool, int, int]:
+        return lock not in urgent, -len(queues[lock]), queues[lock][0].joined
+
+    return sorted(queues, key=rank)[:MAX_LOCKS]
 
 
 def turns(claims: Iterable[Claim]) -> list[Turn]:
-    """Return when each claim of one lock held it. They are given in the order in which they came.
+    """Compute when each claim of one lock acquired it. The claims must be in queue order.
 
-    A claim waits for all that were there before it; a shared one only for those that are not.
+    An exclusive claim waits for all earlier claims, and a shared one only for the exclusive ones.
     """
     found: list[Turn] = []
     free = free_to_share = 0.0
@@ -129,6 +176,6 @@ def turns(claims: Iterable[Claim]) -> list[Turn]:
 
 
 def title_of(lock: str) -> tuple[str, str, bool]:
-    """Return the folder and the name of a lock, and whether it is for work that is done once."""
-    folder, slash, name = lock.removesuffix(_ONCE).rpartition("/")
-    return folder + slash, name, lock.endswith(_ONCE)
+    """Return a lock's parent prefix, its short name, and whether it guards a run-once task."""
+    parent, slash, name = lock.removesuffix(_ONCE).rpartition("/")
+    return parent + slash, name, lock.endswith(_ONCE)

@@ -1,4 +1,4 @@
-"""Who held each lock when, along the line of time."""
+"""The timeline of the Locks screen: who held each lock, and when it was blocked."""
 
 from __future__ import annotations
 
@@ -13,51 +13,56 @@ from ...timeline import Lane, Mark, Segment, Timeline
 
 MAX_LANES: Final = 12
 MAX_SEGMENTS: Final = 100
-"""Of each lock; the latest ones."""
+"""The number of latest turns that are drawn for each lock."""
 MAX_MARKS: Final = 300
 
 
 def timeline(
-    known: Mapping[str, Sequence[Turn]], shown: Iterable[str], sources: Sequence[Claims]
+    history: Mapping[str, Sequence[Turn]], listed: Iterable[str], sources: Sequence[Claims]
 ) -> Timeline:
-    """Return a lane for each lock: first for those that are listed, then for those held last."""
+    """Build one lane per lock: first the listed locks, then the most recently held ones."""
     held = {
         lock: found[-MAX_SEGMENTS:]
-        for lock, all_turns in known.items()
+        for lock, all_turns in history.items()
         if (found := [turn for turn in all_turns if turn.begin < math.inf])
     }
     latest = sorted(held, key=lambda lock: held[lock][-1].begin, reverse=True)
-    order = [lock for lock in dict.fromkeys([*shown, *latest]) if lock in held]
+    order = [lock for lock in dict.fromkeys([*listed, *latest]) if lock in held]
     locks = order[:MAX_LANES]
-    latest_turns = [(turn, lock) for lock in locks for turn in held[lock]]
-    latest_turns.sort(key=lambda each: each[0].begin, reverse=True)
+    latest_turns = [turn for lock in locks for turn in held[lock]]
+    latest_turns.sort(key=lambda turn: turn.begin, reverse=True)
     return Timeline(
         lanes=[Lane(title_of(lock)[1], _segments(held[lock])) for lock in locks],
-        marks=[
-            Mark(int(turn.begin), say("locks.mark-got", turn.claim.who, title_of(lock)[1]))
-            for turn, lock in latest_turns[:MAX_MARKS]
-        ],
+        marks=[_mark(turn) for turn in latest_turns[:MAX_MARKS]],
         label=say("locks.lanes", len(locks), len(order)),
         since=max((each.versions.since for each in sources), default=0),
         progress=next((each.progress for each in sources if each.progress is not None), None),
     )
 
 
+def _mark(turn: Turn) -> Mark:
+    sentence = "locks.mark-blocked" if turn.claim.blocker else "locks.mark-got"
+    return Mark(int(turn.begin), say(sentence, turn.claim.owner, title_of(turn.claim.lock)[1]))
+
+
 def _segments(held: Iterable[Turn]) -> list[Segment]:
-    """Return the turns of a lock. Those who share it are in one."""
-    found: list[tuple[float, float, list[str]]] = []
+    """Build a lock's segments. Overlapping turns of shared holders are merged."""
+    groups: list[list[Turn]] = []
+    group_end = 0.0
     for turn in held:
-        end = turn.claim.ended or math.inf
-        if found and turn.begin < found[-1][1]:
-            begin, before, names = found[-1]
-            found[-1] = begin, max(before, end), [*names, turn.claim.who]
-        else:
-            found.append((turn.begin, end, [turn.claim.who]))
-    return [
-        Segment(int(begin), None if end == math.inf else int(end), _names(names), look="live")
-        for begin, end, names in found
-    ]
+        if turn.begin >= group_end:
+            groups.append([])
+        groups[-1].append(turn)
+        group_end = max(group_end, turn.claim.ended or math.inf)
+    return [_segment(group) for group in groups]
 
 
-def _names(names: Sequence[str]) -> str:
-    return ", ".join([*names[:MAX_NAMED], *(["…"] if len(names) > MAX_NAMED else [])])
+def _segment(group: Sequence[Turn]) -> Segment:
+    claims = [turn.claim for turn in group]
+    begin, ends = int(group[0].begin), [each.ended for each in claims]
+    end = max(ends) if all(ends) else None
+    if any(each.is_stuck for each in claims):
+        return Segment(begin, end, say("locks.is-blocked"), look="warn")
+    owners = [each.owner for each in claims[:MAX_NAMED]]
+    text = ", ".join([*owners, "…"] if len(claims) > MAX_NAMED else owners)
+    return Segment(begin, end, text, look="live")

@@ -1,44 +1,72 @@
-import { capitalWords, many } from './words.js';
+import { many, number } from './words.js';
+
+const locksAre = (n) => `${many(n, 'lock')} ${n === 1 ? 'is' : 'are'}`;
 
 export default {
-  'locks.held': (n) => (n ? `${capitalWords(n)} ${n === 1 ? 'lock is' : 'locks are'} held.` : 'No lock is held.'),
-  'locks.waiting': (n) => (n ? `${capitalWords(n)} ${n === 1 ? 'has' : 'have'} others waiting.` : 'Nobody waits.'),
-  'locks.looking': 'Looking for locks.',
-  'locks.looked': (n, all) => `Any key may be one: ${n} of ${all} names so far.`,
-  'locks.old': (when) => `That was ${when}: etcd does not answer.`,
+  'locks.held': (n) => (n ? `${locksAre(n)} held.` : 'No locks are held.'),
+  'locks.waiting': (n) => (n ? `${many(n, 'lock')} ${n === 1 ? 'has' : 'have'} waiters.` : 'No clients are waiting.'),
+  'locks.blocked': (n) => `${locksAre(n)} blocked.`,
+  'locks.blocked-waiters': (n) =>
+    n ? `${many(n, 'waiter')} ${n === 1 ? 'is' : 'are'} stuck.` : 'The next client will get stuck.',
+  'locks.looking': 'Scanning for locks.',
+  'locks.looked': (n, all) => `Checked ${number(n)} of ${number(all)} keys.`,
+  'locks.old': (when) => `Last updated ${when}.`,
   'locks.lock': 'Lock',
-  'locks.holder': 'Held by',
-  'locks.since': 'Since',
-  'locks.free-in': 'If the holder stops, free in',
-  'locks.next': 'Next',
-  'locks.nobody': 'nobody',
-  'locks.seconds': (s) => `${s} s`,
+  'locks.holder': 'Holder',
+  'locks.since': 'Acquired',
+  'locks.free-in': 'Lease expires in',
+  'locks.next': 'Waiters',
+  'locks.actions': 'Actions',
+  'locks.none': 'None',
+  'locks.seconds': (seconds) => `${number(seconds)} s`,
   'locks.more': (n) => `and ${n} more`,
-  'locks.once': 'Work that is done once',
-  'locks.listed': (n, all) => `The ${n} with the most waiting, of ${all}.`,
+  'locks.once': 'Run-once task',
+  'locks.listed': (n, all) => `Showing ${n} of ${all} locks: blocked locks first, then those with the most waiters.`,
+  'locks.truncated': 'There are too many possible blocking keys to check them all. More locks may be blocked.',
   'locks.about':
-    'Elections are stored in the same way: the leader holds one. Of a semaphore the next ones may hold, too: etcd does not know how many may.',
+    'An election is listed as a lock whose holder is the leader. etcd does not store the limit of a semaphore, so its other holders are listed as waiters, and a blocking key takes only one of its slots.',
   'locks.lanes': (n, all) =>
-    n < all
-      ? `${n} of ${all} locks, one line each. Choose one to see who held it.`
-      : `${many(n, 'lock')}, one line each. Choose one to see who held it.`,
-  'locks.mark-got': (who, lock) => `${who} got ${lock}`,
-  'locks.free': 'Free it…',
-  'locks.end': 'End…',
+    `${n < all ? `${n} of ${all} locks` : many(n, 'lock')}, one per lane. Select a lock to see its holders.`,
+  'locks.mark-got': (owner, lock) => `${owner} acquired ${lock}`,
+  'locks.mark-blocked': (key, lock) => `${key} blocked ${lock}`,
+
+  'locks.is-blocked': 'Blocked',
+  'locks.blocked-by': 'Blocked by',
+  'locks.waits-for': 'Waiting for',
+  'locks.created': (when) => `created ${when}`,
+  'locks.why-no-lease': 'This key has no lease, so it never expires. ',
+  'locks.why-other-lease': (lease) =>
+    `This key is attached to an unrelated lease (${lease}), so it never expires while that lease is renewed. `,
+  'locks.why-nested': 'This key belongs to a nested lock, and is deleted when that lock is released. ',
+  'locks.why-waits': 'A lock waits for every older key under its prefix.',
+  'locks.more-blockers': 'More keys under this prefix block the lock. If they are data, give the lock its own prefix.',
+  'locks.unblock': 'Delete key…',
+  'locks.unblock-title': (lock) => `Delete the key that blocks ${lock}?`,
+  'locks.unblock-means': 'The first waiter acquires the lock as soon as no older key is left.',
+  'locks.unblock-claim': 'If a client created this key and still relies on it, two clients may then hold the lock.',
+  'locks.unblock-data':
+    'This key is not a lock key and may be application data. To keep it, give the lock another name instead.',
+  'locks.unblock-yes': 'Delete key',
+  'locks.blocker-changed': (key) =>
+    `${key} was not deleted, because it has changed or is not blocking a lock. Check the lock again.`,
+  'locks.did-unblock': (key) => `Deleted the blocking key ${key}.`,
+
   'locks.leases': 'Other leases',
-  'locks.leases-all': (n) =>
-    `${many(n, 'lease')} besides those of locks and services. The keys of one vanish when nobody renews it.`,
-  'locks.leases-some': (n, all) =>
-    `${n} of ${all} leases besides those of locks and services. The keys of one vanish when nobody renews it.`,
+  'locks.leases-count': (n, all) =>
+    `${n < all ? `${n} of ${number(all)} leases` : many(n, 'lease')} not used by locks or services. When a lease expires, etcd deletes its keys.`,
+  'locks.leases-internal': (n) => ` Not shown: ${many(n, 'lease')} with only internal marker keys.`,
   'locks.keys': 'Keys',
-  'locks.ends-in': 'Unless it is renewed, ends in',
-  'locks.no-keys': 'no keys',
-  'locks.not-renewed': (s) => `${s} s, and nobody renews it`,
-  'locks.end-title': (n) =>
-    n === 1 ? 'End this lease, and delete its key?' : `End this lease, and delete its ${n} keys?`,
-  'locks.end-yes': 'End the lease',
+  'locks.lease': 'Lease ID',
+  'locks.ttl': 'TTL',
+  'locks.ends-in': 'Expires in',
+  'locks.no-keys': 'No keys',
+  'locks.not-renewed': 'Not renewed recently',
+  'locks.free': 'Release…',
+  'locks.end': 'Revoke…',
+  'locks.end-title': (n) => (n ? `Revoke this lease and delete ${many(n, 'key')}?` : 'Revoke this lease?'),
+  'locks.end-yes': 'Revoke lease',
   'locks.end-means':
-    'Its program loses what it holds by them: a lock, or its place among the instances of a service. This cannot be undone.',
-  'locks.other-keys': 'This lease has other keys by now. Look at them first.',
-  'locks.did-end': (n) => `The lease is ended. ${n === 1 ? 'Its key is' : `Its ${n} keys are`} deleted.`,
+    'The client that owns the lease loses every lock and service registration that depends on it. This cannot be undone.',
+  'locks.other-keys': 'The lease was not revoked, because its keys have changed. Review them and try again.',
+  'locks.did-end': (n) => (n ? `Revoked the lease and deleted ${many(n, 'key')}.` : 'Revoked the lease.'),
 };
