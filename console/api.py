@@ -18,11 +18,12 @@ from typing import Any, Final, Protocol
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
+from starlette.responses import Response
 from starlette.routing import BaseRoute, Route
 
 from ..client.errors import InvalidArgument
 from ..escaping import escape_line
-from .errors import EXPECTED
+from .errors import EXPECTED, error_json
 from .event_stream import EventStream
 from .fields import Fields, body_of
 from .messages import message, messages
@@ -129,14 +130,20 @@ class Api:
         read = screen.reads.get(request.path_params["name"])
         if read is None:
             raise HTTPException(404)
-        return await read(context, _thing(request))
+        try:
+            return await read(context, _thing(request))
+        except EXPECTED as error:
+            return _failure(error, context, is_read=True)
 
     @json_handler
     async def _act(self, request: Request) -> Any:
         screen, name = _screen(request), request.path_params["name"]
         if (preview := screen.previews.get(name)) is not None:
             _, context = await self._context(request)
-            return await preview(context, Fields(await body_of(request)))
+            try:
+                return await preview(context, Fields(await body_of(request)))
+            except EXPECTED as error:
+                return _failure(error, context, is_read=True)
         if (action := screen.actions.get(name)) is None:
             raise HTTPException(404)
         visitor = await self._authenticator.visitor(request)
@@ -146,7 +153,7 @@ class Api:
         try:
             result = await action(writer, Fields(await body_of(request)))
         except EXPECTED as error:
-            return error_response(error, is_read=False)
+            return _failure(error, context, is_read=False)
         user = escape_line(visitor.etcd.config.username or author or "no user")
         _log.info(
             "%s: %s, by %s, revision %d", name, escape_line(result.about), user, result.revision
@@ -157,6 +164,11 @@ class Api:
         visitor, query = await self._authenticator.visitor(request), request.query_params
         moment = Moment(_number(query, "at"), _number(query, "time") / 1000)
         return _screen(request), visitor.context(moment, _options(request))
+
+
+def _failure(error: Exception, context: ViewContext, *, is_read: bool) -> Response:
+    is_leaderless = context.notes.is_leaderless
+    return error_response(error_json(error, is_read=is_read, is_leaderless=is_leaderless))
 
 
 def _screen(request: Request) -> Screen:

@@ -101,8 +101,8 @@ def error_json(
         error: Any exception.
         is_read: Whether the caller only reads. The RPC does not tell, because a transaction can
             be read-only.
-        is_leaderless: Whether the members are known to have no leader. A read then times out
-            without naming the cause.
+        is_leaderless: Whether the members are known to have no leader. A request then times out
+            or finds no usable endpoint, without naming the cause.
 
     Returns:
         The ``kind`` and the ``cause``; the ``text`` from etcd or the network; and
@@ -110,7 +110,7 @@ def error_json(
     """
     is_write = not is_read and _is_write(error)
     kind, cause = _classify(error, is_write=is_write)
-    if is_leaderless and cause in ("timeout", "aborted"):
+    if is_leaderless and cause in ("timeout", "aborted", "unreachable"):
         cause = "no-leader"
     return {
         "kind": kind,

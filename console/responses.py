@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from functools import wraps
 from typing import Any, TypeAlias
 
@@ -31,15 +31,14 @@ def json_handler(handler: Handler) -> Callable[[Any, Request], Awaitable[Reply]]
         except ActionRejected as rejection:
             return _json({"cannot": rejection.why}, 409)
         except EXPECTED as error:
-            return error_response(error, is_read=True)
+            return error_response(error_json(error, is_read=True))
         return result if isinstance(result, Response | EventStream) else _json(result)
 
     return respond
 
 
-def error_response(error: Exception, *, is_read: bool) -> Response:
-    """Return the response for an expected error."""
-    described = error_json(error, is_read=is_read)
+def error_response(described: Mapping[str, Any]) -> Response:
+    """Return the response for an error that :func:`.error_json` has described."""
     return _json({"trouble": described}, STATUS[described["kind"]])
 
 

@@ -31,8 +31,16 @@ export const notifyError = (error) => update({ toast: null, error });
 
 const dismissError = () => update({ error: null });
 
-/** Run an action to its end, and show the result or the error. Return whether it succeeded. */
-export async function perform(screen, name, fields) {
+/**
+ * Run an action to its end, and show the result or the error. Return whether it succeeded. The Undo button calls
+ * `runUndo` with the name and the fields of the reverting action.
+ */
+export async function perform(
+  screen,
+  name,
+  fields,
+  runUndo = (action, undoFields) => perform(screen, action, undoFields),
+) {
   dismissError();
   try {
     let result = await act(screen, name, fields);
@@ -40,7 +48,7 @@ export async function perform(screen, name, fields) {
       notify(tell(result.said));
       result = await act(screen, name, result.rest);
     }
-    notify(tell(result.said), result.undo && (() => perform(screen, ...result.undo)));
+    notify(tell(result.said), result.undo && (() => runUndo(...result.undo)));
     return true;
   } catch (error) {
     // Without a proper response from the console, the action may have run.

@@ -135,7 +135,7 @@ async function fetchMessage(url, signal) {
   try {
     return await read(url, { signal: AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]) });
   } catch (error) {
-    return { trouble: error.trouble };
+    return { trouble: error.trouble ?? CONSOLE_UNREACHABLE };
   }
 }
 

@@ -7,7 +7,7 @@ const MARKS_HEIGHT = 8;
 /** Return the heights of the lanes and of the write rate in pixels. time.css has matching values. */
 function heights(isCollapsed) {
   if (isCollapsed) return { lanes: 0, wave: 20 };
-  return narrowWindow.matches ? { lanes: 45, wave: 26 } : { lanes: 72, wave: 36 };
+  return narrowWindow.matches ? { lanes: 56, wave: 26 } : { lanes: 72, wave: 36 };
 }
 
 /** Return the lane at a distance from the top of the expanded canvas, if there is one. */
@@ -97,14 +97,14 @@ function drawLanes(ctx, lanes, xOf, width, height, at) {
   lanes.forEach((lane, row) => {
     const middle = (row + 0.5) * rowHeight;
     for (const segment of lane.segments ?? [])
-      drawSegment(ctx, segment, lane, { rowHeight, middle, xOf, width, at, isOnlyLane: lanes.length === 1 });
+      drawSegment(ctx, segment, { rowHeight, middle, xOf, width, at, isOnlyLane: lanes.length === 1 });
     ctx.fillStyle = theme['ink-2'];
     for (const position of lane.dots ?? []) fillDot(ctx, Math.min(width - 3, xOf(position)), middle, 3);
   });
 }
 
 /** Draw a segment as a labeled box, or as a thin line if it has no text or no room for it. */
-function drawSegment(ctx, segment, lane, { rowHeight, middle, xOf, width, at, isOnlyLane }) {
+function drawSegment(ctx, segment, { rowHeight, middle, xOf, width, at, isOnlyLane }) {
   const from = xOf(segment.start);
   const to = segment.end === null ? width : xOf(segment.end);
   const text = typeof segment.text === 'string' ? segment.text : tell(segment.text);
@@ -123,8 +123,7 @@ function drawSegment(ctx, segment, lane, { rowHeight, middle, xOf, width, at, is
     ctx.fillRect(from, top, Math.max(1, to - from - 1), height);
     ctx.globalAlpha = isLater ? 0.45 : 1;
     ctx.fillRect(from, top, 2, height);
-    const label = narrowWindow.matches && lane.label ? `${lane.label} ${text}` : text;
-    if (to - from > 26) drawLabel(ctx, label, from + 9, top, to - from - 15, height);
+    if (to - from > 26) drawLabel(ctx, text, from + 9, top, to - from - 15, height);
     ctx.globalAlpha = 1;
   }
   if (segment.ended_badly) {
@@ -145,14 +144,14 @@ function drawLabel(ctx, text, x, top, width, height) {
   });
 }
 
-/** Shorten a text to a width in pixels, ending it with an ellipsis. */
+/** Shorten a text to a width in pixels, ending it with an ellipsis. A meaningless stub is dropped. */
 function ellipsize(ctx, text, width) {
   const fullWidth = ctx.measureText(text).width;
   if (fullWidth <= width) return text;
   const characters = [...text];
   characters.length = Math.floor((characters.length * width) / fullWidth);
   while (characters.length && ctx.measureText(`${characters.join('')}…`).width > width) characters.pop();
-  return characters.length ? `${characters.join('')}…` : '';
+  return characters.length > 2 ? `${characters.join('')}…` : '';
 }
 
 /** Draw the cluster's write rate as a waveform, which is faint after the selected moment. */

@@ -103,17 +103,17 @@ function LaneName({ name }) {
 /** The selected moment in words, or the time of the last update if the connection is lost. */
 function Readout({ at, lost, isPolling }) {
   if (at === null && lost) {
-    return html`<div class="moment" aria-live="polite"><strong class="is-warn">${t('lost')}</strong>
+    return html`<div class="moment"><strong aria-live="polite" class="is-warn">${t('lost')}</strong>
       <small>${t('timeline.stale-since', clock({ time: lost }, true))}</small></div>`;
   }
   if (at === null) {
     const polling =
       isPolling && html`<em class="polling" title=${t('timeline.polling-why')}>${t('timeline.polling')}</em>`;
-    return html`<div class="moment" aria-live="polite"><strong><i class="pulse"></i>${t('now')}${polling}</strong>
+    return html`<div class="moment"><strong aria-live="polite"><i class="pulse"></i>${t('now')}${polling}</strong>
       <small>${clock(null, true)}${revisionSuffix(latestRevision())}</small></div>`;
   }
   // Without a known time, clock() already shows the revision.
-  return html`<div class="moment" aria-live="polite"><strong>${clock(at)}</strong>
+  return html`<div class="moment"><strong aria-live="polite">${clock(at)}</strong>
     <small>${isTimed(at) ? ago(at) : t('timeline.unknown-time')}${timeOf(at) !== null && revisionSuffix(at.revision)}</small></div>`;
 }
 

@@ -63,12 +63,12 @@ def test_an_error_appears_in_the_open_dialog_and_stays_until_dismissed(open_page
     dialog = page.get_by_role("dialog")
     expect(dialog).to_be_visible()
     assert not page.evaluate(SAVE, ["large", MAX_BODY_BYTES])
-    expect(dialog.get_by_role("alert")).to_contain_text("exceeds the console’s limit of 8 MiB")
+    expect(dialog.get_by_role("alert")).to_contain_text("exceeds the console's limit of 8 MiB")
     assert axe(page) == []
     page.keyboard.press("Escape")
     expect(dialog).to_have_count(0)
     page.clock.fast_forward("10:00")
-    expect(page.get_by_role("alert")).to_contain_text("exceeds the console’s limit of 8 MiB")
+    expect(page.get_by_role("alert")).to_contain_text("exceeds the console's limit of 8 MiB")
     page.get_by_role("button", name="Dismiss").click()
     expect(page.get_by_role("alert")).to_have_count(0)
 

@@ -9,7 +9,7 @@ export default {
   'error.no-space':
     'etcd rejects writes because its database is over the quota (NOSPACE alarm). Compact, defragment and disarm the alarm; see Overview.',
   'error.corrupt':
-    'etcd rejects requests because a member’s data is corrupt (CORRUPT alarm). Replace or restore that member, then disarm the alarm.',
+    "etcd rejects requests because a member's data is corrupt (CORRUPT alarm). Replace or restore that member, then disarm the alarm.",
   'error.no-leader':
     'The cluster has no leader: it has lost quorum, or an election is in progress. Check the members on Overview.',
   'error.rate-limited': 'etcd is overloaded and is rejecting requests. Reduce the load or wait a moment.',
@@ -20,22 +20,22 @@ export default {
   // The connection to etcd
   'error.unreachable':
     'The console cannot reach etcd. Check that the members are running and the endpoints are correct.',
-  'error.tls': 'The TLS connection to etcd failed. Check the endpoints’ scheme, the CA and the client certificate.',
+  'error.tls': "The TLS connection to etcd failed. Check the endpoints' scheme, the CA and the client certificate.",
   'error.wrong-cluster': 'The endpoints do not belong to the expected cluster. Check the endpoints and the cluster ID.',
   'error.discovery':
-    'The console could not discover the cluster’s members. Check the DNS SRV records or the endpoints.',
+    "The console could not discover the cluster's members. Check the DNS SRV records or the endpoints.",
   'error.timeout': 'etcd did not respond in time. Check Overview for lost quorum or slow members.',
   'error.connection-lost': 'The connection to etcd broke during the request. Check the members on Overview.',
   'error.aborted': 'etcd aborted the request, for example during a leader change. Check the members on Overview.',
   'error.unsupported': 'The server does not support this request. It is an older etcd release, or it is not etcd.',
-  'error.response-lost': 'The change was applied, but etcd’s response was lost. Do not repeat it.',
+  'error.response-lost': "The change was applied, but etcd's response was lost. Do not repeat it.",
   'error.response-too-large':
-    'etcd’s response is too large for the client. Select fewer keys, or raise max_receive_bytes.',
+    "etcd's response is too large for the client. Select fewer keys, or raise max_receive_bytes.",
   'error.watch-canceled': 'etcd canceled the watch that keeps this view up to date.',
 
   // The request
   'error.request-too-large':
-    'The request exceeds etcd’s size limit, 1.5 MiB by default. Use a smaller value, or raise --max-request-bytes.',
+    "The request exceeds etcd's size limit, 1.5 MiB by default. Use a smaller value, or raise --max-request-bytes.",
   'error.too-many-operations':
     'The transaction has more operations than etcd allows. Change fewer keys at once, or raise --max-txn-ops.',
   'error.compacted': 'This revision has been compacted. Choose a later point on the timeline.',
@@ -53,26 +53,26 @@ export default {
   'error.unauthenticated': 'etcd requires a valid login. Reload the page and log in.',
   'error.session-ended': 'Your session has ended. Reload the page and log in again.',
   'error.signed-out': 'You are not signed in, or your sign-in has expired. Reload the page.',
-  'error.no-auth-token': 'The console could not get an auth token for etcd. Check the client’s token setting.',
+  'error.no-auth-token': "The console could not get an auth token for etcd. Check the client's token setting.",
   'error.read-denied':
     'Your etcd user has no read permission for these keys. Ask an administrator for a role that grants it.',
   'error.write-denied':
     'Your etcd user has no write permission for these keys. Ask an administrator for a role that grants it.',
-  'error.admin-denied': 'This requires etcd’s root role. Log in as a user who has it.',
+  'error.admin-denied': "This requires etcd's root role. Log in as a user who has it.",
 
   // The console
   'error.console-unreachable': 'The console is not responding. Check that it is running and reachable.',
   'error.read-only': 'This console is read-only. To make changes, start it with --write, or mount it with write=True.',
   'error.body-too-large':
-    'The request exceeds the console’s limit of 8 MiB, or the limit of a proxy. Use a smaller value or file.',
+    "The request exceeds the console's limit of 8 MiB, or the limit of a proxy. Use a smaller value or file.",
   'error.proxy-rate-limited': 'A proxy in front of the console is limiting requests. Wait a moment.',
   'error.not-found': 'The console does not know this request. It may have been upgraded or moved; reload the page.',
   'error.host-not-allowed': 'The console does not accept this host name. Add it with --allowed-host.',
   'error.cross-site':
     'The console rejected the request as cross-site. Configure your proxy to forward the Host header.',
-  'error.client-config': 'The console’s etcd client is misconfigured. Correct the setting and restart the console.',
+  'error.client-config': "The console's etcd client is misconfigured. Correct the setting and restart the console.",
   'error.client-unusable':
-    'The console’s etcd client belongs to another process or event loop. Create it in the worker that serves the console.',
+    "The console's etcd client belongs to another process or event loop. Create it in the worker that serves the console.",
   'error.internal': 'The console failed with an internal error. Its log has the details.',
   'error.page': 'The page failed with an unexpected error. Reload it.',
 };
