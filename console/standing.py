@@ -1,147 +1,184 @@
-"""How each member is, decided from what all of them have answered. No I/O."""
+"""Member states, derived from the status responses of all members. No I/O."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, replace
+from operator import attrgetter
+from typing import Final, Literal, TypeAlias
 
+from ..client.doctor.health import LAG_ENTRIES
 from ..client.doctor.observations import address_of
 from ..client.operations.maintenance import Status
 from ..client.operations.members import Member
+from .member_names import member_label
 from .notes import Notes
 from .notes_file import Role
 
-LAG_ENTRIES: Final = 1000
-"""A member that has applied so many log entries less than the others is behind."""
-NOT_ASKED: Final = "it is not among the endpoints"
-NO_TOKEN: Final = "it lets nobody log in"
-NOT_STARTED: Final = "it was added, and never started"
+Reason: TypeAlias = Literal[
+    "", "pending", "slow", "unreachable", "denied", "no-token", "unlisted", "not-started"
+]
+"""Why there is no current status for a member. Empty if there is one.
+
+- ``pending``: the first request is still in flight.
+- ``slow``: the last request failed, but the one before it succeeded.
+- ``unreachable``: the connection was rejected, or repeated requests failed.
+- ``denied``: the member reports its status only to root.
+- ``no-token``: the member is connected, but logging in failed.
+- ``unlisted``: the member is not among the client's endpoints.
+- ``not-started``: the member was added to the cluster but has never run.
+"""
+
+_by_name: Final = attrgetter("name")
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
-    """What an endpoint has said last."""
+class StatusReport:
+    """The outcome of the latest status request to an endpoint."""
 
     endpoint: str
     status: Status | None = None
-    """None: it has told none."""
-    is_up: bool = False
-    trouble: str = ""
-    """Why there is no newer status."""
-
-    @property
-    def is_unknown(self) -> bool:
-        """Whether the member has not answered yet, or may not tell this user how it is."""
-        return self.status is None and (self.is_up or not self.trouble)
-
-
-@dataclass(frozen=True, slots=True)
-class Standing:
-    """How a member is."""
-
-    name: str
-    role: Role | None = None
-    """None: nobody knows."""
-    is_learner: bool = False
-    behind: int = 0
-    """How many log entries it has not applied yet."""
-    id: int = 0
-    trouble: str = ""
-    """Why it does not tell; empty: it does, or has only just been asked."""
+    """The last status received. It is outdated if there is a ``reason``."""
+    reason: Reason = "pending"
+    error: str = ""
+    """The message of the failed request."""
+    latency_seconds: float | None = None
 
     @property
     def is_up(self) -> bool:
-        """Whether it counts for a quorum; one that nobody can ask does."""
+        """Whether the member is known to be running."""
+        return self.reason not in ("pending", "unreachable")
+
+
+@dataclass(frozen=True, slots=True)
+class MemberState:
+    """A member's role and progress. A past state has no ID, address or status."""
+
+    name: str
+    role: Role | None = None
+    """None if unknown."""
+    is_learner: bool = False
+    lag: int = 0
+    """The number of committed log entries that the member has not applied."""
+    id: int = 0
+    reason: Reason = ""
+    url: str = ""
+    """The client's endpoint for this member, or else the member's first advertised URL."""
+    status: Status | None = None
+    """The current status. None if there is a ``reason``."""
+    latency_seconds: float | None = None
+
+    @property
+    def is_up(self) -> bool:
+        """Whether the member counts toward quorum. A member with an unknown role does."""
         return self.role not in ("cut-off", "down")
 
     @property
-    def is_late(self) -> bool:
-        return self.behind > LAG_ENTRIES
+    def is_lagging(self) -> bool:
+        return self.lag > LAG_ENTRIES
+
+    @property
+    def quota_share(self) -> float | None:
+        """The database size as a fraction of the quota. None before etcd 3.6, or without quota."""
+        if self.status is None or self.status.db_size_quota_bytes <= 0:
+            return None
+        return self.status.db_size_bytes / self.status.db_size_quota_bytes
 
 
-def standings(members: Sequence[Member], answers: Collection[Answer]) -> Sequence[Standing]:
-    """Return how the members are, in the order of their names.
+def member_states(
+    members: Sequence[Member], reports: Collection[StatusReport]
+) -> Sequence[MemberState]:
+    """Return the states of the members, sorted by name.
 
-    If nobody has told who they are, they are called by their addresses.
+    If the member list is unknown, each endpoint stands for a member and is named by its address.
     """
     if not members:
-        found = [
-            Standing(
-                address_of(each.endpoint),
-                None if each.is_up or each.is_unknown else "down",
-                trouble=each.trouble,
-            )
-            for each in answers
-        ]
-        return sorted(found, key=_name)
-    current = [each.status for each in answers if each.is_up and each.status]
-    latest = max((status.raft_index for status in current), default=0)
-    leader = max(current, key=lambda status: (status.leader != 0, status.raft_term), default=None)
+        return sorted(map(_endpoint_state, reports), key=_by_name)
+    statuses = live_statuses(reports)
+    commit_index = max((status.raft_index for status in statuses), default=0)
+    # A deposed leader may still claim to lead, so trust the highest term that has a leader
+    newest = max(statuses, key=lambda status: (status.leader != 0, status.raft_term), default=None)
+    leader_id = newest.leader if newest else 0
     names = names_of(members)
-    return sorted(
-        (
-            _standing(member, names[member.id], _answer_of(member, answers), leader, latest)
-            for member in members
-        ),
-        key=_name,
+    states = (
+        _state(member, names[member.id], _report_of(member, reports), leader_id, commit_index)
+        for member in members
     )
+    return sorted(states, key=_by_name)
+
+
+def live_statuses(reports: Collection[StatusReport]) -> Sequence[Status]:
+    """Return the last status of each endpoint that is up."""
+    return [each.status for each in reports if each.is_up and each.status]
 
 
 def names_of(members: Collection[Member]) -> Mapping[int, str]:
-    """Return a name for each member's id; etcd lets several have the same, or none yet."""
+    """Return a unique label for each member ID. etcd allows duplicate names; those get the ID."""
     count = Counter(member.name for member in members)
     return {
-        member.id: member.name if member.name and count[member.name] == 1 else f"{member.id:x}"
+        member.id: member_label(member.name if count[member.name] == 1 else "", member.id)
         for member in members
     }
 
 
-def _standing(
-    member: Member, name: str, answer: Answer | None, follows: Status | None, latest: int
-) -> Standing:
-    """``follows``: the status that knows best who leads."""
-    if follows is not None and follows.leader == member.id:
-        return Standing(name, "leads", id=member.id)
+def _endpoint_state(report: StatusReport) -> MemberState:
+    role: Role | None = "down" if report.reason == "unreachable" else None
+    return _with_report(MemberState(address_of(report.endpoint), role), report)
+
+
+def _with_report(state: MemberState, report: StatusReport) -> MemberState:
+    return replace(
+        state,
+        reason=report.reason,
+        url=report.endpoint,
+        status=None if report.reason else report.status,
+        latency_seconds=report.latency_seconds,
+    )
+
+
+def _state(
+    member: Member, name: str, report: StatusReport, leader_id: int, commit_index: int
+) -> MemberState:
+    state = _with_report(MemberState(name, None, member.learner, id=member.id), report)
+    if state.status is not None:
+        state = replace(state, lag=max(commit_index - state.status.raft_applied_index, 0))
+    if member.id == leader_id:
+        return replace(state, role="leads", is_learner=False)
+    if report.reason in ("unreachable", "not-started"):
+        return replace(state, role="down")
+    if report.status is None:
+        return state
+    if leader_id and not report.status.leader:
+        return replace(state, role="cut-off")
+    if member.learner:
+        return replace(state, role="learns")
+    return replace(state, role="behind" if state.is_lagging else "follows")
+
+
+def _report_of(member: Member, reports: Collection[StatusReport]) -> StatusReport:
+    """Return a member's report, matched by member ID or else by address."""
     if not member.client_urls:
-        return Standing(name, "down", member.learner, id=member.id, trouble=NOT_STARTED)
-    if answer is None or answer.is_unknown:
-        why = answer.trouble if answer else NOT_ASKED
-        return Standing(name, None, member.learner, id=member.id, trouble=why)
-    if not answer.is_up or answer.status is None:
-        return Standing(name, "down", member.learner, id=member.id, trouble=answer.trouble)
-    if follows is not None and follows.leader and not answer.status.leader:
-        return Standing(name, "cut-off", member.learner, id=member.id)
-    behind = 0 if answer.trouble else max(latest - answer.status.raft_applied_index, 0)
-    role: Role = "learns" if member.learner else "behind" if behind > LAG_ENTRIES else "follows"
-    return Standing(name, role, member.learner, behind, member.id)
-
-
-def _answer_of(member: Member, answers: Collection[Answer]) -> Answer | None:
-    """Return what a member has answered: known by its id, or else by its address."""
-    by_id = [each for each in answers if each.status and each.status.header.member_id == member.id]
+        return StatusReport("", reason="not-started")
+    by_id = [each for each in reports if each.status and each.status.header.member_id == member.id]
     addresses = {address_of(url) for url in member.client_urls}
-    found = by_id or [each for each in answers if address_of(each.endpoint) in addresses]
-    return next((each for each in found if each.is_up), found[0] if found else None)
+    matches = by_id or [each for each in reports if address_of(each.endpoint) in addresses]
+    unlisted = StatusReport(member.client_urls[0], reason="unlisted")
+    return max(matches, key=attrgetter("is_up"), default=unlisted)
 
 
-def standings_at(notes: Notes, seconds: float) -> Sequence[Standing]:
-    """Return how the members were, as far as anybody has noted."""
-    return sorted(_noted(notes, seconds), key=_name)
+def member_states_at(notes: Notes, seconds: float) -> Sequence[MemberState]:
+    """Return the states that the console recorded for a past time, sorted by name."""
+    return sorted(_recorded_states(notes, seconds), key=_by_name)
 
 
-def _noted(notes: Notes, seconds: float) -> Iterator[Standing]:
+def _recorded_states(notes: Notes, seconds: float) -> Iterator[MemberState]:
     for name, changes in notes.roles.items():
         role = notes.role_at(name, seconds)
-        before = [each.role for each in changes if each.seconds <= seconds]
-        if not before or role == "removed":
+        earlier = [each.role for each in changes if each.seconds <= seconds]
+        if not earlier or role == "removed":
             continue
-        is_learner = [each for each in before if each not in ("cut-off", "down", "unseen")][
-            -1:
-        ] == ["learns"]
-        yield Standing(name, role, is_learner, LAG_ENTRIES + 1 if role == "behind" else 0)
-
-
-def _name(member: Standing) -> str:
-    return member.name
+        # These three roles do not say whether the member votes
+        running = [each for each in earlier if each not in ("cut-off", "down", "unseen")]
+        is_learner = running[-1:] == ["learns"]
+        yield MemberState(name, role, is_learner, LAG_ENTRIES + 1 if role == "behind" else 0)

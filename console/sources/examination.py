@@ -1,4 +1,4 @@
-"""What the doctor has seen of the cluster."""
+"""The doctor's observations of the cluster."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ INTERVAL_SECONDS: Final = 15.0
 
 
 class Examination(Source):
-    """Has the doctor look again and again."""
+    """A periodic run of the checks behind ``pinwheel doctor``."""
 
     is_of_keys = False
 
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
-        self.seen = Observations(())
-        self.seconds = 0.0
-        """When it was finished, since 1970."""
+        self.observations = Observations(())
+        self.finished_at = 0.0
+        """The Unix time at which the last run finished."""
 
     async def follow(self) -> None:
         while True:
-            self.seen = await self.etcd.examine()
-            self.seconds = time.time()
+            self.observations = await self.etcd.examine()
+            self.finished_at = time.time()
             self.changed()
             await asyncio.sleep(INTERVAL_SECONDS)

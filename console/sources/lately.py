@@ -1,4 +1,4 @@
-"""Events that people want to know of, from the latest history."""
+"""History sources for the Overview screen's recent events."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SERVICES: Final = KeyRange.prefix(f"{OwnLayout().root}/".encode())
 
 
 class Releases(HistorySource):
-    """The pointers to releases of settings, each time that they have moved."""
+    """The history of the keys that point to each environment's active release."""
 
     filters = (WatchFilter.NODELETE,)
     most_revisions = MAX_REVISIONS
@@ -27,7 +27,7 @@ class Releases(HistorySource):
 
 
 def layer_of(key: bytes) -> Layer | None:
-    """Return what a pointer's key is for; None: it is another key."""
+    """Return the application and environment of a release pointer, or None for any other key."""
     parts = key.decode(errors="replace").split("/")
     if len(parts) != 4:
         return None
@@ -36,13 +36,13 @@ def layer_of(key: bytes) -> Layer | None:
 
 
 class Departures(HistorySource):
-    """The instances of services that have gone."""
+    """The deletions of service registrations."""
 
     filters = (WatchFilter.NOPUT,)
     most_revisions = MAX_REVISIONS
 
 
 class LatestDeletions(Deletions):
-    """Those of all keys: for these etcd takes a second for each ten thousand revisions."""
+    """Recent deletions of any key. etcd needs about a second to replay 10,000 revisions."""
 
     most_revisions = MAX_REVISIONS

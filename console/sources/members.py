@@ -1,4 +1,4 @@
-"""How the members are, each asked by itself."""
+"""The member list and the status of each member."""
 
 from __future__ import annotations
 
@@ -21,95 +21,102 @@ from ...client.operations.members import Member
 from ..notes import Notes
 from ..notes_file import Role
 from ..reader import Reader
-from ..standing import NO_TOKEN, Answer, Standing, standings
+from ..standing import MemberState, Reason, StatusReport, member_states
 from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0
-PATIENCE_SECONDS: Final = 1.0
-SHORT_SECONDS: Final = 0.3
-"""How long those that have answered wait for the others, before they are shown."""
+TIMEOUT_SECONDS: Final = 1.0
+PARTIAL_RESULT_SECONDS: Final = 0.3
+"""The delay after which the responses so far are shown, without waiting for slower members."""
 
 
 class Members(Source):
-    """The members, and the last answer of each. One that hangs does not delay the others."""
+    """A poller of all endpoints. A hung member does not delay the results of the others."""
 
     is_of_keys = False
 
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
         self.members: Sequence[Member] = ()
-        """Empty: no member has answered yet."""
-        self.answers: dict[str, Answer] = {}
+        """Empty until a member has responded."""
+        self.reports: dict[str, StatusReport] = {}
+        """The latest report of each endpoint, by URL."""
 
     @property
-    def standings(self) -> Sequence[Standing]:
-        return standings(self.members, self.answers.values())
+    def states(self) -> Sequence[MemberState]:
+        return member_states(self.members, self.reports.values())
 
     async def follow(self) -> None:
-        await self._list()  # then the client knows its endpoints, too
+        await self._list_members(TIMEOUT_SECONDS)  # the first call also discovers the endpoints
         while True:
-            began = monotonic()
-            endpoints = list(self.etcd.endpoints)
-            self.answers = {url: self.answers.get(url, Answer(url)) for url in endpoints}
-            early = asyncio.get_running_loop().call_later(SHORT_SECONDS, self.changed)
-            try:
-                await asyncio.gather(self._list(), *map(self._ask, endpoints))
-            finally:
-                early.cancel()
-            self._note()
-            self.changed()
-            await asyncio.sleep(max(began + INTERVAL_SECONDS - monotonic(), 0))
+            started = monotonic()
+            await self.refresh(TIMEOUT_SECONDS)
+            await asyncio.sleep(max(started + INTERVAL_SECONDS - monotonic(), 0))
 
-    async def _list(self) -> None:
+    async def refresh(self, timeout_seconds: float) -> None:
+        """Poll every endpoint now. Actions call this so that they never act on cached state."""
+        self.reports = {
+            url: self.reports.get(url, StatusReport(url)) for url in self.etcd.endpoints
+        }
+        polls = [self._poll(report, timeout_seconds) for report in self.reports.values()]
+        partial = asyncio.get_running_loop().call_later(PARTIAL_RESULT_SECONDS, self.changed)
         try:
-            self.members = await self.etcd.members(serializable=True, timeout=PATIENCE_SECONDS)
+            await asyncio.gather(self._list_members(timeout_seconds), *polls)
+        finally:
+            partial.cancel()
+        self._record_roles()
+        self.changed()
+
+    async def _list_members(self, timeout_seconds: float) -> None:
+        try:
+            self.members = await self.etcd.members(serializable=True, timeout=timeout_seconds)
         except Unauthenticated:
             raise
         except CallError:
-            pass  # the endpoints tell why
+            pass  # the status requests report the cause for each endpoint
 
-    async def _ask(self, url: str) -> None:
-        before = self.answers[url]
+    async def _poll(self, previous: StatusReport, timeout_seconds: float) -> None:
+        url, started = previous.endpoint, monotonic()
         try:
-            status = await self.etcd.status(url, timeout=PATIENCE_SECONDS)
-        except PermissionDenied as error:
-            answer = Answer(url, None, is_up=True, trouble=error.text)
+            status = await self.etcd.status(url, timeout=timeout_seconds)
         except EtcdError as error:
-            if self._lacks_token(url, error):
-                is_again = before.is_up and before.status is None  # one login may just be slow
-                answer = Answer(url, None, is_up=True, trouble=NO_TOKEN if is_again else "")
-            else:
-                is_up = _is_still_up(before, error)
-                answer = Answer(url, before.status, is_up, _reason(error, url))
+            self.reports[url] = self._failure_report(previous, error)
         else:
-            answer = Answer(url, status, is_up=True)
-        self.answers[url] = answer
+            self.reports[url] = StatusReport(url, status, "", latency_seconds=monotonic() - started)
+
+    def _failure_report(self, previous: StatusReport, error: EtcdError) -> StatusReport:
+        url = previous.endpoint
+        if isinstance(error, PermissionDenied):
+            return StatusReport(url, reason="denied")
+        if self._lacks_token(url, error):
+            # Password hashing is slow, so a single failed login is not conclusive
+            is_repeated = previous.is_up and previous.status is None
+            return StatusReport(url, reason="no-token" if is_repeated else "slow")
+        # Neither is a single timeout
+        is_first = not previous.reason and not isinstance(error, NotSent)
+        reason: Reason = "slow" if is_first else "unreachable"
+        return StatusReport(url, previous.status, reason, _describe(error, url))
 
     def _lacks_token(self, url: str, error: EtcdError) -> bool:
-        """Whether a member runs, and was not asked: without a quorum nobody can log in."""
+        """Return whether a member is connected but the login failed, as it does without quorum."""
         view = self.etcd.endpoints.get(url)
         is_connected = view is not None and view.state is ConnectivityState.READY
         return is_connected and isinstance(error, NotSent) and "no token" in error.text
 
-    def _note(self) -> None:
-        """Note what each member does."""
-        told = [each.status.header for each in self.answers.values() if each.status]
-        if not told or not self.members:
+    def _record_roles(self) -> None:
+        """Record each member's role for the timeline."""
+        headers = [each.status.header for each in self.reports.values() if each.status]
+        if not headers or not self.members:
             return
-        if self.notes.cluster_id is None:  # without a quorum nothing else tells it
-            self.notes.open(told[0].cluster_id)
+        if self.notes.cluster_id is None:  # without quorum, no other source learns the cluster ID
+            self.notes.open(headers[0].cluster_id)
         roles: dict[str, Role] = dict.fromkeys(self.notes.roles, "removed")
-        for each in self.standings:
+        for each in self.states:
             roles[each.name] = each.role or "unseen"
         self.notes.note_roles(roles)
 
 
-def _is_still_up(before: Answer, error: EtcdError) -> bool:
-    """Whether a member that has not answered counts as running: one late answer says little."""
-    return before.is_up and not before.trouble and not isinstance(error, NotSent)
-
-
-def _reason(error: EtcdError, url: str) -> str:
+def _describe(error: EtcdError, url: str) -> str:
     if isinstance(error, TimedOut):
         return HANGS
     if not isinstance(error, CallError):

@@ -1,86 +1,99 @@
-// The start page: is everything all right, and what would happen if a member stopped?
-import { html } from '../ui.js';
-import { Plain, Title, perform } from '../parts.js';
+// The Overview screen: cluster health, members, maintenance and failure simulation.
+import { html, useState } from '../ui.js';
+import { Plain, perform } from '../parts.js';
 import { href } from '../route.js';
-import { ago, language, number, size, t, tell } from '../text/text.js';
+import { ago, language, number, t, tell } from '../text/text.js';
 import { translated } from '../text/findings.js';
 import { momentOf } from '../time/line.js';
+import { Maintenance } from './overview/maintenance.js';
+import { MemberTable, SeverityIcon } from './overview/members.js';
 import { Picture } from './overview/picture.js';
 
-const COLOURS = { problem: 'is-bad', warning: 'is-warn', note: '' };
-const sentences = (list) => list.map(tell).join(language === 'zh' ? '' : ' ');
-const rounded = (rate) => number(Number(rate.toPrecision(2)));
+const HEALTH_SEVERITIES = { healthy: 'ok', degraded: 'warn', unavailable: 'bad', unknown: 'unknown' };
+const FINDING_CLASSES = { problem: 'is-bad', warning: 'is-warn', note: '' };
 
-export function Screen({ view, isPast, canWrite, go }) {
-  const { picture, stopped, rate, space } = view;
+const joinSentences = (texts) => texts.join(language === 'zh' ? '' : ' ');
+
+export function Screen({ view, place, isPast, canWrite, go }) {
+  const { maintenance, picture, stopped, rate } = view;
+  const [isToggledOpen, setToggledOpen] = useState(false);
+  const mustShowMaintenance = Boolean(maintenance?.has_alarm || maintenance?.running);
+  const showsMaintenance = maintenance && (mustShowMaintenance || isToggledOpen);
+  const severities = Object.fromEntries(view.members.map(({ name, severity }) => [name, severity]));
   const toggle = (name) =>
     go('overview', (stopped.includes(name) ? stopped.filter((each) => each !== name) : [...stopped, name]).join(','));
-  const facts = [
-    rate !== null && t('overview.rate', rounded(rate)),
-    space?.[0] > 0 && t('overview.space', size(space[0]), space[1] && size(space[1])),
-  ];
   return html`<div class="cluster">
-    <${Title} title=${view.title} />
+    <${Headline} health=${view.health} title=${view.title} impact=${view.impact} />
+    <${MemberTable} members=${view.members} quorum=${view.quorum} isPast=${isPast}>
+      ${maintenance && !mustShowMaintenance && html`<button aria-expanded=${isToggledOpen} onClick=${() => setToggledOpen(!isToggledOpen)}>${t(isToggledOpen ? 'overview.maintenance-hide' : 'overview.maintenance')}</button>`}
+    <//>
+    ${showsMaintenance && html`<${Maintenance} plan=${maintenance} place=${place} canWrite=${canWrite} keepOpen=${() => setToggledOpen(true)} />`}
     <div class="cluster-body">
-      <${Findings} findings=${view.findings} checked=${view.checked} isOpen=${view.is_open} />
-      <${Lately} events=${view.lately} />
-      <${Picture} picture=${picture} rate=${rate} isPast=${isPast} toggle=${toggle}>
+      <${Findings} findings=${view.findings} checked=${view.checked} isAuthDisabled=${view.is_open} />
+      <${RecentEvents} events=${view.lately} />
+      <${Picture} picture=${picture} severities=${severities} rate=${rate} isPast=${isPast} toggle=${toggle}>
         ${
           stopped.length
-            ? html`<b>${t('overview.if-several', stopped)}</b> ${sentences(view.then)}<br /><button class="plain" onClick=${() => go('overview')}>${t('overview.if-back')}</button>`
-            : facts.filter(Boolean).join(' · ')
+            ? html`<b>${t('overview.if-several', stopped)}</b> ${joinSentences(view.then.map(tell))}<br /><button class="plain" onClick=${() => go('overview')}>${t('overview.if-back')}</button>`
+            : rate !== null && t('overview.rate', number(Number(rate.toPrecision(2))))
         }
       <//>
       <section class="ifs">
         <h2>${t('overview.if')}</h2>
         ${view.ifs.map(
-          ([
-            name,
-            look,
-            what,
-          ]) => html`<button key=${name} class="if ${look}" aria-pressed=${stopped.includes(name)} onClick=${() => toggle(name)}>
-          <i></i><strong>${t('overview.if-row', name)}</strong><span>${sentences(what)}</span></button>`,
+          ([name, style, effects]) => html`<button key=${name} class="if ${style}" data-severity=${severities[name]}
+            aria-pressed=${stopped.includes(name)} onClick=${() => toggle(name)}>
+          <i></i><strong>${t('overview.if-row', name)}</strong><span>${joinSentences(effects.map(tell))}</span></button>`,
         )}
         <p class="quiet">${t('overview.if-hint')}</p>
-        ${canWrite && view.may?.length > 0 && html`<${Roles} may=${view.may} />`}
+        ${canWrite && view.may?.length > 0 && html`<${RoleActions} actions=${view.may} />`}
       </section>
     </div>
   </div>`;
 }
 
-const Roles = ({ may }) => html`<p class="quiet roles">${t('overview.roles')}</p>
-  <div class="bar left wrap">${may.map(([action, member]) => html`<button key=${member} onClick=${() => perform('overview', action, { member })}>${t(`overview.do-${action}`, member)}</button>`)}</div>`;
+function Headline({ health, title: [label, cause], impact }) {
+  const severity = HEALTH_SEVERITIES[health];
+  return html`<div class="headline" data-severity=${severity}>
+    <h1><strong><${SeverityIcon} severity=${severity} />${tell(label)}</strong> <span><${Plain} text=${tell(cause)} /></span></h1>
+    <p>${tell(impact)}</p>
+  </div>`;
+}
 
-/** What the doctor has found; of the past nobody knows it. */
-function Findings({ findings, checked, isOpen }) {
-  if (!findings) return html`<section class="findings"><p class="quiet">${t('overview.as-then')}</p></section>`;
-  const isMild = findings.length > 0 && findings.every(({ severity }) => severity !== 'problem'); // a problem may hide others
+const RoleActions = ({ actions }) => html`<p class="quiet roles">${t('overview.roles')}</p>
+  <div class="bar left wrap">${actions.map(([action, member]) => html`<button key=${member} onClick=${() => perform('overview', action, { member })}>${t(`overview.do-${action}`, member)}</button>`)}</div>`;
+
+/** The doctor's findings, which are not recorded for the past. */
+function Findings({ findings, checked, isAuthDisabled }) {
+  const heading = html`<h2>${t('overview.findings')}</h2>`;
+  if (!findings)
+    return html`<section class="findings">${heading}<p class="quiet">${t('overview.findings-past')}</p></section>`;
+  // A problem can hide other findings, so the remaining checks are reported as passed only if there is none
+  const hasProblem = findings.some(({ severity }) => severity === 'problem');
+  const summary = hasProblem
+    ? 'overview.checked'
+    : findings.length
+      ? 'overview.checked-others'
+      : 'overview.checked-all';
   return html`<section class="findings">
-    <h2>${t(findings.length ? 'overview.worth' : 'overview.nothing')}</h2>
+    ${heading}
     ${findings.map(
       ({ severity, what, why, advice }) => html`<article key=${what.text}>
-      <h3 class=${COLOURS[severity]}><${Plain} text=${translated(what)} /></h3>
-      ${
-        why.length > 0 &&
-        html`<p><${Plain} text=${why
-          .map(translated)
-          .map(ended)
-          .join(language === 'zh' ? '' : ' ')} /></p>`
-      }
+      <h3 class=${FINDING_CLASSES[severity]}><${Plain} text=${translated(what)} /></h3>
+      ${why.length > 0 && html`<p><${Plain} text=${joinSentences(why.map(translated).map(asSentence))} /></p>`}
       ${advice.text && html`<p class="do"><${Plain} text=${translated(advice)} /></p>`}</article>`,
     )}
-    <p class="quiet">${checked ? t(isMild ? 'overview.checked-others' : 'overview.checked', ago(checked)) : t('overview.checking')}</p>
-    ${isOpen && html`<p class="quiet"><a href=${href('users')}>${t('overview.open')}</a></p>`}
+    <p class="quiet">${checked ? t(summary, ago(checked)) : t('overview.checking')}</p>
+    ${isAuthDisabled && html`<p class="quiet"><a href=${href('users')}>${t('overview.auth-disabled')}</a></p>`}
   </section>`;
 }
 
-/** Return a text as a sentence: reasons are often none. */
-const ended = (text) =>
-  /[.。!！]$/.test(text) ? text : `${text.charAt(0).toUpperCase()}${text.slice(1)}${language === 'zh' ? '。' : '.'}`;
+/** Turn a raw error message into a sentence. It is not capitalized, because it may start with a name. */
+const asSentence = (text) => (/[.。!！]$/.test(text) ? text : t('overview.cause', text));
 
-const Lately = ({ events }) => html`<section class="lately"><h2>${t('overview.lately')}</h2>
+const RecentEvents = ({ events }) => html`<section class="lately"><h2>${t('overview.events')}</h2>
   <ul>${events.map(
     ({ text, screen, thing, position }) => html`<li key=${`${text} ${position}`}>
     <a href=${href(screen, thing, momentOf(position))}><${Plain} text=${tell(text)} /></a><small>${ago(position)}</small></li>`,
   )}</ul>
-  ${!events.length && html`<p class="quiet">${t('overview.nothing-lately')}</p>`}</section>`;
+  ${!events.length && html`<p class="quiet">${t('overview.no-events')}</p>`}</section>`;

@@ -1,12 +1,12 @@
-// What the doctor says, in the language of the page. Python sends English with its template and what is put into it.
+// Translation of the doctor's findings. Python sends the English text with its template and arguments.
 import { language, names, number } from './text.js';
 import zh from './findings.zh.js';
 
-/** Return a finding's text: `{ text, template, values }`, or a value within one. */
-export function translated(told) {
-  if (Array.isArray(told)) return names(told.map(translated));
-  if (typeof told === 'number') return number(told);
-  const template = language === 'zh' && zh[told.template];
-  if (!template) return told.text ?? told;
-  return template.replace(/\{(\w+)[^}]*\}/g, (_, name) => translated(told.values[name]));
+/** Translate a `{ text, template, values }` object, or one of its arguments. */
+export function translated(message) {
+  if (Array.isArray(message)) return names(message.map(translated));
+  if (typeof message === 'number') return number(message);
+  const template = language === 'zh' && zh[message.template];
+  if (!template) return message.text ?? message;
+  return template.replace(/\{(\w+)[^}]*\}/g, (_, name) => translated(message.values[name]));
 }

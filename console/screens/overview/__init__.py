@@ -1,110 +1,126 @@
-"""Is everything all right, and what would happen if a member stopped?"""
+"""The Overview screen: cluster health, members, maintenance and failure simulation."""
 
 from __future__ import annotations
 
 import time
-from collections import Counter
-from collections.abc import Collection, Sequence
-from dataclasses import replace
+from collections.abc import Sequence
 from typing import Any, Final
 
 from ....client.doctor.observations import Observations
-from ....client.operations.maintenance import Status
 from ...notes import Notes
 from ...screen import Screen, View
 from ...sentences import Sentence, say, when
 from ...sources.examination import Examination
 from ...sources.members import Members
-from ...standing import Standing, standings_at
+from ...standing import MemberState, live_statuses, member_states_at
 from ...view_context import ViewContext
-from . import actions
-from .findings import for_page, observed
-from .headline import Store, headline
+from . import actions, maintenance
+from .findings import findings_json, updated
+from .headline import Headline, headline, past_headline
 from .lanes import timeline
-from .lately import lately
+from .lately import recent_events
+from .maintenance_plan import plan
 from .picture import picture
 from .stopping import consequence, without
+from .table import member_rows, quorum_of
 
 RATE_SECONDS: Final = 10.0
-"""Over how long changes are counted: a number that changes all the time cannot be read."""
+"""The window over which the write rate is averaged, so that the number is steady enough to read."""
 
 
 async def view(context: ViewContext, thing: str) -> View:
-    """Show the members, and what happens if those that ``thing`` names, with commas, stop."""
+    """Show the cluster. ``thing`` is a comma-separated list of members to simulate as stopped."""
     present = await context.present_if_known()
     source = await context.use(Members)
+    events = await recent_events(context, present.readable if present else ())
     if context.moment.is_now:
-        members = source.standings
-        told = _worth_a_look(source, await context.use_if_known(Examination))
+        examination = await context.use_if_known(Examination)
+        members = source.states
+        health = _current_health(source, examination)
     else:
-        members = _then(context, source.standings)
-        told = {"title": _title_then(members)}
-    wanted = thing.split(",")
-    stopped = [each.name for each in members if each.name in wanted]
-    return told | {
-        "picture": picture(members, stopped),
+        members = _past_states(context, source.states)
+        health = _headline_json(past_headline(members)) | {"members": member_rows(members)}
+    stopped = [each.name for each in members if each.name in thing.split(",")]
+    return health | {
+        "quorum": quorum_of(members),
+        "picture": picture(members, stopped, has_alarm=bool(health.get("alarms"))),
         "stopped": stopped,
-        "then": _then_said(members, stopped),
-        "ifs": [(each.name, _context(each), consequence(members, [each.name])) for each in members],
-        "rate": _rate(context.notes, context.seconds or time.time()),
-        "lately": await lately(context, present.readable if present else ()),
-        "timeline": timeline(context.notes, {each.name for each in source.standings}),
+        "then": _simulation_result(members, stopped),
+        "ifs": [(each.name, _style(each), consequence(members, [each.name])) for each in members],
+        "rate": _write_rate(context.notes, context.seconds or time.time()),
+        "lately": events,
+        "timeline": timeline(context.notes, {each.name for each in source.states}),
     }
 
 
-def _worth_a_look(source: Members, examination: Examination | None) -> dict[str, Any]:
-    """Return the doctor's findings, and what can be said and done because of the members."""
-    members = source.standings
-    seen = examination.seen if examination else Observations(())
-    seen = observed(seen, source.members, source.answers.values(), without(members))
-    findings = source.etcd.judge(seen)
-    statuses = [each.status for each in source.answers.values() if each.is_up and each.status]
-    store = replace(_store(statuses), alarms=seen.alarms)
-    return {
-        "title": headline(members, store, Counter(each.severity for each in findings)),
-        "findings": list(for_page(findings, source.members)),
-        "checked": when(examination.seconds) if examination else None,
-        "is_open": seen.authenticates is False,
-        "space": [store.bytes, store.quota_bytes],
-        "may": list(actions.possible(members)),
+def _current_health(source: Members, examination: Examination | None) -> dict[str, Any]:
+    """Return the parts of the view that depend on live status responses."""
+    members, reports = source.states, source.reports.values()
+    observations = updated(
+        examination.observations if examination else Observations(()),
+        source.members,
+        reports,
+        has_leader=bool(without(members).leaders),
+    )
+    findings, alarms = source.etcd.judge(observations), observations.alarms
+    severities = [each.severity for each in findings]
+    run = maintenance.maintenance_of(source.notes)
+    statuses = live_statuses(reports)
+    quotas = [each.db_size_quota_bytes for each in statuses if each.db_size_quota_bytes > 0]
+    return _headline_json(headline(members, alarms, severities, run.defragmenting)) | {
+        "members": member_rows(members, alarms, run.defragmenting),
+        "alarms": sorted({alarm.type.name for alarm in alarms}),
+        "maintenance": plan(members, alarms, run.progress),
+        "findings": list(findings_json(findings, source.members, members)),
+        "checked": when(examination.finished_at) if examination else None,
+        "is_open": observations.authenticates is False,
+        "space": [
+            max((each.db_size_bytes for each in statuses), default=0),
+            min(quotas, default=0),
+        ],
+        "may": list(actions.available(members)),
     }
 
 
-def _store(statuses: Collection[Status]) -> Store:
-    quotas = [each.db_size_quota_bytes for each in statuses if each.db_size_quota_bytes]
-    largest = max((each.db_size_bytes for each in statuses), default=0)
-    return Store(bytes=largest, quota_bytes=min(quotas, default=0))
+def _headline_json(summary: Headline) -> dict[str, Any]:
+    return {"title": summary.title, "health": summary.health, "impact": summary.impact}
 
 
-def _then(context: ViewContext, present: Sequence[Standing]) -> Sequence[Standing]:
-    """Return how the members were; if nobody has noted it, only which there are now."""
-    noted = standings_at(context.notes, context.seconds) if context.seconds else ()
-    return noted or [Standing(each.name, None, each.is_learner) for each in present]
+def _past_states(context: ViewContext, current: Sequence[MemberState]) -> Sequence[MemberState]:
+    """Return the recorded states. Without a record, return today's members with unknown roles."""
+    recorded = member_states_at(context.notes, context.seconds) if context.seconds else ()
+    return recorded or [MemberState(each.name, None, each.is_learner) for each in current]
 
 
-def _title_then(members: Sequence[Standing]) -> Sequence[Sentence]:
-    if all(each.role is None for each in members):
-        return [say("overview.not-noted"), say("overview.not-noted-more")]
-    return headline(members, Store(), {})
+def _style(member: MemberState) -> str:
+    return "gone" if not member.is_up else "late" if member.is_lagging else ""
 
 
-def _context(member: Standing) -> str:
-    return "gone" if not member.is_up else "late" if member.is_late else ""
-
-
-def _then_said(members: Sequence[Standing], stopped: Sequence[str]) -> Sequence[Sentence]:
-    """Say what happens if several members stop together, and how many more may."""
+def _simulation_result(
+    members: Sequence[MemberState], stopped: Sequence[str]
+) -> Sequence[Sentence]:
+    """Describe what happens if these members stop together, and how many more may fail."""
     if not stopped:
         return ()
-    left = without(members, stopped)
-    more = [say("overview.spare", left.spare)] if left.has_quorum else []
-    return [*consequence(members, stopped), *more]
+    remaining = without(members, stopped)
+    tolerance = [say("overview.spare", remaining.spare)] if remaining.has_quorum else []
+    return [*consequence(members, stopped), *tolerance]
 
 
-def _rate(notes: Notes, seconds: float) -> float | None:
-    """Return how many changes were made a second until a time; None: nobody knows."""
-    last, before = notes.revision_at(seconds), notes.revision_at(seconds - RATE_SECONDS)
-    return None if last is None or before is None else (last - before) / RATE_SECONDS
+def _write_rate(notes: Notes, seconds: float) -> float | None:
+    """Return the revisions per second just before a Unix time, or None if unknown."""
+    last, first = notes.revision_at(seconds), notes.revision_at(seconds - RATE_SECONDS)
+    return None if last is None or first is None else (last - first) / RATE_SECONDS
 
 
-SCREEN: Final = Screen(view, actions={"lead": actions.lead, "promote": actions.promote})
+SCREEN: Final = Screen(
+    view,
+    actions={
+        "lead": actions.move_leader,
+        "promote": actions.promote,
+        "compact": maintenance.compact,
+        "skip-compaction": maintenance.skip_compaction,
+        "defragment": maintenance.defragment,
+        "disarm": maintenance.disarm,
+    },
+)

@@ -1,4 +1,7 @@
-"""What can be done with members. None is ever removed here: that cannot be undone."""
+"""Leadership transfer and learner promotion.
+
+The console does not remove members, because that cannot be undone.
+"""
 
 from __future__ import annotations
 
@@ -8,20 +11,20 @@ from ....client.operations.members import Member
 from ...fields import Fields
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
-from ...standing import Standing, names_of
+from ...standing import MemberState, names_of
 
 
-def possible(members: Sequence[Standing]) -> Iterator[tuple[str, str]]:
-    """Yield what can be done now: the action, and the member."""
+def available(members: Sequence[MemberState]) -> Iterator[tuple[str, str]]:
+    """Yield the name and the target member of each action that is currently possible."""
     for each in members:
         if each.role == "follows" and any(other.role == "leads" for other in members):
             yield "lead", each.name
-        elif each.role == "learns" and not each.is_late:
+        elif each.role == "learns" and not each.is_lagging:
             yield "promote", each.name
 
 
-async def lead(writer: Writer, fields: Fields) -> ActionResult:
-    """Let another ``member`` lead."""
+async def move_leader(writer: Writer, fields: Fields) -> ActionResult:
+    """Transfer leadership to ``member``."""
     name = fields.text("member")
     members = await writer.etcd.members.list()
     target = _find(members, name)
@@ -33,16 +36,16 @@ async def lead(writer: Writer, fields: Fields) -> ActionResult:
 
 
 async def promote(writer: Writer, fields: Fields) -> ActionResult:
-    """Let a learner vote."""
+    """Promote the learner ``member`` to a voter."""
     name = fields.text("member")
     await writer.etcd.members.promote(_find(await writer.etcd.members.list(), name))
     return ActionResult(say("overview.did-promote", name), f"member {name}")
 
 
 def _find(members: Sequence[Member], name: str) -> Member:
-    """Return the member with a name. Raises CannotDo."""
+    """Return the member with this label, or raise ActionRejected."""
     names = names_of(members)
-    found = next((each for each in members if names[each.id] == name), None)
-    if found is None:
+    member = next((each for each in members if names[each.id] == name), None)
+    if member is None:
         raise ActionRejected(say("overview.no-member", name))
-    return found
+    return member

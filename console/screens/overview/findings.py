@@ -1,8 +1,7 @@
-"""What the doctor has to say, by what the members answer at the moment. No I/O."""
+"""The doctor's findings, updated with the members' latest status. No I/O."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
@@ -11,84 +10,79 @@ from ....client.doctor.findings import Finding
 from ....client.doctor.observations import EndpointFacts, Observations, address_of
 from ....client.doctor.observe import UNKNOWN
 from ....client.doctor.text import Text, Value
-from ....client.operations.maintenance import Alarm, AlarmType, Status
 from ....client.operations.members import Member
-from ...standing import Answer
-from .stopping import Cluster
+from ...standing import MemberState, StatusReport, live_statuses
+from .alarms import alarms_of
 
-_ALARM: Final = re.compile(r"memberID:(\d+)\s+alarm:(\w+)")
-_SILENT: Final = "{name} cannot be reached."
+_UNREACHABLE: Final = "{name} cannot be reached."
 _DOWN: Final = (
     "{names} is down or unreachable.",
     "{names} are down or unreachable.",
 )
 
 
-def observed(
-    seen: Observations, members: Sequence[Member], answers: Collection[Answer], now: Cluster
+def updated(
+    observations: Observations,
+    members: Sequence[Member],
+    reports: Collection[StatusReport],
+    *,
+    has_leader: bool,
 ) -> Observations:
-    """Return what the doctor has seen, with what has changed since then.
+    """Merge the latest status reports into the doctor's observations.
 
-    So its findings are never older than the members' own answers, and a member that goes down is
-    named at once, although the doctor needs time to look again.
+    The doctor runs less often than the status poll. Merging keeps the findings consistent with
+    the member table, and reports a failed member immediately.
     """
-    facts = {each.url: each for each in seen.endpoints}
-    statuses = [each.status for each in answers if each.is_up and each.status]
+    facts = {each.url: each for each in observations.endpoints}
+    statuses = live_statuses(reports)
     return replace(
-        seen,
-        endpoints=[_facts(each, facts.get(each.endpoint)) for each in answers],
+        observations,
+        endpoints=[_facts(each, facts.get(each.endpoint)) for each in reports],
         members=sorted(members, key=lambda member: member.name),
-        alarms=alarms_of(statuses) if statuses else seen.alarms,
-        read_trouble="" if now.leaders else seen.read_trouble,
+        alarms=alarms_of(statuses) if statuses else observations.alarms,
+        read_trouble="" if has_leader else observations.read_trouble,
     )
 
 
-def _facts(answer: Answer, before: EndpointFacts | None) -> EndpointFacts:
-    facts = before or EndpointFacts(answer.endpoint)
-    if answer.is_unknown:
-        return replace(facts, is_for_root=True, trouble="") if answer.is_up else facts
-    if answer.is_up:
-        return replace(facts, status=answer.status, trouble="")
-    return replace(facts, status=None, seconds=None, trouble=facts.trouble or answer.trouble)
+def _facts(report: StatusReport, observed: EndpointFacts | None) -> EndpointFacts:
+    facts = observed or EndpointFacts(report.endpoint)
+    if report.reason == "pending":
+        return facts
+    if report.reason == "unreachable":
+        return replace(facts, status=None, seconds=None, trouble=facts.trouble or report.error)
+    if report.status is None:
+        return replace(facts, is_for_root=True, trouble="")
+    return replace(facts, status=report.status, trouble="")
 
 
-def alarms_of(statuses: Collection[Status]) -> Sequence[Alarm]:
-    """Return the alarms that members name in their status, which needs no quorum."""
-    texts = [text for status in statuses for text in status.errors]
-    found = dict.fromkeys(match.groups() for text in texts for match in _ALARM.finditer(text))
-    return [
-        Alarm(int(member_id), AlarmType[name])
-        for member_id, name in found
-        if name in AlarmType.__members__
-    ]
-
-
-def for_page(
-    findings: Sequence[Finding], members: Sequence[Member]
+def findings_json(
+    findings: Sequence[Finding], members: Sequence[Member], states: Sequence[MemberState]
 ) -> Iterator[Mapping[str, object]]:
-    """Yield findings as the page shows them.
+    """Yield the findings for the page.
 
-    That a member is down is said once, together with why its address cannot be reached.
+    The doctor reports a failed member twice, by name and by address. The two findings are merged,
+    and come first because they explain the others.
     """
     down = {name for each in findings for name in _names_down(each)}
     addresses = {
         address_of(url) for each in members if each.name in down for url in each.client_urls
     }
-    silent = [
+    duplicates = [
         each
         for each in findings
-        if each.what.template == _SILENT and each.what.values["name"] in addresses
+        if each.what.template == _UNREACHABLE and each.what.values["name"] in addresses
     ]
-    reasons = dict.fromkeys(each.why for each in silent if UNKNOWN not in each.why)
-    for each in sorted(findings, key=lambda each: not _names_down(each)):  # it explains the others
-        if each in silent:
+    reasons = dict.fromkeys(each.why for each in duplicates if UNKNOWN not in each.why)
+    labels = {address_of(each.url): each.name for each in states if each.id and each.url}
+    for each in sorted(findings, key=lambda each: not _names_down(each)):
+        if each in duplicates:
             continue
-        why = [each.why] if each.why else []
+        why = [*(reasons if _names_down(each) else ()), *([each.why] if each.why else ())]
         yield {
             "severity": each.severity,
-            "what": _told(each.what),
-            "why": [_told(text) for text in (*(reasons if _names_down(each) else ()), *why)],
-            "advice": _told(each.advice),
+            "what": _text_json(_with_member_names(each.what, labels)),
+            "why": [_text_json(text) for text in why],
+            "advice": _text_json(each.advice),
         }
 
 
@@ -97,11 +91,23 @@ def _names_down(finding: Finding) -> Sequence[str]:
     return tuple(names)
 
 
-def _told(value: Value) -> object:
-    """Return a text with its template, so that the page can say it in another language."""
+def _with_member_names(text: Text, labels: Mapping[str, str]) -> Text:
+    """Put each member's name in front of its address, by which the doctor identifies it."""
+
+    def named(value: Any) -> Any:
+        if isinstance(value, tuple):
+            return tuple(map(named, value))
+        return f"{labels[value]} ({value})" if value in labels else value
+
+    template: Any = text.template  # Text asks for a literal, which this once was
+    return Text(template, **{name: named(value) for name, value in text.values.items()})
+
+
+def _text_json(value: Value) -> object:
+    """Return a text with its template and arguments, so that the page can translate it."""
     if isinstance(value, tuple):
-        return [_told(each) for each in value]
+        return [_text_json(each) for each in value]
     if isinstance(value, Text):
-        values = {name: _told(each) for name, each in value.values.items()}
+        values = {name: _text_json(each) for name, each in value.values.items()}
         return {"text": str(value), "template": value.template, "values": values}
     return value

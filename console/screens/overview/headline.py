@@ -1,95 +1,164 @@
-"""The sentence on top: the worst thing that is known, or that everything works. No I/O."""
+"""The health headline: the cluster's state, its most serious cause and the impact. No I/O."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Final
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import chain
+from typing import Final, Literal, TypeAlias
 
+from ....client.doctor.health import NEAR_QUOTA
 from ....client.operations.maintenance import Alarm, AlarmType
 from ...sentences import Sentence, say
-from ...standing import NO_TOKEN, NOT_STARTED, Standing
+from ...standing import MemberState
+from .alarms import raised_by
 from .stopping import Cluster, without
 
-NEAR_QUOTA: Final = 0.8
+Health: TypeAlias = Literal["healthy", "degraded", "unavailable", "unknown"]
+
+_LABELS: Final[Mapping[Health, str]] = {
+    "healthy": "overview.fine",
+    "degraded": "overview.degraded",
+    "unavailable": "overview.stopped",
+    "unknown": "overview.not-noted",
+}
 
 
 @dataclass(frozen=True, slots=True)
-class Store:
-    """What the members say of what they store. Of the past nobody knows it."""
+class Headline:
+    """The summary at the top of the screen."""
 
-    alarms: Sequence[Alarm] = ()
-    bytes: int = 0
-    """The size of the largest one."""
-    quota_bytes: int = 0
-    """At which writes are refused; 0: not known."""
+    health: Health
+    cause: Sentence
+    impact: Sentence
 
     @property
-    def share(self) -> float:
-        return self.bytes / self.quota_bytes if self.quota_bytes else 0.0
+    def title(self) -> Sequence[Sentence]:
+        """The health label, followed by the cause."""
+        is_silent = self.cause == say("overview.silent-more")
+        return [say("overview.silent" if is_silent else _LABELS[self.health]), self.cause]
 
 
 def headline(
-    members: Sequence[Standing], store: Store, worst: Mapping[str, int]
-) -> Sequence[Sentence]:
-    """Return the state, and what is notable.
+    members: Sequence[MemberState],
+    alarms: Collection[Alarm] = (),
+    severities: Sequence[str] = (),
+    defragmenting: str = "",
+) -> Headline:
+    """Return the headline for the most serious condition that applies.
 
-    ``worst``: how many findings of each severity the doctor has.
+    Args:
+        members: The states of all members.
+        alarms: The active alarms.
+        severities: The severity of each of the doctor's findings.
+        defragmenting: The member that the console is defragmenting, if any.
     """
-    now = without(members)
-    stopped = _stopped(members, now, store)
-    if stopped:
-        return stopped
-    return [say("overview.fine"), _notable(members, now, store, worst)]
-
-
-def _stopped(members: Sequence[Standing], now: Cluster, store: Store) -> Sequence[Sentence]:
-    """Say why nothing can be changed; nothing: it can."""
-    down = [each.name for each in members if not each.is_up]
-    if not now.running:
-        return [say("overview.silent"), say("overview.silent-more")]
-    if not now.has_quorum:
-        return [say("overview.stopped"), say("overview.no-quorum", down, now.quorum, now.voters)]
-    if not now.leaders and any(each.role for each in members):
-        return [say("overview.stopped"), say("overview.no-leader")]
-    if all(each.trouble == NO_TOKEN for each in now.running):
-        return [say("overview.stopped"), say("overview.no-token")]
-    if full := _with_alarm(members, store, AlarmType.NOSPACE):
-        return [say("overview.stopped"), say("overview.no-space", full)]
-    return ()
-
-
-def _notable(
-    members: Sequence[Standing], now: Cluster, store: Store, worst: Mapping[str, int]
-) -> Sentence:
-    """Say the worst thing that does not stop changes."""
-    down = [each.name for each in members if each.role == "down" and each.trouble != NOT_STARTED]
-    cut_off = [each.name for each in members if each.role == "cut-off"]
-    absent = sum(each.trouble == NOT_STARTED for each in members)
-    waiting = [each.name for each in members if each.role is None and not each.trouble]
-    late = [each.name for each in members if each.is_late and not each.is_learner]
-    learning = [each.name for each in members if each.is_late and each.is_learner]
-    corrupt = _with_alarm(members, store, AlarmType.CORRUPT)
-    count = len(members)
-    found = (
-        (corrupt, say("overview.corrupt", corrupt)),
-        (down, say("overview.down", down, now.spare)),
-        (cut_off, say("overview.cut-off", cut_off)),
-        (absent, say("overview.not-started", absent)),
-        (store.share > NEAR_QUOTA, say("overview.near-quota", round(store.share * 100))),
-        (worst.get("problem"), say("overview.look", worst.get("problem", 0))),
-        (late, say("overview.late", late)),
-        (waiting, say("overview.asked", waiting)),
-        (worst.get("warning"), say("overview.look", worst.get("warning", 0))),
-        (not now.leaders, say("overview.kept-from")),
-        (learning, say("overview.learning", learning)),
-        (now.voters == 1, say("overview.alone")),
+    cluster = without(members)
+    return next(
+        chain(
+            _outages(members, cluster, alarms, defragmenting),
+            _faults(members, cluster, severities, defragmenting),
+            _remarks(members, cluster, severities),
+        )
     )
-    return next((sentence for is_so, sentence in found if is_so), say("overview.all-data", count))
 
 
-def _with_alarm(members: Sequence[Standing], store: Store, kind: AlarmType) -> Sequence[str]:
-    """Return the names of the members that have raised an alarm."""
-    names = {each.id: each.name for each in members}
-    ids = dict.fromkeys(alarm.member_id for alarm in store.alarms if alarm.type is kind)
-    return [names.get(each, f"{each:x}") for each in ids]
+def past_headline(members: Sequence[MemberState]) -> Headline:
+    """Return the headline for recorded states, which include neither alarms nor sizes."""
+    if all(each.role is None for each in members):
+        return Headline("unknown", say("overview.not-noted-more"), say("overview.impact-no-record"))
+    members = [each if each.role else replace(each, reason="unlisted") for each in members]
+    return replace(headline(members), impact=say("overview.impact-past"))
+
+
+def _outages(
+    members: Sequence[MemberState], cluster: Cluster, alarms: Collection[Alarm], defragmenting: str
+) -> Iterator[Headline]:
+    """Yield the conditions that stop writes, most serious first."""
+
+    def unavailable(cause: Sentence, impact: str) -> Headline:
+        return Headline("unavailable", cause, say(impact))
+
+    if defragmenting and not without(members, [defragmenting]).has_quorum:
+        cause = say("overview.defragmenting", defragmenting)
+        yield unavailable(cause, "overview.impact-blocked")
+    if not cluster.running:
+        yield unavailable(say("overview.silent-more"), "overview.impact-silent")
+    if not cluster.has_quorum:
+        down = [each.name for each in members if not each.is_up and not each.is_learner]
+        cause = say("overview.no-quorum", down, cluster.quorum, cluster.voters)
+        yield unavailable(cause, "overview.impact-no-quorum")
+    if not cluster.leaders and any(each.role for each in cluster.running):
+        yield unavailable(say("overview.no-leader"), "overview.impact-no-leader")
+    if all(each.reason == "no-token" for each in cluster.running):
+        yield unavailable(say("overview.no-token"), "overview.impact-no-token")
+    if corrupt := raised_by(members, alarms, AlarmType.CORRUPT):
+        yield unavailable(say("overview.corrupt", corrupt), "overview.impact-corrupt")
+    if full := raised_by(members, alarms, AlarmType.NOSPACE):
+        yield unavailable(say("overview.no-space", full), "overview.impact-no-space")
+
+
+def _faults(
+    members: Sequence[MemberState], cluster: Cluster, severities: Sequence[str], defragmenting: str
+) -> Iterator[Headline]:
+    """Yield the conditions that need attention while writes still work, most serious first."""
+
+    def degraded(cause: Sentence, impact: Sentence) -> Headline:
+        return Headline("degraded", cause, impact)
+
+    # A member does not respond while it is being defragmented, which is no failure
+    others = [each for each in members if each.name != defragmenting]
+    tolerance = _tolerance(without(members, [defragmenting]))
+    down = [each for each in others if each.role == "down" and each.reason != "not-started"]
+    if voters := [each.name for each in down if not each.is_learner]:
+        yield degraded(say("overview.down", voters, cluster.spare), tolerance)
+    if partitioned := [each.name for each in others if each.role == "cut-off"]:
+        yield degraded(say("overview.cut-off", partitioned), tolerance)
+    for each in others:
+        if each.role == "leads" and each.reason == "unreachable":
+            cause = say("overview.leader-unreachable", each.name)
+            yield degraded(cause, say("overview.impact-election"))
+    if defragmenting:
+        yield degraded(say("overview.defragmenting", defragmenting), tolerance)
+    if down:
+        cause = say("overview.learner-down", [each.name for each in down])
+        yield degraded(cause, say("overview.impact-learner"))
+    if not_started := sum(each.reason == "not-started" for each in members):
+        yield degraded(say("overview.not-started", not_started), tolerance)
+    share, fullest = max((each.quota_share or 0.0, each.name) for each in members)
+    if share > NEAR_QUOTA:
+        cause = say("overview.near-quota", round(share * 100), fullest)
+        yield degraded(cause, say("overview.impact-near-quota"))
+    if problems := severities.count("problem"):
+        yield degraded(say("overview.look", problems), say("overview.impact-problems"))
+    if lagging := [each.name for each in members if each.is_lagging and not each.is_learner]:
+        impact = "overview.impact-slow-writes" if cluster.bottleneck else "overview.impact-lag"
+        yield degraded(say("overview.late", lagging), say(impact))
+
+
+def _remarks(
+    members: Sequence[MemberState], cluster: Cluster, severities: Sequence[str]
+) -> Iterator[Headline]:
+    """Yield the headlines for a cluster with no known fault. The last one always applies."""
+
+    def healthy(cause: Sentence, impact: Sentence) -> Headline:
+        return Headline("healthy", cause, impact)
+
+    if any(each.reason == "denied" for each in members):
+        yield healthy(say("overview.kept-from"), say("overview.impact-denied"))
+    unobserved = [each for each in members if each.role is None]
+    if pending := [each.name for each in unobserved if each.reason != "unlisted"]:
+        yield Headline("unknown", say("overview.asked", pending), say("overview.impact-pending"))
+    if unlisted := [each.name for each in members if each.reason == "unlisted"]:
+        yield healthy(say("overview.unlisted", unlisted), say("overview.impact-unlisted"))
+    if warnings := severities.count("warning"):
+        yield healthy(say("overview.look", warnings), _tolerance(cluster))
+    if catching_up := [each.name for each in members if each.is_lagging]:
+        yield healthy(say("overview.learning", catching_up), say("overview.impact-learner"))
+    if cluster.voters == 1:
+        yield healthy(say("overview.alone"), _tolerance(cluster))
+    yield healthy(say("overview.all-data", len(members)), _tolerance(cluster))
+
+
+def _tolerance(cluster: Cluster) -> Sentence:
+    return say("overview.impact-tolerance", cluster.spare)

@@ -1,4 +1,4 @@
-"""What each member did, along the line of time."""
+"""Timeline lanes that show each member's role over time."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ...timeline import Lane, Mark, Segment, Timeline, Tone
 
 MAX_LANES: Final = 9
 MAX_CHANGES: Final = 200
-"""Of more only the latest ones of each member are shown."""
+"""The number of most recent role changes that are shown for each member."""
 TONES: Final[Mapping[Role, Tone]] = {
     "leads": "live",
     "behind": "warn",
@@ -22,9 +22,9 @@ TONES: Final[Mapping[Role, Tone]] = {
 }
 
 
-def timeline(notes: Notes, present: Collection[str]) -> Timeline:
-    """Return a lane for each member; the ``present`` ones come first, by their names."""
-    names = sorted(notes.roles, key=lambda name: (name not in present, name))[:MAX_LANES]
+def timeline(notes: Notes, current: Collection[str]) -> Timeline:
+    """Return a lane for each member, sorted by name, with the ``current`` members first."""
+    names = sorted(notes.roles, key=lambda name: (name not in current, name))[:MAX_LANES]
     changes = {name: notes.roles[name][-MAX_CHANGES:] for name in names}
     return Timeline(
         lanes=[Lane(name, list(_segments(each))) for name, each in changes.items()],
@@ -43,7 +43,7 @@ def _segments(changes: Sequence[RoleChange]) -> Iterator[Segment]:
 
 
 def _marks(name: str, changes: Sequence[RoleChange]) -> Iterator[Mark]:
-    """Yield what people may want to go to; that a former leader follows is said by the new one."""
+    """Yield a mark for each role change. An election is marked only for the new leader."""
     for before, after in pairwise(changes):
         if "unseen" in (before.role, after.role):
             continue

@@ -1,4 +1,4 @@
-"""The latest things that people want to know of. Decisions are plain functions."""
+"""Recent events: releases, expired instances, deleted prefixes and leader changes."""
 
 from __future__ import annotations
 
@@ -25,21 +25,21 @@ from ...view_context import ViewContext
 
 T = TypeVar("T")
 
-SHOWN: Final = 3
-LOOKED_THROUGH: Final = 2_000
-"""How many of the latest deletions are looked through for folders."""
-WAVE_REVISIONS: Final = 10
-"""Changes so close to each other belong together."""
+MAX_EVENTS: Final = 3
+MAX_DELETIONS: Final = 2_000
+"""The number of most recent deletions that are searched for deleted prefixes."""
+BATCH_GAP_REVISIONS: Final = 10
+"""Changes at most this many revisions apart count as one event."""
 MAX_RANGES: Final = 5
-"""Of the ranges that a user may read, how many are followed."""
+"""The maximum number of a user's readable key ranges that are watched."""
 
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """Something that has happened, and where one sees more of it."""
+    """An event, with the screen that shows its details."""
 
     seconds: float
-    """When, or at the earliest: it puts events in order."""
+    """The event's Unix time, or a lower bound for it. Used for sorting."""
     revision: int
     position: Position
     text: Sentence
@@ -47,21 +47,21 @@ class Event:
     thing: str = ""
 
 
-async def lately(context: ViewContext, readable: Sequence[KeyRange]) -> Sequence[Event]:
-    """Return the latest events until the moment that is looked at, the last one first."""
+async def recent_events(context: ViewContext, readable: Sequence[KeyRange]) -> Sequence[Event]:
+    """Return the most recent events up to the selected moment, newest first."""
     notes = context.notes
     found = chain(
         *(
             releases(each, notes)
-            for each in await _known(context, Releases, readable, ALL_SETTINGS)
+            for each in await _histories(context, Releases, readable, ALL_SETTINGS)
         ),
         *(
-            departures(each, notes)
-            for each in await _known(context, Departures, readable, SERVICES)
+            expired_instances(each, notes)
+            for each in await _histories(context, Departures, readable, SERVICES)
         ),
         *(
-            deleted_folders(each, notes)
-            for each in await _known(context, LatestDeletions, readable)
+            deleted_prefixes(each, notes)
+            for each in await _histories(context, LatestDeletions, readable)
         ),
         new_leaders(notes),
     )
@@ -69,37 +69,39 @@ async def lately(context: ViewContext, readable: Sequence[KeyRange]) -> Sequence
 
 
 def latest(events: Iterable[Event], revision: int, seconds: float | None) -> Sequence[Event]:
-    """Return the last events, the latest one first.
+    """Return the most recent events, newest first.
 
-    ``revision``: only those until then; 0: all. ``seconds``: the same for those without a revision;
-    None: all.
+    Args:
+        events: The candidates, in any order.
+        revision: The last revision to include, or 0 for no limit.
+        seconds: The last Unix time to include where revisions do not apply, or None for no limit.
     """
     found = (
         each
         for each in events
         if (each.revision <= revision if each.revision and revision else _is_until(each, seconds))
     )
-    return nlargest(SHOWN, found, key=lambda each: (each.seconds, each.revision))
+    return nlargest(MAX_EVENTS, found, key=lambda each: (each.seconds, each.revision))
 
 
 def _is_until(event: Event, seconds: float | None) -> bool:
     return seconds is None or event.seconds <= seconds
 
 
-async def _known(
+async def _histories(
     context: ViewContext,
     kind: type[HistorySource],
     readable: Sequence[KeyRange],
     keys: KeyRange = ALL_KEYS,
 ) -> Sequence[Versions]:
-    """Return what is known by now of those of some keys that may be read."""
+    """Return the history loaded so far for each readable part of ``keys``."""
     parts = [part for each in readable if (part := each.part(keys))]
     found = [await context.use_if_known(kind, each) for each in parts[:MAX_RANGES]]
     return [each.versions for each in found if each is not None]
 
 
 def releases(pointers: Versions, notes: Notes) -> Iterator[Event]:
-    """Yield the releases that came into force, and the trials that began."""
+    """Yield an event for each release that became active and each canary that started."""
     for key in pointers:
         layer = layer_of(key)
         before: Pointer | None = None
@@ -111,8 +113,8 @@ def releases(pointers: Versions, notes: Notes) -> Iterator[Event]:
             if before is None and version.is_new:
                 before = Pointer()
             if layer is not None and before is not None:
-                tried = {each.release for each in pointer.trials}
-                new = tried - {each.release for each in before.trials}
+                canaries = {each.release for each in pointer.trials}
+                new = canaries - {each.release for each in before.trials}
                 if pointer.release != before.release:
                     text = say("overview.released", layer.app, pointer.release)
                     yield _event(version.revision, notes, text, "settings", str(layer))
@@ -122,26 +124,26 @@ def releases(pointers: Versions, notes: Notes) -> Iterator[Event]:
             before = pointer
 
 
-def departures(gone: Versions, notes: Notes) -> Iterator[Event]:
-    """Yield the instances that have vanished; many of a service at once are one event."""
+def expired_instances(history: Versions, notes: Notes) -> Iterator[Event]:
+    """Yield an event for each batch of a service's instances that left without deregistering."""
     by_service: dict[str, list[tuple[int, str]]] = {}
-    for key in gone:
-        for before, after in pairwise(gone.of(key)):
+    for key in history:
+        for before, after in pairwise(history.of(key)):
             if before.value is None or after.value is not None:
                 continue
-            service, instance = _vanished(key, before.value)
+            service, instance = _expired_instance(key, before.value)
             if instance:
                 by_service.setdefault(service, []).append((after.revision, instance))
     for service, found in by_service.items():
-        for names in _waves(found):
+        for names in _batches(found):
             revision, name = names[-1]
             count = len(names)
             text = say("overview.vanished", service, name, count)
             yield _event(revision, notes, text, "services", service)
 
 
-def _vanished(key: bytes, value: bytes) -> tuple[str, str]:
-    """Return the service and the name of an instance; an empty name if it said that it leaves."""
+def _expired_instance(key: bytes, value: bytes) -> tuple[str, str]:
+    """Return a registration's service and instance ID. The ID is empty after a clean shutdown."""
     layout, name = OwnLayout(), key.decode(errors="replace")
     service = "/".join(name.split("/")[1:-2])
     try:
@@ -151,45 +153,47 @@ def _vanished(key: bytes, value: bytes) -> tuple[str, str]:
     return service, read[0].id if read and not read[1] else ""
 
 
-def deleted_folders(gone: Versions, notes: Notes) -> Iterator[Event]:
-    """Yield the folders of which several keys were deleted at once."""
-    for wave in _waves(nlargest(LOOKED_THROUGH, _deletions(gone))):
-        keys = {key for _, key in wave}
-        if len({revision for revision, _ in wave}) == len(wave):
-            continue  # one by one, as programs do
-        folder, revision = folder_name(common_folder(keys)), wave[0][0]
-        text = say("overview.deleted", len(keys), folder)
-        yield _event(revision, notes, text, "keys", folder, shown=revision - 1)
+def deleted_prefixes(history: Versions, notes: Notes) -> Iterator[Event]:
+    """Yield an event for each prefix under which several keys were deleted at once."""
+    for batch in _batches(nlargest(MAX_DELETIONS, _deletions(history))):
+        keys = {key for _, key in batch}
+        if len({revision for revision, _ in batch}) == len(batch):
+            continue  # single-key deletes are routine application traffic
+        prefix, revision = folder_name(common_folder(keys)), batch[0][0]
+        text = say("overview.deleted", len(keys), prefix)
+        yield _event(revision, notes, text, "keys", prefix, link_revision=revision - 1)
 
 
-def _waves(changes: Iterable[tuple[int, T]]) -> Iterator[Sequence[tuple[int, T]]]:
-    """Yield changes that belong together: one command may take many transactions."""
-    wave: list[tuple[int, T]] = []
+def _batches(changes: Iterable[tuple[int, T]]) -> Iterator[Sequence[tuple[int, T]]]:
+    """Group nearby changes, because one command may span many transactions."""
+    batch: list[tuple[int, T]] = []
     for change in sorted(changes, key=lambda each: each[0]):
-        if wave and change[0] - wave[-1][0] > WAVE_REVISIONS:
-            yield wave
-            wave = []
-        wave.append(change)
-    if wave:
-        yield wave
+        if batch and change[0] - batch[-1][0] > BATCH_GAP_REVISIONS:
+            yield batch
+            batch = []
+        batch.append(change)
+    if batch:
+        yield batch
 
 
 def _event(
-    revision: int, notes: Notes, text: Sentence, screen: str, thing: str, shown: int = 0
+    revision: int, notes: Notes, text: Sentence, screen: str, thing: str, link_revision: int = 0
 ) -> Event:
-    """``shown``: the revision to look at; 0: that of the event."""
-    return Event(notes.earliest_time_of(revision), revision, shown or revision, text, screen, thing)
+    """Return an event whose link opens ``link_revision``, or by default its own revision."""
+    return Event(
+        notes.earliest_time_of(revision), revision, link_revision or revision, text, screen, thing
+    )
 
 
-def _deletions(gone: Versions) -> Iterator[tuple[int, bytes]]:
-    for key in gone:
-        for version in gone.of(key):
+def _deletions(history: Versions) -> Iterator[tuple[int, bytes]]:
+    for key in history:
+        for version in history.of(key):
             if version.value is None:
                 yield version.revision, key
 
 
 def new_leaders(notes: Notes) -> Iterator[Event]:
-    """Yield each time that another member began to lead while the console looked."""
+    """Yield an event for each leader change that the console observed."""
     terms = sorted(
         (change.seconds, name, end.seconds if end and end.role == "unseen" else inf)
         for name, changes in notes.roles.items()

@@ -1,4 +1,4 @@
-"""The picture of the members: who leads, who has everything, who has stopped. No I/O."""
+"""The cluster diagram: the leader, replication lag and stopped members. No I/O."""
 
 from __future__ import annotations
 
@@ -6,61 +6,64 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from ...sentences import Sentence, say
-from ...standing import NOT_STARTED, Standing
+from ...standing import MemberState
 from .stopping import Cluster, without
 
 
 @dataclass(frozen=True, slots=True)
-class Drawn:
-    """A member as the picture has it."""
+class Node:
+    """A member in the diagram."""
 
     name: str
     what: Sentence
+    """The caption under the name."""
     is_here: bool
-    """Whether it runs, or would."""
+    """Whether the member is running and not stopped in the simulation."""
     leads: bool
     behind: int
-    """How many changes wait to be taken over; 0: it is not worth to show them."""
+    """The lag in log entries, or 0 if it is too small to show."""
 
 
 @dataclass(frozen=True, slots=True)
 class Picture:
-    """The members, and whether changes reach them."""
+    """The members, and the path that writes take."""
 
-    members: Sequence[Drawn]
+    members: Sequence[Node]
     works: bool
+    """Whether the cluster accepts writes."""
     leader: str
-    """Where changes go; empty: nobody knows, or nowhere."""
+    """Empty if there is no leader or it is unknown."""
 
 
-def picture(members: Sequence[Standing], stopped: Collection[str]) -> Picture:
-    """Return the members as they are, or would be if some had stopped.
+def picture(
+    members: Sequence[MemberState], stopped: Collection[str], *, has_alarm: bool = False
+) -> Picture:
+    """Return the diagram, simulating the failure of the ``stopped`` members.
 
-    The one that really leads comes first, next to the programs.
+    The actual leader comes first, so that it is drawn next to the clients.
     """
     cluster = without(members, stopped)
     leader = cluster.leaders[0] if cluster.leaders else ""
-    here = {each.name for each in cluster.running}
-    return Picture(
-        [
-            Drawn(
-                each.name,
-                _what(each, cluster, leader, stopped),
-                each.name in here,
-                each.name == leader,
-                each.behind if each.is_late and each.name in here else 0,
-            )
-            for each in sorted(members, key=lambda each: each.role != "leads")
-        ],
-        cluster.has_quorum,
-        leader,
-    )
+    running = {each.name for each in cluster.running}
+    nodes = [
+        Node(
+            each.name,
+            _caption(each, cluster, leader, stopped),
+            is_here=each.name in running,
+            leads=each.name == leader,
+            behind=each.lag if each.is_lagging and each.name in running else 0,
+        )
+        for each in sorted(members, key=lambda each: each.role != "leads")
+    ]
+    return Picture(nodes, cluster.has_quorum and not has_alarm, leader)
 
 
-def _what(member: Standing, cluster: Cluster, leader: str, stopped: Collection[str]) -> Sentence:
+def _caption(
+    member: MemberState, cluster: Cluster, leader: str, stopped: Collection[str]
+) -> Sentence:
     if member.role == "cut-off":
         return say("overview.is-cut-off")
-    if member.trouble == NOT_STARTED:
+    if member.reason == "not-started":
         return say("overview.is-not-started")
     if not member.is_up:
         return say("overview.is-down")
@@ -72,6 +75,6 @@ def _what(member: Standing, cluster: Cluster, leader: str, stopped: Collection[s
         return say("overview.waits")
     if member.role is None:
         return say("overview.is-unknown")
-    if member.is_late:
-        return say("overview.is-late", member.behind)
+    if member.is_lagging:
+        return say("overview.is-late", member.lag)
     return say("overview.learns" if member.is_learner else "overview.has-all")

@@ -1,4 +1,4 @@
-"""What happens if members stop: a quorum, the next leader, and who sets the pace. No I/O."""
+"""Failure simulation: quorum, the next leader and write latency if members stop. No I/O."""
 
 from __future__ import annotations
 
@@ -6,48 +6,47 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from ...sentences import Sentence, say
-from ...standing import Standing
+from ...standing import MemberState
 
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """The members that run, or would."""
+    """The running members of a real or simulated cluster."""
 
-    running: Sequence[Standing]
+    running: Sequence[MemberState]
     voters: int
-    """How many there are, with those that do not run."""
+    """The number of voters, including those that are down."""
     leaders: Sequence[str]
-    """Who leads, or may then; empty: nobody can, or nobody knows."""
+    """The leader, or the candidates if it stopped. Empty if there is none or it is unknown."""
 
     @property
     def quorum(self) -> int:
         return self.voters // 2 + 1
 
     @property
+    def running_voters(self) -> Sequence[MemberState]:
+        """The running voters, in order of increasing lag."""
+        voters = (each for each in self.running if not each.is_learner)
+        return sorted(voters, key=lambda each: each.lag)
+
+    @property
     def spare(self) -> int:
-        """How many more voters may stop; negative: too many have."""
-        return len(self._in_step) - self.quorum
+        """The number of further voter failures that quorum survives. Negative if it is lost."""
+        return len(self.running_voters) - self.quorum
 
     @property
     def has_quorum(self) -> bool:
         return self.spare >= 0
 
     @property
-    def waits_for(self) -> str:
-        """The member whose lag each change has to wait for; empty: there is none."""
-        slowest = self._in_step[self.quorum - 1] if self.has_quorum else None
-        return slowest.name if slowest and slowest.is_late else ""
-
-    @property
-    def _in_step(self) -> Sequence[Standing]:
-        """The voters that run, the latest one last."""
-        return sorted(
-            (each for each in self.running if not each.is_learner), key=lambda each: each.behind
-        )
+    def bottleneck(self) -> str:
+        """The lagging member that every write must wait for. Empty if there is none."""
+        slowest = self.running_voters[self.quorum - 1] if self.has_quorum else None
+        return slowest.name if slowest and slowest.is_lagging else ""
 
 
-def without(members: Sequence[Standing], stopped: Collection[str] = ()) -> Cluster:
-    """Return the cluster as it is if the members with these names have stopped."""
+def without(members: Sequence[MemberState], stopped: Collection[str] = ()) -> Cluster:
+    """Return the cluster that remains if the named members stop."""
     running = [each for each in members if each.is_up and each.name not in stopped]
     voters = [each for each in members if not each.is_learner]
     leader = next((each.name for each in members if each.role == "leads"), "")
@@ -55,14 +54,14 @@ def without(members: Sequence[Standing], stopped: Collection[str] = ()) -> Clust
     if not cluster.has_quorum:
         return Cluster(running, len(voters), [])
     if leader in stopped:
-        return Cluster(running, len(voters), _successors(running, cluster.quorum))
+        return Cluster(running, len(voters), _candidates(running, cluster.quorum))
     return cluster
 
 
-def _successors(running: Sequence[Standing], quorum: int) -> Sequence[str]:
-    """Return who can be elected: members vote only for those that have all that they have."""
+def _candidates(running: Sequence[MemberState], quorum: int) -> Sequence[str]:
+    """Return the members that can win an election. A voter rejects a log shorter than its own."""
     voters = [each for each in running if not each.is_learner]
-    lags = [each.behind if each.is_late else 0 for each in voters]
+    lags = [each.lag if each.is_lagging else 0 for each in voters]
     return [
         each.name
         for each, lag in zip(voters, lags, strict=True)
@@ -70,23 +69,23 @@ def _successors(running: Sequence[Standing], quorum: int) -> Sequence[str]:
     ]
 
 
-def consequence(members: Sequence[Standing], stopped: Collection[str]) -> Sequence[Sentence]:
-    """Say what happens if members stop."""
-    now, then = without(members), without(members, stopped)
-    going = [each for each in now.running if each.name in stopped]
-    if not going:
+def consequence(members: Sequence[MemberState], stopped: Collection[str]) -> Sequence[Sentence]:
+    """Describe what happens if the named members stop."""
+    before, after = without(members), without(members, stopped)
+    stopping = [each for each in before.running if each.name in stopped]
+    if not stopping:
         return [say("overview.if-down", len(stopped))]
-    if not now.has_quorum:
+    if not before.has_quorum:
         return [say("overview.if-over-now")]
-    if not then.has_quorum:
-        return [say("overview.if-over", len(then.running))]
-    if all(each.is_learner for each in going):
+    if not after.has_quorum:
+        return [say("overview.if-over", len(after.running))]
+    if all(each.is_learner for each in stopping):
         return [say("overview.if-learner")]
-    told = []
-    if not now.leaders:
-        told.append(say("overview.if-leads"))
-    elif then.leaders != now.leaders:
-        told.append(say("overview.if-moved", then.leaders))
-    if then.waits_for:
-        told.append(say("overview.if-waits", then.waits_for))
-    return told or [say("overview.if-same")]
+    effects = []
+    if not before.leaders:
+        effects.append(say("overview.if-leads"))
+    elif after.leaders != before.leaders:
+        effects.append(say("overview.if-moved", after.leaders))
+    if after.bottleneck:
+        effects.append(say("overview.if-waits", after.bottleneck))
+    return effects or [say("overview.if-same")]

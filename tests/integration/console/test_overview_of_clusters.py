@@ -1,4 +1,4 @@
-"""The start page of real clusters: what is wrong, and since when it is known."""
+"""The Overview screen's view of clusters with real faults."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ pytestmark = pytest.mark.process
 
 
 @pytest.fixture(autouse=True)
-def console_in_a_hurry(monkeypatch):
-    """Members are asked ten times a second."""
+def fast_polling(monkeypatch):
+    """Poll the members ten times per second."""
     monkeypatch.setattr("etcd_pinwheel.console.sources.members.INTERVAL_SECONDS", 0.1)
 
 
 @pytest.fixture
-def patient_console(monkeypatch):
-    """A member that responds slowly does not count as down."""
-    monkeypatch.setattr("etcd_pinwheel.console.sources.members.PATIENCE_SECONDS", 20)
+def long_status_timeout(monkeypatch):
+    """Keep a slow member from counting as unreachable."""
+    monkeypatch.setattr("etcd_pinwheel.console.sources.members.TIMEOUT_SECONDS", 20)
 
 
-def until(console, is_so):
-    """Follow the start page until something is so, and return it."""
+def until(console, condition):
+    """Follow the live view until it meets a condition, and return it."""
     connection = HTTPConnection("127.0.0.1", console.port, timeout=30)
     try:
         connection.request("GET", "/api/overview/live")
@@ -39,11 +39,11 @@ def until(console, is_so):
                 if line[:1] == b"d"
                 else None
             )
-            if view and is_so(view):
+            if view and condition(view):
                 return view
     finally:
         connection.close()
-    raise AssertionError("the console has ended the stream")
+    raise AssertionError("the stream ended before the condition was met")
 
 
 def roles(view):
@@ -55,7 +55,7 @@ def texts(view):
 
 
 def test_a_failing_cluster():
-    """One member hangs, then another is killed; the page is there all the time, and when opened.
+    """One member hangs and another is killed, seen by a running console and by a new one.
 
     On a busy machine, a healthy member may briefly count as slow or down. So each step waits for
     the whole expected view.
@@ -70,7 +70,7 @@ def test_a_failing_cluster():
             title = ["overview.down", [hanging.name], 0]
             findings = [f"{hanging.name} is down or unreachable."]
             view = until(console, lambda view: (view["title"][1], texts(view)) == (title, findings))
-            assert "is-down" in roles(view)
+            assert (view["health"], "is-down" in roles(view)) == ("degraded", True)
             killed.kill()
             until(console, lambda view: view["title"][0] == ["overview.stopped"])
         with ServedConsole(cluster.endpoints) as console:
@@ -81,8 +81,8 @@ def test_a_failing_cluster():
             assert texts(view)[0] == f"{' and '.join(down)} are down or unreachable."
 
 
-@pytest.mark.usefixtures("patient_console")
-def test_a_learner_is_promoted_and_leads():
+@pytest.mark.usefixtures("long_status_timeout")
+def test_a_learner_is_promoted_and_becomes_the_leader():
     with LocalCluster(size=1) as cluster:
         with ServedConsole(cluster.endpoints, write=True) as console:
             until(console, lambda view: view["checked"] and view["title"][1] == ["overview.alone"])
@@ -93,19 +93,19 @@ def test_a_learner_is_promoted_and_leads():
             until(console, lambda view: ["lead", learner.name] in view["may"])
             status, done = console.ask("api/overview/lead", {"member": learner.name})
             assert (status, done["said"]) == (200, ["overview.did-lead", learner.name])
-            # The event is noted after all members have responded, so it may follow the picture
+            # The event is recorded after all members have responded, so it may follow the picture
             view = until(console, lambda view: view["lately"])
             assert view["picture"]["leader"] == learner.name
             assert view["lately"][0]["text"] == ["overview.took-over", learner.name]
             action, fields = done["undo"]
             assert console.ask(f"api/overview/{action}", fields)[0] == 200
             assert cluster.wait_for_leader() is not learner
-            status, refusal = console.ask("api/overview/lead", {"member": "nobody"})
-            assert (status, refusal["cannot"]) == (409, ["overview.no-member", "nobody"])
+            status, rejection = console.ask("api/overview/lead", {"member": "missing"})
+            assert (status, rejection["cannot"]) == (409, ["overview.no-member", "missing"])
 
 
-@pytest.mark.usefixtures("patient_console")
-def test_a_user_who_may_not_ask_for_the_status():
+@pytest.mark.usefixtures("long_status_timeout")
+def test_a_user_without_permission_to_read_the_status():
     with LocalCluster(size=3) as cluster, ExitStack() as fronts:
         with Client(cluster.endpoints) as etcd:
             for name in ("root", "ann"):
@@ -126,18 +126,18 @@ def test_a_user_who_may_not_ask_for_the_status():
 
 
 @pytest.mark.parametrize("make", ["ours", "etcd"])
-def test_a_leader_is_cut_off(make):
+def test_a_partitioned_leader(make):
     with new_cluster(make, partitions=True) as cluster, ServedConsole(cluster.endpoints) as console:
         former = cluster.wait_for_leader()
         cluster.isolate(former)
         view = until(console, lambda view: view["title"][1] == ["overview.cut-off", [former.name]])
-        stops = {name: said[0][0] for name, _, said in view["ifs"] if name != former.name}
+        stops = {name: effects[0][0] for name, _, effects in view["ifs"] if name != former.name}
         assert set(stops.values()) == {"overview.if-over"}
         assert ["lead", former.name] not in view["may"]
 
 
 @pytest.mark.parametrize("make", ["ours", "etcd"])
-def test_without_a_quorum_nobody_can_log_in(make):
+def test_lost_quorum_is_reported_although_logins_fail(make):
     with new_cluster(make, "--bcrypt-cost=4") as cluster:
         with Client(cluster.endpoints) as etcd:
             etcd.auth.add_user("root", "secret")

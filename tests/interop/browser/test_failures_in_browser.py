@@ -1,4 +1,4 @@
-"""What an engineer sees in front of a failing cluster."""
+"""The console in front of a failing cluster."""
 
 from __future__ import annotations
 
@@ -29,22 +29,23 @@ def test_a_member_hangs_and_then_another_is_killed(open_page, console_cluster, a
     hanging.pause()
     page = open_page()
     title, name = page.get_by_role("heading", level=1), hanging.name
-    expect(title).to_contain_text(f"{name.capitalize()} is down; the others carry on.")
+    expect(title).to_contain_text(f"Degraded {name} is unreachable.")
+    expect(page.get_by_text("the next voter failure will lose quorum")).to_be_visible()
     findings = page.locator(".findings")
     expect(findings).to_contain_text("accepts connections but does not respond")
     if_leader_stops = page.locator(".if").filter(has_text=f"{leader.name} stops")
-    expect(if_leader_stops).to_contain_text("Nothing can be")
+    expect(if_leader_stops).to_contain_text("Quorum is lost")
     killed.kill()
-    expect(title).to_contain_text("Nothing can be changed.")
-    expect(title).to_contain_text("are down; 2 of 3 members are needed.")
+    expect(title).to_have_text("Unavailable Lost quorum: 1 of 3 voters reachable, 2 required.")
+    expect(page.locator("[data-severity=ok]")).to_have_count(0)
     assert axe(page) == []
     page.get_by_role("button", name="中文").click()
-    expect(findings.get_by_role("heading", level=3).first).to_contain_text("已停止")
+    expect(findings.get_by_role("heading", level=3).first).to_contain_text("已宕机")
     hanging.resume()
-    expect(title).to_contain_text(f"{killed.name} 已停止，其他成员继续工作。")
+    expect(title).to_contain_text(f"降级 {killed.name} 不可达。")
 
 
-def test_without_etcd_nothing_is_saved_and_nothing_typed_is_lost(open_page, console_cluster):
+def test_an_outage_disables_saving_and_keeps_the_draft(open_page, console_cluster):
     open_page.expects("503 (Service Unavailable)")
     with Client(console_cluster.endpoints) as etcd:
         etcd.put("greeting", "Hello")

@@ -1,4 +1,4 @@
-"""The start page, as people use it."""
+"""The Overview screen of a healthy cluster."""
 
 from __future__ import annotations
 
@@ -12,19 +12,47 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.process
 
 
-def test_what_would_happen_if_members_stopped(open_page, console_cluster):
+def test_the_headline_and_the_member_table_fit_a_small_laptop(open_page, etcd):
+    page = open_page()
+    page.set_viewport_size({"width": 1280, "height": 720})
+    expect(page.get_by_role("heading", level=1)).to_contain_text("Healthy")
+    expect(page.get_by_text("3 of 3 voters reachable, 2 required for quorum")).to_be_visible()
+    for member in etcd.members.list():
+        status = etcd.maintenance.status(member.client_urls[0])
+        row = page.get_by_role("row").filter(has_text=f"{member.id:x}")
+        expect(row).to_be_in_viewport(ratio=1)
+        expect(row.get_by_role("rowheader")).to_have_text(member.name)
+        expect(row.get_by_role("cell")).to_have_text(
+            [
+                "OK",
+                "Leader" if status.leader == member.id else "Follower",
+                member.client_urls[0].removeprefix("http://"),
+                f"{member.id:x}",
+                status.version,
+                str(status.raft_term),
+                re.compile(r"^\d+$"),
+                re.compile(r"\d ms$"),
+                re.compile(r"^\d"),
+                re.compile(r"^\d.* / "),
+            ]
+        )
+    page.set_viewport_size({"width": 400, "height": 720})
+    assert page.locator("main").evaluate("(main) => main.scrollWidth <= main.clientWidth")
+
+
+def test_failure_simulation(open_page, console_cluster):
     leader = console_cluster.wait_for_leader().name
     page = open_page()
     stops = page.locator(".ifs .if")
     stops.filter(has_text=f"{leader} stops").click()
     caption = page.locator("figcaption")
-    expect(caption).to_contain_text("takes over in a second or two. The next stop would end all")
+    expect(caption).to_contain_text("after a brief election. One more failure would lose quorum.")
     expect(page).to_have_url(re.compile(f"#/overview/{leader}$"))
     stops.filter(has_not_text=f"{leader} stops").first.focus()
     page.keyboard.press("Enter")
-    expect(caption).to_contain_text("Nothing can be changed any more")
-    caption.get_by_role("button", name="Back to how it is").click()
-    expect(caption).to_contain_text("used")
+    expect(caption).to_contain_text("Quorum is lost")
+    caption.get_by_role("button", name="End simulation").click()
+    expect(page.locator(".member.gone")).to_have_count(0)
 
 
 def test_the_dots_move_while_writes_arrive(open_page, etcd):
@@ -39,19 +67,19 @@ def test_the_dots_move_while_writes_arrive(open_page, etcd):
     assert wait_until(has_moved, 45), seen
 
 
-def test_another_member_leads_and_the_past_shows_the_former_one(open_page, console_cluster):
+def test_leadership_transfer_and_the_past(open_page, console_cluster):
     former = console_cluster.wait_for_leader().name
     page = open_page()
     leads = page.locator(".member.leads .who")
     expect(leads).to_have_text(former)
-    button = page.get_by_role("button", name=re.compile("^Let .* lead$")).first
+    button = page.get_by_role("button", name=re.compile("^Make .* leader$")).first
     successor = button.inner_text().split()[1]
-    page.get_by_role("button", name=f"Let {successor} lead").click()  # another may be first by now
-    expect(page.get_by_text(f"{successor.capitalize()} leads.")).to_be_visible()
+    page.get_by_role("button", name=f"Make {successor} leader").click()  # the order may change
+    expect(page.get_by_text(f"{successor} is now the leader.")).to_be_visible()
     expect(leads).to_have_text(successor)
-    expect(page.locator(".lately")).to_contain_text(f"{successor.capitalize()} took over")
+    expect(page.locator(".lately")).to_contain_text(f"{successor} became the leader")
     page.locator(".rail").click(position={"x": 5, "y": 30})
-    expect(page.get_by_text("As it was then.")).to_be_visible()
+    expect(page.get_by_text("Diagnostics are not recorded for the past.")).to_be_visible()
     expect(button).to_have_count(0)
 
 

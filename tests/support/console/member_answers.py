@@ -1,13 +1,33 @@
-"""Members and their answers, for tests of what is decided from them."""
+"""Builders for members, their status responses and their states."""
 
 from __future__ import annotations
+
+from dataclasses import replace
 
 from etcd_pinwheel.client.operations.maintenance import Status
 from etcd_pinwheel.client.operations.members import Member
 from etcd_pinwheel.client.results import Header
-from etcd_pinwheel.console.standing import Answer, Standing
+from etcd_pinwheel.console.standing import MemberState, StatusReport
 
-NAMES = ("alder", "birch", "cedar", "dogwood", "elder")
+NAMES = ("alder", "birch", "cedar", "dogwood", "elder", "fir")
+STATES = {
+    "L": MemberState("", "leads"),
+    "f": MemberState("", "follows", lag=5),
+    "b": MemberState("", "behind", lag=2000),
+    "B": MemberState("", "behind", lag=9000),
+    "d": MemberState("", "down", reason="unreachable"),
+    "p": MemberState("", "cut-off"),
+    "l": MemberState("", "learns", is_learner=True),
+    "c": MemberState("", "learns", is_learner=True, lag=2000),
+    "x": MemberState("", "down", is_learner=True, reason="unreachable"),
+    "n": MemberState("", "down", reason="not-started"),
+    "U": MemberState("", "leads", reason="unreachable"),
+    "?": MemberState("", reason="pending"),
+    "u": MemberState("", reason="unlisted"),
+    "r": MemberState("", reason="denied"),
+    "t": MemberState("", reason="no-token"),
+}
+"""One letter for each state, so that a test can describe a cluster as a string such as "Lfd"."""
 
 
 def member(member_id, name, *, learner=False, urls=None):
@@ -32,24 +52,27 @@ def status(member_id, applied=100, *, leader=1, term=4, errors=(), size=1, quota
     )
 
 
-def answer(of, applied=100, *, is_up=True, trouble="", **more):
-    """Return the answer of a member; ``more``: see ``status``."""
-    return Answer(of.client_urls[0], status(of.id, applied, **more), is_up, trouble)
+def report(of, applied=100, *, reason="", **options):
+    """Return a member's status report. The ``options`` are those of ``status``."""
+    return StatusReport(of.client_urls[0], status(of.id, applied, **options), reason)
 
 
-def cluster(text):
-    """Return members by a letter: leads, follows, behind, Very, down, cut off, learner, ?."""
-    kinds = {
-        "L": ("leads", False, 0),
-        "f": ("follows", False, 5),
-        "b": ("behind", False, 2000),
-        "V": ("behind", False, 9000),
-        "d": ("down", False, 0),
-        "c": ("cut-off", False, 0),
-        "l": ("learns", True, 0),
-        "?": (None, False, 0),
-    }
+def refused(of):
+    """Return the report of a member that has never accepted a connection."""
+    return StatusReport(of.client_urls[0], reason="unreachable", error="Connection refused")
+
+
+def cluster(letters, *, sizes=(), quota=100):
+    """Return one state for each letter in ``STATES``. ``sizes`` are the database sizes in bytes."""
     return [
-        Standing(name, *kinds[each], id=n)
-        for n, (name, each) in enumerate(zip(NAMES, text, strict=False), 1)
+        replace(
+            STATES[letter],
+            name=NAMES[n - 1],
+            id=n,
+            url=f"http://10.0.0.{n}:2379",
+            status=None
+            if STATES[letter].reason
+            else status(n, size=sizes[n - 1] if sizes else 1, quota=quota),
+        )
+        for n, letter in enumerate(letters, 1)
     ]

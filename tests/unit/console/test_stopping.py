@@ -1,4 +1,4 @@
-"""What happens if members stop."""
+"""The failure simulation and the cluster diagram."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.support.console.member_answers import cluster
 
 
 @pytest.mark.parametrize(
-    ("members", "stopped", "said"),
+    ("members", "stopped", "expected"),
     [
         ("Lff", "alder", [["if-moved", ["birch", "cedar"]]]),
         ("Lff", "birch", [["if-same"]]),
@@ -27,39 +27,39 @@ from tests.support.console.member_answers import cluster
         ("Ll", "alder", [["if-over", 1]]),
         ("Lffl", "alder dogwood", [["if-moved", ["birch", "cedar"]]]),
         ("Lffff", "alder birch", [["if-moved", ["cedar", "dogwood", "elder"]]]),
-        # Cedar and elder vote for dogwood, which has all that they have
-        ("LfVbV", "alder", [["if-moved", ["birch", "dogwood"]], ["if-waits", "cedar"]]),
+        # Cedar and elder vote for dogwood, whose log is at least as long as theirs
+        ("LfBbB", "alder", [["if-moved", ["birch", "dogwood"]], ["if-waits", "cedar"]]),
         ("fff", "alder", [["if-leads"]]),
         ("???", "alder", [["if-leads"]]),
     ],
 )
-def test_consequences(members, stopped, said):
+def test_consequences(members, stopped, expected):
     found = consequence(cluster(members), stopped.split())
-    assert found == [[f"overview.{name}", *values] for name, *values in said]
+    assert found == [[f"overview.{name}", *values] for name, *values in expected]
 
 
 @pytest.mark.parametrize(
     ("members", "spare"), [("L", 0), ("Lf", 0), ("Lff", 1), ("Lfd", 0), ("Ldd", -1), ("Lffffl", 2)]
 )
-def test_how_many_more_may_stop(members, spare):
+def test_failure_tolerance(members, spare):
     now = without(cluster(members))
     assert (now.spare, now.has_quorum) == (spare, spare >= 0)
 
 
-def test_the_picture_shows_the_next_leader_and_who_is_left():
-    drawn = picture(cluster("Lfb"), ["alder"])
-    assert drawn.leader == "birch"
-    assert [(each.is_here, each.leads, each.behind) for each in drawn.members] == [
+def test_the_diagram_shows_the_next_leader_and_the_remaining_members():
+    diagram = picture(cluster("Lfb"), ["alder"])
+    assert diagram.leader == "birch"
+    assert [(each.is_here, each.leads, each.behind) for each in diagram.members] == [
         (False, False, 0),
         (True, True, 0),
         (True, False, 2000),
     ]
 
 
-def test_in_the_picture_what_is_left_waits_without_a_quorum():
-    drawn = picture(cluster("Lfd"), ["alder"])
-    assert (drawn.works, drawn.leader) == (False, "")
-    assert [each.what for each in drawn.members] == [
+def test_the_diagram_shows_lost_quorum():
+    diagram = picture(cluster("Lfd"), ["alder"])
+    assert (diagram.works, diagram.leader) == (False, "")
+    assert [each.what for each in diagram.members] == [
         ["overview.is-stopped"],
         ["overview.waits"],
         ["overview.is-down"],
@@ -68,9 +68,14 @@ def test_in_the_picture_what_is_left_waits_without_a_quorum():
 
 @pytest.mark.parametrize("stopped", [[], ["birch"]])
 def test_the_real_leader_is_drawn_first(stopped):
-    drawn = picture(cluster("fLf"), stopped)
-    assert [each.name for each in drawn.members] == ["birch", "alder", "cedar"]
+    diagram = picture(cluster("fLf"), stopped)
+    assert [each.name for each in diagram.members] == ["birch", "alder", "cedar"]
 
 
-def test_a_member_that_is_cut_off_is_no_reserve():
-    assert consequence(cluster("Lfc"), ["birch"]) == [["overview.if-over", 1]]
+def test_a_partitioned_member_does_not_count_toward_quorum():
+    assert consequence(cluster("Lfp"), ["birch"]) == [["overview.if-over", 1]]
+
+
+def test_the_diagram_shows_rejected_writes_under_an_alarm():
+    diagram = picture(cluster("Lff"), [], has_alarm=True)
+    assert (diagram.works, diagram.leader) == (False, "alder")

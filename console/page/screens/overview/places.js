@@ -1,7 +1,8 @@
-// Where the members are in the picture. No line between two of them passes another: more than three stand on an oval,
-// together with the programs.
+// The layout of the cluster diagram. More than three members share an ellipse with the clients, so that no link passes
+// through a member.
 
-const FEW = {
+// By member count: the diagram's size, the position of the clients, and the positions of the members.
+const FIXED = {
   1: { wide: [[580, 260], [130, 110], [[350, 110]]], narrow: [[340, 190], [170, 14], [[170, 112]]] },
   2: {
     wide: [
@@ -43,25 +44,25 @@ const FEW = {
   },
 };
 
-/** Return the size of the picture, the radius of a member, and the places of the programs and of so many members. */
-export function places(count, isNarrow) {
-  const few = FEW[count]?.[isNarrow ? 'narrow' : 'wide'];
-  if (few) return { size: few[0], programs: few[1], members: few[2], radius: isNarrow ? 30 : 46 };
-  const isFull = count > 5;
+/** Return the diagram's size, the radius of a member, and the positions of the clients and of `count` members. */
+export function layoutOf(count, isNarrow) {
+  const fixed = FIXED[count]?.[isNarrow ? 'narrow' : 'wide'];
+  if (fixed) return { size: fixed[0], clients: fixed[1], members: fixed[2], radius: isNarrow ? 30 : 46 };
+  const isCrowded = count > 5;
   const [size, half] = isNarrow
     ? [
-        [340, isFull ? 460 : 400],
-        [118, isFull ? 180 : 148],
+        [340, isCrowded ? 460 : 400],
+        [118, isCrowded ? 180 : 148],
       ]
     : [
         [580, 440],
         [250, 150],
       ];
-  const begin = isNarrow ? -Math.PI / 2 : Math.PI; // the programs are at the top, or on the left
-  const place = (n) => {
-    const angle = begin + (2 * Math.PI * n) / (count + 1);
+  const firstAngle = isNarrow ? -Math.PI / 2 : Math.PI; // the clients are at the top, or on the left
+  const position = (n) => {
+    const angle = firstAngle + (2 * Math.PI * n) / (count + 1);
     return [Math.round(size[0] / 2 + half[0] * Math.cos(angle)), Math.round(size[1] / 2 + half[1] * Math.sin(angle))];
   };
-  const radius = isNarrow ? (isFull ? 18 : 24) : isFull ? 26 : 34;
-  return { size, radius, programs: place(0), members: Array.from({ length: count }, (_, n) => place(n + 1)) };
+  const radius = isNarrow ? (isCrowded ? 18 : 24) : isCrowded ? 26 : 34;
+  return { size, radius, clients: position(0), members: Array.from({ length: count }, (_, n) => position(n + 1)) };
 }

@@ -1,4 +1,4 @@
-"""The doctor's findings, brought up to date by the members' own answers."""
+"""The doctor's findings, updated with the members' latest status."""
 
 from __future__ import annotations
 
@@ -6,57 +6,58 @@ from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.doctor import judge
 from etcd_pinwheel.client.doctor.observations import EndpointFacts, Observations
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType
-from etcd_pinwheel.console.screens.overview.findings import alarms_of, for_page, observed
+from etcd_pinwheel.console.screens.overview.alarms import alarms_of
+from etcd_pinwheel.console.screens.overview.findings import findings_json, updated
 from etcd_pinwheel.console.screens.overview.stopping import without
-from etcd_pinwheel.console.standing import Answer, standings
-from tests.support.console.member_answers import answer, member, status
+from etcd_pinwheel.console.standing import member_states
+from tests.support.console.member_answers import member, refused, report, status
 
 MEMBERS = tuple(member(n, name) for n, name in enumerate(("alder", "birch", "cedar"), 1))
 ALDER, BIRCH, CEDAR = MEMBERS
 
 
-def findings(seen, *answers):
-    """Return the page's findings: what, why."""
-    now = without(standings(MEMBERS, answers))
-    found = judge(Config(), observed(seen, MEMBERS, answers, now))
+def page_findings(observations, *reports):
+    states = member_states(MEMBERS, reports)
+    merged = updated(observations, MEMBERS, reports, has_leader=bool(without(states).leaders))
+    return list(findings_json(judge(Config(), merged), MEMBERS, states))
+
+
+def findings(observations, *reports):
+    """Return the title and the explanations of each finding."""
     return [
         (each["what"]["text"], [why["text"] for why in each["why"]])
-        for each in for_page(found, MEMBERS)
+        for each in page_findings(observations, *reports)
     ]
 
 
-def refused(of):
-    return Answer(of.client_urls[0], trouble="Connection refused")
-
-
-def test_a_member_that_is_down_is_named_once_before_the_doctor_has_looked():
-    found = findings(Observations(()), answer(ALDER), answer(BIRCH), refused(CEDAR))
+def test_a_failed_member_is_reported_once_even_before_the_doctor_runs():
+    found = findings(Observations(()), report(ALDER), report(BIRCH), refused(CEDAR))
     ((what, why),) = found
     assert what == "cedar is down or unreachable."
     assert why[0] == "Connection refused"
     assert why[1].startswith("2 of 3 voters are left")
 
 
-def test_what_the_doctor_saw_before_is_over_when_the_members_say_so():
+def test_a_newer_status_clears_outdated_findings():
     down = EndpointFacts(CEDAR.client_urls[0], trouble="Connection refused")
     seen = Observations([down], MEMBERS, read_trouble="timed out")
-    assert findings(seen, *map(answer, MEMBERS)) == []
+    assert findings(seen, *map(report, MEMBERS)) == []
 
 
-def test_what_only_the_doctor_sees_stays():
+def test_other_findings_are_kept_and_name_the_member():
     facts = EndpointFacts(ALDER.client_urls[0], certificate_days=3.0)
-    ((what, _),) = findings(Observations([facts]), *map(answer, MEMBERS))
-    assert what == "The certificate of 10.0.0.1:2379 expires in 3 days."
+    ((what, _),) = findings(Observations([facts]), *map(report, MEMBERS))
+    assert what == "The certificate of alder (10.0.0.1:2379) expires in 3 days."
 
 
-def test_members_that_are_down_stand_above_what_follows_from_it():
-    alone = answer(ALDER, leader=0)
+def test_failed_members_come_before_their_consequences():
+    alone = report(ALDER, leader=0)
     texts = [what for what, _ in findings(Observations(()), alone, refused(BIRCH), refused(CEDAR))]
     assert texts == ["birch and cedar are down or unreachable.", "There is no leader."]
 
 
 def test_alarms_are_read_from_the_status():
-    """Both ways in which etcd writes them, and errors that are none."""
+    """The spacing differs between etcd releases, and not every error is an alarm."""
     errors = ("etcdserver: no leader", "memberID:7 alarm:NOSPACE ", "memberID:8  alarm:CORRUPT")
     assert alarms_of([status(1, errors=errors), status(2, errors=errors)]) == [
         Alarm(7, AlarmType.NOSPACE),
@@ -64,8 +65,7 @@ def test_alarms_are_read_from_the_status():
     ]
 
 
-def test_a_text_keeps_its_template_for_other_languages():
-    found = judge(Config(), observed(Observations(()), MEMBERS, [refused(ALDER)], without([])))
-    (first, *_) = for_page(found, MEMBERS)
+def test_a_text_keeps_its_template_for_translation():
+    (first, *_) = page_findings(Observations(()), refused(ALDER))
     assert first["what"]["template"] == "{names} is down or unreachable."
     assert first["what"]["values"] == {"names": ["alder"]}
