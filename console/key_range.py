@@ -1,4 +1,4 @@
-"""Keys next to each other: one, those with a prefix, or all."""
+"""Ranges of keys: a single key, a prefix or the whole keyspace."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from ..client.keys import FROM_KEY, prefix_end
 
 @dataclass(frozen=True, slots=True)
 class KeyRange:
-    """The keys from ``start`` to ``end``, which is not included."""
+    """The keys from ``start`` up to, but not including, ``end``."""
 
     start: bytes
     end: bytes
-    """``\\0``: there is no end."""
+    """``\\0`` means that the range has no upper bound."""
 
     @classmethod
     def one(cls, key: bytes) -> KeyRange:
@@ -22,24 +22,24 @@ class KeyRange:
 
     @classmethod
     def prefix(cls, prefix: bytes) -> KeyRange:
-        """Return the keys that begin with a prefix; with an empty one that is all of them."""
+        """Return the range of a prefix. The empty prefix covers all keys."""
         return cls(prefix or b"\0", prefix_end(prefix))
 
     def __contains__(self, key: bytes) -> bool:
         return self.start <= key and (self.end == FROM_KEY or key < self.end)
 
     def reaches(self, key: bytes) -> bool:
-        """Whether no key is between this range and a later one."""
+        """Check whether this range overlaps or touches a later one that starts at ``key``."""
         return self.end == FROM_KEY or key <= self.end
 
     def part(self, other: KeyRange) -> KeyRange | None:
-        """Return the keys that are in both; None: there can be none."""
+        """Return the intersection of two ranges, or None if it is empty."""
         ends = [each.end for each in (self, other) if each.end != FROM_KEY]
         both = KeyRange(max(self.start, other.start), min(ends, default=FROM_KEY))
         return both if both.end == FROM_KEY or both.start < both.end else None
 
     def is_within(self, ranges: Iterable[KeyRange]) -> bool:
-        """Whether one of some ranges has all of these keys."""
+        """Check whether any one of the ranges contains this whole range."""
         return any(each.part(self) == self for each in ranges)
 
 
@@ -47,7 +47,7 @@ ALL_KEYS = KeyRange.prefix(b"")
 
 
 def merged(ranges: Iterable[KeyRange]) -> list[KeyRange]:
-    """Return the fewest ranges with the same keys, in their order."""
+    """Merge overlapping and adjacent ranges, and return them in key order."""
     found: list[KeyRange] = []
     for each in sorted(ranges, key=lambda each: each.start):
         if not found or not found[-1].reaches(each.start):

@@ -1,4 +1,4 @@
-"""Reads many keys in pieces, however large their values are."""
+"""Paged reads of many keys, with bounded response sizes."""
 
 from __future__ import annotations
 
@@ -11,22 +11,22 @@ from .reader import Reader
 
 PAGE_BYTES: Final = 4 << 20
 FIRST_KEYS: Final = 10
-"""How many keys are read first. After that it is known how large they are."""
+"""The size of the first page, which shows how large the values are."""
 GROWTH: Final = 8
-"""By how much a page may have more keys than the one before: the next values may be larger."""
+"""The most that a page grows over the previous one, in case the next values are larger."""
 MAX_KEYS: Final = 1_000
-NAMES: Final = 5_000
-"""How many keys are read at once without their values."""
-MAX_TOGETHER: Final = 50
-"""How many single keys are read in one call."""
+KEYS_ONLY_PAGE: Final = 5_000
+"""The page size for reads without values."""
+MAX_GETS: Final = 50
+"""The most individual keys that one transaction reads."""
 
 
 async def pages(
     etcd: Reader, keys: KeyRange, *, revision: int = 0, limit: int = 0
 ) -> AsyncIterator[RangeResult]:
-    """Yield the keys and values of a range, as of one revision, in pages of about 4 MiB.
+    """Yield the keys and values of a range at one revision, in pages of about 4 MiB.
 
-    ``revision``: 0: the one of the first page. ``limit``: the most keys; 0: all.
+    A ``revision`` of 0 uses the first page's revision. A ``limit`` of 0 reads all keys.
     """
     start, size, left = keys.start, FIRST_KEYS, limit
     while True:
@@ -45,7 +45,9 @@ async def pages(
 async def names_in(etcd: Reader, keys: KeyRange, *, revision: int = 0) -> set[bytes]:
     """Return all keys of a range, without their values."""
     found: set[bytes] = set()
-    read = etcd.pages(keys.start, keys.end, page_size=NAMES, revision=revision, keys_only=True)
+    read = etcd.pages(
+        keys.start, keys.end, page_size=KEYS_ONLY_PAGE, revision=revision, keys_only=True
+    )
     async for page in read:
         found.update(kv.key for kv in page)
     return found
@@ -54,9 +56,9 @@ async def names_in(etcd: Reader, keys: KeyRange, *, revision: int = 0) -> set[by
 async def each_at(
     etcd: Reader, revisions: Mapping[bytes, int]
 ) -> AsyncIterator[tuple[bytes, KeyValue | None]]:
-    """Yield keys and what they were, each at a revision of its own; 0: now."""
+    """Yield each key with its state at the given revision, where 0 means the latest."""
     keys = list(revisions)
-    for start in range(0, len(keys), MAX_TOGETHER):
-        part = {key: revisions[key] for key in keys[start : start + MAX_TOGETHER]}
+    for start in range(0, len(keys), MAX_GETS):
+        part = {key: revisions[key] for key in keys[start : start + MAX_GETS]}
         for found in (await etcd.get_each(part)).items():
             yield found

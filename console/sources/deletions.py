@@ -1,4 +1,4 @@
-"""Keys that were deleted, and can be brought back."""
+"""Deleted keys that can be restored."""
 
 from __future__ import annotations
 
@@ -14,10 +14,9 @@ from .versions import Version
 
 
 class Deletions(HistorySource):
-    """The deletions of keys, as far back as the history goes.
+    """The deletions in a range of keys, back to the last compaction.
 
-    Keys with a lease are left out: they vanish by themselves, and whoever needs them writes them
-    again.
+    Leased keys are left out, because they are meant to expire and their owners recreate them.
     """
 
     filters = (WatchFilter.NOPUT,)
@@ -30,15 +29,15 @@ class Deletions(HistorySource):
                 self.versions.add(event.key, Version(event.revision, None, created=created))
 
     def within(self, keys: KeyRange, revision: int = 0) -> Mapping[bytes, int]:
-        """Return the keys of a range that were deleted, each with the revision that did it last.
+        """Return the deleted keys of a range, each with the revision of its last deletion.
 
-        ``revision``: only what was deleted by then; 0: now. The keys may exist again.
+        A nonzero ``revision`` ignores later deletions. The keys may have been recreated.
         """
         found = ((key, self.versions.at(key, revision)) for key in self.versions.within(keys))
         return {key: each.revision for key, each in found if each is not None}
 
     def after(self, revision: int, keys: KeyRange) -> Mapping[bytes, int]:
-        """Return the keys that existed at a revision, and were deleted later."""
+        """Return the keys that existed at a revision and were deleted later."""
         return {
             key: each.revision
             for key in self.versions.within(keys)
@@ -48,13 +47,13 @@ class Deletions(HistorySource):
 
 
 class Deleted(Source):
-    """All keys that some revisions have deleted, however many. They are read once."""
+    """Every key deleted between two revisions. The keys are read once, without a limit."""
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange, first: int, last: int) -> None:
         super().__init__(etcd, notes)
         self._wanted = keys, first, last
         self.last_seen: dict[bytes, int] = {}
-        """Each key, and the last revision that still had it."""
+        """The last revision at which each key existed."""
 
     async def follow(self) -> None:
         async for _, events in earlier_changes(self.etcd, *self._wanted, Deletions.filters):

@@ -1,4 +1,4 @@
-"""Keys as they are, as they were, and as they become."""
+"""The current and past versions of a range of keys."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ from .past import HistorySource
 from .versions import Version, Versions
 
 MAX_KEYS: Final = 2_000
-"""How many keys have a history together. Of larger folders only that of single keys is read."""
+"""The most keys in one history. In a larger prefix, only single keys have a history."""
 MAX_BYTES: Final = 64 << 20
-"""How large their values may be together."""
+"""The limit on the total size of their values."""
 COUNT_SECONDS: Final = 5.0
 
 
 class History(HistorySource):
-    """All versions of some keys, those that have not changed for long included."""
+    """All versions of a range of keys, including keys without recent changes."""
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange) -> None:
         super().__init__(etcd, notes, keys)
         self.count = 0
-        """How many keys there were when they were counted last."""
+        """The number of keys at the last count."""
         self.is_too_large = False
-        """Whether there is so much that only the number of keys is followed."""
+        """Whether the range exceeds the limits, so that only its key count is tracked."""
 
     async def follow(self) -> None:
         while True:
@@ -35,14 +35,14 @@ class History(HistorySource):
             self.count = await self.etcd.count(self.keys.start, self.keys.end)
             if self.count > MAX_KEYS:
                 await self._follow_count(until=MAX_KEYS)
-            elif revision := await self._read_present():
+            elif revision := await self._read_current():
                 self.is_too_large = False
                 return await self.follow_from(revision)
             else:
                 await self._follow_count(until=self.count // 2)
 
-    async def _read_present(self) -> int:
-        """Read the keys as they are; return the revision, or 0 if they are too large."""
+    async def _read_current(self) -> int:
+        """Read the current keys. Return the revision, or 0 if the values are too large."""
         revision = size = 0
         async for page in pages(self.etcd, self.keys):
             revision = revision or page.revision

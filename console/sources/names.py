@@ -1,4 +1,4 @@
-"""Which keys there are, where they are too many to have a history together."""
+"""The keys of a prefix that is too large for a history."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from ..reading import names_in
 from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0
-"""How often they are counted; they are read again if their number has changed."""
-LOOKS: Final = 30
-"""After so many they are read again in any case."""
-SHARE: Final = 0.1
-"""How much of the time is spent reading at most."""
+"""How often the keys are counted. They are reread when the count changes."""
+MAX_COUNTS: Final = 30
+"""The keys are reread after this many counts, in case one key has replaced another."""
+MAX_DUTY_CYCLE: Final = 0.1
+"""The largest fraction of the time that is spent reading."""
 
 
 class Names(Source):
-    """The keys of a large folder."""
+    """The keys of a large prefix, without their values."""
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange) -> None:
         super().__init__(etcd, notes)
@@ -30,15 +30,15 @@ class Names(Source):
 
     async def follow(self) -> None:
         while True:
-            began = monotonic()
+            started = monotonic()
             self.names = await names_in(self.etcd, self._keys)
             self.changed()
-            await asyncio.sleep((monotonic() - began) / SHARE)
-            await self._wait_for_others()
+            await asyncio.sleep((monotonic() - started) / MAX_DUTY_CYCLE)
+            await self._wait_until_stale()
 
-    async def _wait_for_others(self) -> None:
-        """Wait until there are more keys, or fewer, or until one may have replaced another."""
-        for _ in range(LOOKS):
+    async def _wait_until_stale(self) -> None:
+        """Wait until the number of keys changes, or for ``MAX_COUNTS`` intervals."""
+        for _ in range(MAX_COUNTS):
             await asyncio.sleep(INTERVAL_SECONDS)
             if await self.etcd.count(self._keys.start, self._keys.end) != len(self.names):
                 return

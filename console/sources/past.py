@@ -1,4 +1,4 @@
-"""Follows keys, and reads what they were."""
+"""Watches that follow a range of keys and read its history."""
 
 from __future__ import annotations
 
@@ -18,19 +18,21 @@ from .source import Source, together
 from .versions import Versions
 
 GROWTH: Final = 4
-"""By how much each part is longer than the one before: etcd reads each on up to the present."""
+"""The growth factor between chunks of history. etcd scans from the start of a chunk to the
+current revision, so few large chunks are cheaper than many small ones."""
 SILENT_SECONDS: Final = 2.0
-"""etcd sends a watch that catches up more every tenth of a second."""
+"""The silence that ends a chunk on an old etcd. A watch that is catching up gets events every
+100 ms."""
 LAG_SECONDS: Final = 0.2
 REACH_SECONDS: Final = 2.0
-STEP: Final = 0.005
-"""How often progress is told: whenever another such share is done."""
+PROGRESS_STEP: Final = 0.005
+"""The smallest change in progress that is reported."""
 
 
 async def first_revision(etcd: Reader, key: bytes, known: int = 1) -> int:
-    """Return the first revision that is left: 1, or the last one that was compacted.
+    """Return the oldest readable revision: the compaction revision, or else 1.
 
-    ``key``: any that may be read. ``known``: which one it was before.
+    ``key`` is any readable key, and ``known`` is the previous result.
     """
     try:
         await etcd.range(key, limit=1, keys_only=True, revision=known)
@@ -40,7 +42,7 @@ async def first_revision(etcd: Reader, key: bytes, known: int = 1) -> int:
         return known
     try:
         async with etcd.watch(key, start_revision=1, require_leader=False) as watch:
-            await watch.next_event()  # there is none; and only a watch tells what is left
+            await watch.next_event()  # Only a watch reports the compaction revision.
     except Compacted as error:
         return error.compact_revision or 1
     return 1
@@ -55,17 +57,17 @@ async def earlier_changes(
     *,
     needs_previous: bool = False,
 ) -> AsyncGenerator[tuple[int, Sequence[WatchEvent]], None]:
-    """Yield the revisions from one to another with their changes, or only how far it is."""
+    """Yield the revisions from ``begin`` to ``last`` with their events, which may be none."""
     is_exact = await etcd.tells_progress()
-    left_out = {
+    excluded = {
         EventType.PUT if each is WatchFilter.NOPUT else EventType.DELETE for each in filters
     }
-    with etcd.own_stream() as stream:  # or it would not end before all others have caught up
+    with etcd.own_stream() as stream:  # On a shared stream, progress waits for every watch.
         async with etcd.watch(
             keys.start,
             keys.end,
             start_revision=begin,
-            filters=filters if is_exact else (),  # there only events show that it goes on
+            filters=filters if is_exact else (),  # An old etcd shows progress only by events.
             prev_kv=needs_previous,
             require_leader=False,
             stream=stream,
@@ -74,62 +76,61 @@ async def earlier_changes(
                 if batch.revision <= last:
                     yield (
                         batch.revision,
-                        [each for each in batch.events if each.type not in left_out],
+                        [each for each in batch.events if each.type not in excluded],
                     )
                 if batch.revision >= last:
                     return
 
 
 async def _until_caught_up(watch: AsyncWatch, *, is_exact: bool) -> AsyncIterator[WatchBatch]:
-    """Yield what a watch tells, and how far it is. An old etcd cannot: there silence ends it."""
+    """Yield a watch's events and progress notifications. On an old etcd, stop at silence."""
     if is_exact:
         await watch.request_progress()
     with suppress(WaitTimedOut):
         while (batch := await watch.next_batch(None if is_exact else SILENT_SECONDS)) is not None:
             yield batch
-            if batch.is_progress:  # of a member that lags
+            if batch.is_progress:  # The member is lagging behind the wanted revision.
                 await asyncio.sleep(LAG_SECONDS)
                 await watch.request_progress()
 
 
 class HistorySource(Source):
-    """Follows the changes of some keys, and reads the earlier ones in parts, the latest first.
+    """A source that watches a range of keys and reads its history in chunks, latest first.
 
-    So a history of a million revisions shows its end at once. It is never read whole: reading ends
-    when there is more than anybody would look at.
+    The recent end of a long history therefore appears immediately. Reading stops at the limits.
     """
 
     filters: ClassVar[tuple[WatchFilter, ...]] = ()
     needs_previous: ClassVar = True
-    """Whether events have to bring the value that they replace."""
+    """Whether events must include the previous key-value pair."""
     first_part: ClassVar = 10_000
-    """How many revisions are read first."""
+    """The number of revisions in the first chunk."""
     most_versions: ClassVar = 20_000
     most_revisions: ClassVar[int | None] = None
-    """How far back it reads, from now on; None: as far as the history goes."""
+    """How many revisions to read back. None reads back to the last compaction."""
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange) -> None:
         super().__init__(etcd, notes)
         self.keys = keys
         self.versions = Versions()
-        self._most = 2 * self.most_versions
-        self._forgotten = 0
-        """Before this revision there were too many changes to keep; 0: none."""
+        self._trim_above = 2 * self.most_versions
+        self._trimmed_before = 0
+        """The revision before which versions were dropped, or 0."""
         self.progress: float | None = 0.0
-        """The share of the history that was read; None: it is done."""
+        """The fraction of the history read so far, or None when reading has finished."""
 
     @property
     def taken(self) -> int:
-        """How much was read, of ``most_versions`` at most."""
+        """The number of items read, which ``most_versions`` limits."""
         return self.versions.count
 
     def take(self, events: Iterable[WatchEvent]) -> None:
-        """Add what a watch has told."""
+        """Record watch events."""
         for event in events:
             self.versions.add_event(event)
 
     async def reach(self, revision: int) -> None:
-        """Wait until the changes from a revision on are known, but not for a very long history."""
+        """Wait up to ``REACH_SECONDS`` until the history has been read back to a revision."""
         deadline = monotonic() + REACH_SECONDS
         while revision < self.versions.since and self.progress is not None:
             if self.is_dropped or (left := deadline - monotonic()) <= 0:
@@ -137,17 +138,17 @@ class HistorySource(Source):
             await self.next_change(left)
 
     async def follow(self) -> None:
-        """Follow the changes alone. A subclass that needs the present keys reads those first."""
+        """Follow only the changes. A subclass that needs the current keys reads them first."""
         self.versions = Versions()
         await self.follow_from(await self.latest_revision())
 
     async def latest_revision(self) -> int:
-        """Return the revision of now."""
+        """Return the store's current revision."""
         return (await self.etcd.range(self.keys.start, limit=1, keys_only=True)).revision
 
     async def follow_from(self, revision: int) -> None:
-        """Follow the keys from the next revision on, and read what was until then."""
-        self.versions.since, self._forgotten = revision + 1, 0
+        """Watch the changes after a revision while reading the history up to it."""
+        self.versions.since, self._trimmed_before = revision + 1, 0
         self.progress = 0.0
         self.changed()
         await together(self._follow_new(revision + 1), self._read_earlier(revision))
@@ -165,17 +166,17 @@ class HistorySource(Source):
                     continue
                 self.notes.note_event(batch.revision)
                 self.take(batch.events)
-                self._forget()
-                self.versions.since = max(self.versions.since, self._forgotten)
+                self._trim()
+                self.versions.since = max(self.versions.since, self._trimmed_before)
                 self.changed()
 
-    def _forget(self) -> None:
-        """Forget the oldest versions if there are far too many."""
-        if self.versions.count <= self._most:
+    def _trim(self) -> None:
+        """Drop the oldest versions once there are twice as many as the limit."""
+        if self.versions.count <= self._trim_above:
             return
-        self._forgotten = max(self._forgotten, self.versions.keep(self.most_versions))
-        # One revision may have changed more keys: then looking again soon would be in vain
-        self._most = 2 * max(self.versions.count, self.most_versions)
+        self._trimmed_before = max(self._trimmed_before, self.versions.keep(self.most_versions))
+        # A single revision can exceed the limit, and trimming again would not help.
+        self._trim_above = 2 * max(self.versions.count, self.most_versions)
 
     async def _read_earlier(self, last: int) -> None:
         newest, size = last, self.first_part
@@ -184,16 +185,16 @@ class HistorySource(Source):
             first = max(first, newest - self.most_revisions)
         while last >= first and (room := self.most_versions - self.taken) > 0:
             begin, before = last - size + 1, self.taken
-            if begin - first < size:  # so little would be left
+            if begin - first < size:  # The remainder is too small for a chunk of its own.
                 begin = first
             try:
                 await self._read_part(begin, last, first, newest)
-            except Compacted:  # meanwhile
+            except Compacted:  # A compaction ran after the first revision was looked up.
                 break
-            self.versions.since = max(begin, self._forgotten)
-            if self._forgotten:
+            self.versions.since = max(begin, self._trimmed_before)
+            if self._trimmed_before:
                 break
-            self._tell_progress((newest - begin) / max(newest - first, 1))
+            self._report_progress((newest - begin) / max(newest - first, 1))
             density = (self.taken - before) / (last - begin + 1)
             last = begin - 1
             size = min(size * GROWTH, int(room / density) + 1 if density else size * GROWTH)
@@ -201,7 +202,7 @@ class HistorySource(Source):
         self.changed()
 
     async def _read_part(self, begin: int, last: int, first: int, newest: int) -> None:
-        """Read the revisions from ``begin`` to ``last``, of those from ``first`` to ``newest``."""
+        """Read the chunk from ``begin`` to ``last`` of the history from ``first`` to ``newest``."""
         changes = earlier_changes(
             self.etcd,
             self.keys,
@@ -213,11 +214,11 @@ class HistorySource(Source):
         async with aclosing(changes):
             async for revision, events in changes:
                 self.take(events)
-                self._forget()
+                self._trim()
                 read = newest - last + revision - begin
-                self._tell_progress(read / max(newest - first, 1))
+                self._report_progress(read / max(newest - first, 1))
 
-    def _tell_progress(self, share: float) -> None:
-        if (self.progress or 0.0) + STEP < share < 1:
-            self.progress = share
+    def _report_progress(self, fraction: float) -> None:
+        if (self.progress or 0.0) + PROGRESS_STEP < fraction < 1:
+            self.progress = fraction
             self.changed()

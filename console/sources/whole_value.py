@@ -1,4 +1,4 @@
-"""A whole value, where a history keeps only its beginning."""
+"""The complete value of a version that a history keeps only the start of."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from .source import Source
 
 
 class WholeValue(Source):
-    """What a key was at a revision. It never changes, and is read once for all looks at it."""
+    """A key's value at one revision. It is immutable, so it is read only once."""
 
     def __init__(self, etcd: Reader, notes: Notes, key: bytes, revision: int) -> None:
         super().__init__(etcd, notes)
         self._key = key
         self._revision = revision
         self.value: bytes | None = None
-        """None: the key did not exist."""
+        """None if the key did not exist."""
 
     async def follow(self) -> None:
         kv = await self.etcd.get(self._key, revision=self._revision)

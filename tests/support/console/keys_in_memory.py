@@ -1,4 +1,4 @@
-"""The reading methods of etcd that the tree needs, on a list, with their number counted."""
+"""An in-memory store with the read methods that the tree uses."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from etcd_pinwheel.protos.etcdserverpb import ResponseHeader
 
 
 class KeysInMemory:
-    """Takes the place of a ``Reader``."""
+    """A stand-in for ``Reader`` that counts its reads."""
 
     def __init__(self, keys):
         self._keys = sorted(keys)

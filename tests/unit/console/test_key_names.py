@@ -1,4 +1,4 @@
-"""Keys as text: any key there and back."""
+"""Reversible escaping of keys as names."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel.console.names import BadName, folder_name, key_of, name_of
 
-ODD_TEXT = st.text(st.sampled_from("aé/\\x2fu0\u202e\0\n \u00a0\u200b\U0001f600"))
-KEYS = st.binary(min_size=1) | ODD_TEXT.filter(bool).map(str.encode)
+UNUSUAL_TEXT = st.text(st.sampled_from("aé/\\x2fu0\u202e\0\n \u00a0\u200b\U0001f600"))
+KEYS = st.binary(min_size=1) | UNUSUAL_TEXT.filter(bool).map(str.encode)
 
 
 @given(KEYS)
-def test_any_key_is_read_again_from_its_name(key):
+def test_any_key_survives_a_round_trip(key):
     name = name_of(key)
     assert key_of(name) == key
     assert name.isprintable()
@@ -21,7 +21,7 @@ def test_any_key_is_read_again_from_its_name(key):
 
 
 @given(KEYS)
-def test_any_prefix_is_read_again_from_its_name(prefix):
+def test_any_prefix_survives_a_round_trip(prefix):
     assert key_of(folder_name(prefix + b"/")) == prefix + b"/"
 
 
@@ -41,18 +41,18 @@ def test_any_prefix_is_read_again_from_its_name(prefix):
         (b"//a", "//a"),
     ],
 )
-def test_what_cannot_be_seen_is_written_out(key, name):
+def test_unprintable_characters_are_escaped(key, name):
     assert name_of(key) == name
     assert key_of(name) == key
 
 
 @pytest.mark.parametrize("name", ["a\\", r"\n", r"\x2", r"\ud800", r"\U00110000", "\ud800"])
-def test_a_text_that_is_no_name_is_refused(name):
+def test_an_invalid_name_is_rejected(name):
     with pytest.raises(BadName):
         key_of(name)
 
 
-def test_spaces_that_nobody_would_see_are_written_out():
+def test_invisible_spaces_are_escaped():
     assert [name_of(key) for key in (b"a b", b"a  b", b"a /b ")] == [
         "a b",
         r"a\x20 b",

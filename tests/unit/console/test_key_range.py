@@ -1,4 +1,4 @@
-"""Keys next to each other."""
+"""Ranges of keys."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ RANGES = st.one_of(
 
 
 @given(RANGES, RANGES, KEYS)
-def test_a_common_part_has_the_keys_that_are_in_both(one, other, key):
+def test_an_intersection_has_the_keys_that_are_in_both(one, other, key):
     part = one.part(other)
     assert (part is not None and key in part) == (key in one and key in other)
 
@@ -34,7 +34,7 @@ def test_merged_ranges_have_the_same_keys_and_do_not_touch(ranges, key):
 @pytest.mark.parametrize(
     ("key", "is_in"), [(b"shop/", True), (b"shop/a", True), (b"shop", False), (b"shop0", False)]
 )
-def test_a_prefix_ends_where_it_should(key, is_in):
+def test_the_bounds_of_a_prefix(key, is_in):
     assert (key in KeyRange.prefix(b"shop/")) == is_in
 
 
