@@ -1,4 +1,4 @@
-"""Writes that hold only if nobody has written meanwhile."""
+"""Compare-and-swap writes, batched into transactions."""
 
 from __future__ import annotations
 
@@ -7,48 +7,55 @@ from dataclasses import dataclass
 from typing import Final
 
 from ..client.aio.client import AsyncClient
-from ..client.errors import EtcdError
+from ..client.errors import EtcdError, LeaseNotFound
 from ..client.operations.compare import mod_revision
 from ..client.operations.txn import Op, Txn, delete, get, put
 from ..client.results import RangeResult
 from .names import name_of
 
 MAX_OPERATIONS: Final = 100
-"""etcd takes 128 operations in one transaction by default."""
+"""Operations per transaction. etcd's default limit is 128."""
 MAX_BYTES: Final = 1 << 20
-"""It takes requests of 1.5 MiB."""
+"""Bytes per transaction. etcd's default request limit is 1.5 MiB."""
 
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """What a key is to become."""
+    """A put or delete that applies only if the key still has a known revision."""
 
     key: bytes
     value: bytes | None
-    """None: it is deleted."""
+    """The new value, or None to delete the key."""
     known_revision: int
-    """Its last change, as the person has seen it; 0: it does not exist."""
-    lease: int = 0
-    """The lease of a new key. One that exists keeps its own."""
+    """The mod revision that the user saw, or 0 if the key must not exist."""
+    lease: int | None = None
+    """The lease to attach, or 0 for no lease. None keeps the lease of an existing key."""
+    together_with: Write | None = None
+    """A write that must share the transaction, such as the deletion in a rename."""
+
+    @property
+    def parts(self) -> Sequence[Write]:
+        """The writes that succeed or fail together."""
+        return (self, self.together_with) if self.together_with else (self,)
 
 
 @dataclass(frozen=True, slots=True)
 class Written:
-    """What has come of some writes."""
+    """The result of a series of writes."""
 
     count: int
     revision: int
-    """One by which all were; 0: there were none."""
+    """The revision of the last successful transaction, or 0 if there was none."""
     skipped: Sequence[str]
-    """The names of the keys that somebody has changed meanwhile, and that stay as they are."""
+    """The names of the keys that were skipped because they or their leases had changed."""
     trouble: EtcdError | None = None
-    """Why the others were not written. It is raised if none were."""
+    """The error that stopped the remaining writes."""
 
 
 async def write(etcd: AsyncClient, writes: Iterable[Write]) -> Written:
-    """Carry out writes, as many in a transaction as etcd takes.
+    """Apply writes in as few transactions as possible, skipping keys that have changed.
 
-    A key keeps its lease. If some keys have changed meanwhile, only the others are written.
+    An etcd error is raised only if nothing was written. Otherwise the result holds it.
     """
     count = latest = 0
     skipped: list[str] = []
@@ -69,12 +76,12 @@ async def write(etcd: AsyncClient, writes: Iterable[Write]) -> Written:
 async def _outcomes(
     etcd: AsyncClient, batches: Iterable[Sequence[Write]]
 ) -> AsyncIterator[tuple[Sequence[Write], int]]:
-    """Yield writes with the revision that they have made; 0: they were refused.
+    """Yield groups of writes with their revision, which is 0 for a conflict.
 
-    If a key of a batch has changed, its halves are tried, down to that key.
+    A batch with a conflict is bisected until the conflicting keys are isolated.
     """
     for batch in batches:
-        revision = await _commit(etcd, batch)
+        revision = await _commit(etcd, [part for each in batch for part in each.parts])
         if revision or len(batch) == 1:
             yield batch, revision
         else:
@@ -84,44 +91,50 @@ async def _outcomes(
 
 
 async def _commit(etcd: AsyncClient, batch: Sequence[Write]) -> int:
-    """Write all or nothing; return the revision, or 0 if a key has changed.
+    """Write a batch atomically. Return its revision, or 0 if there is a conflict.
 
-    If an answer is lost, the transaction is sent again, and refused if it was carried out: then its
-    keys are as they should be. Other ways to be sure need rights to more than these keys.
+    After a lost response, the retry fails its comparisons but finds the keys in the wanted state,
+    which counts as success. An exactly-once write would need permission for its marker keys.
     """
     unchanged = [mod_revision(each.key) == each.known_revision for each in batch]
     reads = (get(each.key) for each in batch)
     txn = Txn().when(*unchanged).then(*map(_operation, batch)).otherwise(*reads)
-    answer = await etcd.commit(txn, retry="at_least_once")
-    if answer.succeeded or all(map(_is_done, batch, answer.responses)):
-        return answer.revision
+    try:
+        response = await etcd.commit(txn, retry="at_least_once")
+    except LeaseNotFound:  # It expired after the caller checked it.
+        return 0
+    if response.succeeded or all(map(_is_applied, batch, response.responses)):
+        return response.revision
     return 0
 
 
-def _is_done(write: Write, found: object) -> bool:
-    """Whether a key is as it was to become."""
-    return isinstance(found, RangeResult) and [kv.value for kv in found] == (
-        [] if write.value is None else [write.value]
-    )
+def _is_applied(write: Write, found: object) -> bool:
+    """Check whether a key is already in the state that a write asks for."""
+    if not isinstance(found, RangeResult):
+        return False
+    if not found.kvs:
+        return write.value is None
+    return found[0].value == write.value and write.lease in (None, found[0].lease)
 
 
 def _operation(write: Write) -> Op:
     if write.value is None:
         return delete(write.key)
-    if write.known_revision:
+    if write.known_revision and write.lease is None:
         return put(write.key, write.value, ignore_lease=True)
-    return put(write.key, write.value, lease=write.lease)
+    return put(write.key, write.value, lease=write.lease or 0)
 
 
 def _batches(writes: Iterable[Write]) -> Iterator[list[Write]]:
     batch: list[Write] = []
-    size = 0
+    operations = size = 0
     for each in writes:
-        length = len(each.key) + len(each.value or b"")
-        if batch and (len(batch) == MAX_OPERATIONS or size + length > MAX_BYTES):
+        length = sum(len(part.key) + len(part.value or b"") for part in each.parts)
+        if batch and (operations + len(each.parts) > MAX_OPERATIONS or size + length > MAX_BYTES):
             yield batch
-            batch, size = [], 0
+            batch, operations, size = [], 0, 0
         batch.append(each)
+        operations += len(each.parts)
         size += length
     if batch:
         yield batch

@@ -1,4 +1,4 @@
-"""The keys as a tree of folders, read level by level."""
+"""The keys as a tree of prefixes, read one level at a time."""
 
 from __future__ import annotations
 
@@ -16,65 +16,71 @@ from .reader import Reader
 
 FIRST_ENTRIES: Final = 200
 MAX_ENTRIES: Final = 20_000
-"""How many entries of a folder are read at once: first few, then more and more."""
+"""The entries per request. The page starts small and asks for more as the user scrolls."""
 PAGE_KEYS: Final = 100
-"""How many keys are read to find the next entries. Then reading jumps over the last folder."""
+"""The keys per read. The next read skips the rest of the last prefix found."""
 MAX_PAGE_KEYS: Final = 5_000
-"""How many where there are no folders to jump over."""
-MAX_GONE: Final = 100
-"""How many deleted entries are shown, the latest ones: a queue may have had any number."""
+"""The most keys per read while there are no prefixes to skip."""
+MAX_DELETED: Final = 100
+"""The most deleted entries shown, latest first. A queue can have any number of them."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A key or a folder within another folder."""
+    """A key or a prefix in the tree."""
 
     name: str
-    """The whole name; that of a folder ends with a slash."""
+    """The full name. A prefix's name ends with a slash."""
     count: int
-    """How many keys it has."""
+    """The number of keys."""
     is_gone: bool = False
-    """Whether it was deleted, and can be brought back."""
+    """Whether the entry was deleted and can be restored."""
 
 
 @dataclass(frozen=True, slots=True)
 class Level:
-    """Some entries of a folder, in their order."""
+    """A page of a prefix's children, in key order."""
 
     entries: list[Entry]
     next: str
-    """Where the next ones begin; empty: these are the last."""
+    """The start of the next page, or an empty string on the last page."""
 
 
-def child_of(folder: bytes, key: bytes) -> bytes:
-    """Return the entry of a folder that a key within it belongs to: itself, or another folder."""
-    return key[: key.find(b"/", len(folder)) + 1] or key
+def child_of(prefix: bytes, key: bytes) -> bytes:
+    """Return the child of a prefix that holds a key: the key itself or a longer prefix."""
+    return key[: key.find(b"/", len(prefix)) + 1] or key
 
 
 async def level(
     etcd: Reader,
-    folder: bytes,
+    prefix: bytes,
     readable: Iterable[KeyRange],
-    gone: Mapping[bytes, int],
+    deleted: Mapping[bytes, int],
     *,
     begin: bytes = b"",
     revision: int = 0,
-    most: int = FIRST_ENTRIES,
+    limit: int = FIRST_ENTRIES,
 ) -> Level:
-    """Read the entries of a folder. A folder among them costs two short reads, however large it is.
+    """Read a page of a prefix's children. A child prefix of any size costs two small reads.
 
-    ``readable``: the keys that may be read. ``gone``: keys that were deleted, and when. ``begin``:
-    where to go on. ``revision``: 0: now. ``most``: about how many entries.
+    Args:
+        etcd: The client to read with.
+        prefix: The prefix to list.
+        readable: The ranges that the user may read.
+        deleted: Deleted keys, with the revisions that deleted them.
+        begin: The key to continue from.
+        revision: The revision to read at, or 0 for the latest.
+        limit: The approximate number of entries.
     """
     counts: Counter[bytes] = Counter()
     position = begin
-    for part in filter(None, (each.part(KeyRange.prefix(folder)) for each in readable)):
-        if len(counts) >= most:
+    for part in filter(None, (each.part(KeyRange.prefix(prefix)) for each in readable)):
+        if len(counts) >= limit:
             break
         position = max(part.start, begin)
-        folders: list[bytes] = []
+        prefixes: list[bytes] = []
         size, has_more = PAGE_KEYS, True
-        while has_more and position in part and len(counts) < most:
+        while has_more and position in part and len(counts) < limit:
             page = await etcd.range(
                 position, part.end, limit=size, keys_only=True, revision=revision
             )
@@ -82,52 +88,52 @@ async def level(
             found = []
             for kv in page:
                 if kv.key < position:
-                    continue  # it is within the last folder
-                child = child_of(folder, kv.key)
-                is_folder = _is_folder(folder, child)
-                position = prefix_end(child) if is_folder else kv.key + b"\0"
-                counts[child] += not is_folder
-                found += [child] if is_folder else []
-            folders += found
+                    continue  # The key is under the previous prefix.
+                child = child_of(prefix, kv.key)
+                is_prefix = _is_prefix(prefix, child)
+                position = prefix_end(child) if is_prefix else kv.key + b"\0"
+                counts[child] += not is_prefix
+                found += [child] if is_prefix else []
+            prefixes += found
             size = PAGE_KEYS if found else min(4 * size, MAX_PAGE_KEYS)
-        counts.update(await _counts(etcd, folders, part, revision))
-    is_last = len(counts) < most
-    entries = {child: Entry(_name(folder, child), count) for child, count in counts.items()}
-    for child, count in _gone(folder, gone).items():
+        counts.update(await _counts(etcd, prefixes, part, revision))
+    is_last = len(counts) < limit
+    entries = {child: Entry(_name(prefix, child), count) for child, count in counts.items()}
+    for child, count in _deleted_children(prefix, deleted).items():
         if child not in entries and child >= begin and (is_last or child < position):
-            entries[child] = Entry(_name(folder, child), count, is_gone=True)
+            entries[child] = Entry(_name(prefix, child), count, is_gone=True)
     following = "" if is_last else name_of(position)
     return Level([entries[child] for child in sorted(entries)], following)
 
 
 async def _counts(
-    etcd: Reader, folders: Sequence[bytes], part: KeyRange, revision: int
+    etcd: Reader, prefixes: Sequence[bytes], part: KeyRange, revision: int
 ) -> Counter[bytes]:
-    """Return how many keys each folder has, of those that may be read."""
+    """Count the keys of each prefix within a readable range."""
     found: Counter[bytes] = Counter()
-    for start in range(0, len(folders), PAGE_KEYS):
-        some = folders[start : start + PAGE_KEYS]
-        parts = [each for folder in some if (each := part.part(KeyRange.prefix(folder)))]
+    for start in range(0, len(prefixes), PAGE_KEYS):
+        batch = prefixes[start : start + PAGE_KEYS]
+        parts = [each for prefix in batch if (each := part.part(KeyRange.prefix(prefix)))]
         reads = (etcd.count(each.start, each.end, revision=revision) for each in parts)
-        found.update(dict(zip(some, await asyncio.gather(*reads), strict=True)))
+        found.update(dict(zip(batch, await asyncio.gather(*reads), strict=True)))
     return found
 
 
-def _gone(folder: bytes, gone: Mapping[bytes, int]) -> Mapping[bytes, int]:
-    """Return the entries with deleted keys, the latest ones, and how many each has."""
+def _deleted_children(prefix: bytes, deleted: Mapping[bytes, int]) -> Mapping[bytes, int]:
+    """Count the deleted keys of the children with the latest deletions."""
     counts: Counter[bytes] = Counter()
     latest: dict[bytes, int] = {}
-    for key, revision in gone.items():
-        child = child_of(folder, key)
+    for key, revision in deleted.items():
+        child = child_of(prefix, key)
         counts[child] += 1
         latest[child] = max(latest.get(child, 0), revision)
-    return {child: counts[child] for child in nlargest(MAX_GONE, latest, key=latest.__getitem__)}
+    return {child: counts[child] for child in nlargest(MAX_DELETED, latest, key=latest.__getitem__)}
 
 
-def _is_folder(folder: bytes, child: bytes) -> bool:
-    """Whether an entry is a folder. A key may have the same name as the folder that it is in."""
-    return child.endswith(b"/") and child != folder
+def _is_prefix(prefix: bytes, child: bytes) -> bool:
+    """Check whether a child is a prefix. A key can be equal to its parent prefix."""
+    return child.endswith(b"/") and child != prefix
 
 
-def _name(folder: bytes, child: bytes) -> str:
-    return folder_name(child) if _is_folder(folder, child) else name_of(child)
+def _name(prefix: bytes, child: bytes) -> str:
+    return folder_name(child) if _is_prefix(prefix, child) else name_of(child)

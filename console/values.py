@@ -1,4 +1,4 @@
-"""Values, as people can read them."""
+"""Readable forms of stored values."""
 
 from __future__ import annotations
 
@@ -9,44 +9,43 @@ from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias
 
 from ..nesting import parse_json
+from .masking import mask
 
 SHOWN_BYTES: Final = 64 << 10
-"""How much of a value is shown; the whole one can be downloaded."""
+"""The most bytes of a value that are shown. The complete value can be downloaded."""
 KUBERNETES: Final = b"k8s\0"
-"""What the values begin with that Kubernetes writes, unless they are JSON."""
+"""The magic number of Kubernetes' protobuf encoding."""
 _ENCRYPTED: Final = b"k8s:enc:"
 _REGISTRY: Final = b"/registry/"
-"""Where Kubernetes keeps its objects, unless it was told otherwise."""
-_NO_TEXT: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\x7f]")
+"""Kubernetes' default key prefix."""
+_CONTROL_CHARACTER: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\x7f]")
 _HEX_COLUMNS: Final = 16
 _HEX_BYTES: Final = 4 << 10
+_SUMMARIZED_BYTES: Final = 4 << 10
 
 Form: TypeAlias = Literal["text", "json", "binary", "kubernetes"]
 
 
 @dataclass(frozen=True, slots=True)
 class ShownValue:
-    """A value for the page."""
+    """A value as the page displays it."""
 
     form: Form
     text: str
     size: int
-    """Of the whole value, in bytes."""
+    """The size of the complete value in bytes."""
     is_cut: bool
-    """Whether there is more than the text has."""
+    """Whether ``text`` is truncated."""
 
     @property
     def is_editable(self) -> bool:
-        """Whether the text is all of it, and a browser's text field can give it back unharmed."""
+        """Whether the text is complete and survives a round trip through a textarea."""
         is_text = self.form in ("text", "json") and not self.is_cut
         return is_text and with_line_ends_of(self.text, self.text) == self.text
 
 
 def shown_value(value: bytes, size: int = 0) -> ShownValue:
-    """Return a value for the page.
-
-    ``size``: of the whole value, if this is only its beginning.
-    """
+    """Prepare a value for display. If ``value`` is truncated, ``size`` is its full size."""
     whole = max(size, len(value))
     if value.startswith(KUBERNETES):
         return ShownValue("kubernetes", kubernetes_kind(value), whole, is_cut=False)
@@ -58,7 +57,7 @@ def shown_value(value: bytes, size: int = 0) -> ShownValue:
 
 
 def text_in(value: bytes, *, is_cut: bool = False) -> str | None:
-    """Return a value's text; None: it is none. ``is_cut``: its last character may be cut, too."""
+    """Decode a value, or return None if it is binary. ``is_cut`` allows a split last character."""
     try:
         text = value.decode()
     except UnicodeDecodeError as error:
@@ -67,17 +66,17 @@ def text_in(value: bytes, *, is_cut: bool = False) -> str | None:
         ):
             return None
         text = value[: error.start].decode()
-    return None if _NO_TEXT.search(text) else text
+    return None if _CONTROL_CHARACTER.search(text) else text
 
 
 def with_line_ends_of(before: str, text: str) -> str:
-    """Return a text with the line ends of another one: a browser's text field loses them."""
+    """Give a text the line endings of ``before``, which a textarea does not preserve."""
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     return text.replace("\n", "\r\n") if "\r\n" in before else text
 
 
 def json_in(text: str) -> dict[str, Any] | list[Any] | None:
-    """Return the object or list that a text is as JSON; None: it is none, or nested too deeply."""
+    """Parse a JSON object or array. Return None for any other text, or if it is too deep."""
     if text.lstrip()[:1] not in ("{", "["):
         return None
     try:
@@ -87,8 +86,8 @@ def json_in(text: str) -> dict[str, Any] | list[Any] | None:
     return found if isinstance(found, dict | list) else None
 
 
-def short(value: bytes, most: int = 200) -> str:
-    """Return a value in a few words, for lists and for the line of time."""
+def short(value: bytes, max_length: int = 200) -> str:
+    """Summarize a value for lists and the timeline."""
     if value.startswith(KUBERNETES):
         return kubernetes_kind(value)
     text = text_in(value, is_cut=True)
@@ -97,7 +96,17 @@ def short(value: bytes, most: int = 200) -> str:
     found = json_in(text)
     if isinstance(found, Mapping) and found:
         text = "\n".join(f"{name}: {_short(each)}" for name, each in found.items())
-    return text if len(text) <= most else f"{text[:most]}…"
+    return text if len(text) <= max_length else f"{text[:max_length]}…"
+
+
+def masked_short(key: bytes, value: bytes) -> str:
+    """Summarize a key's value like :func:`short`, with its secrets masked."""
+    name, start = key.decode(errors="replace"), value[:_SUMMARIZED_BYTES]
+    text = text_in(start, is_cut=True)
+    if text is None:
+        return mask(name, short(value))
+    # Masking comes first, because truncating or flattening a value can hide that it is a secret.
+    return short(mask(name, text).encode())
 
 
 def _short(value: object) -> str:
@@ -105,7 +114,7 @@ def _short(value: object) -> str:
 
 
 def hex_dump(value: bytes) -> str:
-    """Return bytes as hexadecimal numbers, with the letters among them beside."""
+    """Format bytes as a hex dump with an ASCII column."""
     lines = []
     for start in range(0, len(value), _HEX_COLUMNS):
         row = value[start : start + _HEX_COLUMNS]
@@ -115,9 +124,9 @@ def hex_dump(value: bytes) -> str:
 
 
 def is_kubernetes(key: bytes, value: bytes) -> bool:
-    """Whether Kubernetes has written a key, which nobody else may change.
+    """Check whether a key belongs to Kubernetes, whose API server must be its only writer.
 
-    It stores protobuf, which may be encrypted; but resources of users are JSON.
+    Built-in resources are protobuf and custom resources are JSON. Both may be encrypted.
     """
     if value.startswith((KUBERNETES, _ENCRYPTED)):
         return True
@@ -128,9 +137,9 @@ def is_kubernetes(key: bytes, value: bytes) -> bool:
 
 
 def kubernetes_kind(value: bytes) -> str:
-    """Return what kind of object Kubernetes has stored, e.g. ``v1 Pod``.
+    """Return the API version and kind of a Kubernetes object, such as ``v1 Pod``.
 
-    Its values begin with a message ``Unknown``, whose first field has the version and the kind.
+    The value is a ``runtime.Unknown`` message, whose first field holds both.
     """
     try:
         fields = dict(_fields(value.removeprefix(KUBERNETES)))
@@ -141,12 +150,12 @@ def kubernetes_kind(value: bytes) -> str:
 
 
 def _fields(message: bytes) -> list[tuple[int, bytes]]:
-    """Return the fields of a protobuf message that have a length, by their numbers."""
+    """Parse a protobuf message of length-delimited fields into numbers and contents."""
     found, position = [], 0
     while position < len(message):
         tag, position = message[position], position + 1
         if tag & 7 != 2:
-            raise ValueError("another type")
+            raise ValueError("the field is not length-delimited")
         length = 0
         for shift in range(0, 64, 7):
             byte, position = message[position], position + 1

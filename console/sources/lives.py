@@ -114,8 +114,8 @@ class Registry(Versions):
         self._keys[service].add(kv.key)
         self._instances.pop(service, None)
 
-    def keep(self, most: int) -> int:
-        forgotten = super().keep(most)
+    def keep(self, limit: int) -> int:
+        forgotten = super().keep(limit)
         for key in [key for key in self._services if not self.of(key)]:
             service = self._services.pop(key)
             del self._records[key]

@@ -1,4 +1,4 @@
-"""What keys were, as far as it was read. No I/O."""
+"""The versions of keys that have been read so far (sans-I/O)."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from ...client.streams.watch import EventType, WatchEvent
 from ..key_range import KeyRange
 
 KEPT_BYTES: Final = 4096
-"""How much of a value is kept. Whole ones are read when somebody looks at them."""
+"""The bytes kept of each value. The complete value is read on demand."""
 
 _revision = attrgetter("revision")
 
 
 @dataclass(frozen=True, slots=True)
 class Version:
-    """A key from one of its changes to the next."""
+    """The state of a key between two of its changes."""
 
     revision: int
-    """The one that made the change."""
+    """The revision of the change."""
     value: bytes | None
-    """Its beginning; None: the key was deleted."""
+    """The start of the value, or None if the key was deleted."""
     size: int = 0
     created: int = 0
     """The revision that created the key."""
     number: int = 0
-    """How many times it was changed since then, counted from 1."""
+    """etcd's version counter, which is 1 for a new key."""
     lease: int = 0
 
     @property
@@ -41,23 +41,23 @@ class Version:
 
     @classmethod
     def of(cls, kv: KeyValue) -> Version:
-        begins = kv.value[:KEPT_BYTES]
-        return cls(kv.mod_revision, begins, len(kv.value), kv.create_revision, kv.version, kv.lease)
+        start = kv.value[:KEPT_BYTES]
+        return cls(kv.mod_revision, start, len(kv.value), kv.create_revision, kv.version, kv.lease)
 
 
 class Versions:
-    """The versions of some keys; they may arrive in any order."""
+    """The versions of a set of keys, which may be added in any order."""
 
     def __init__(self) -> None:
         self.since = 0
-        """From this revision on every change is known."""
+        """The revision from which all changes are known."""
         self.count = 0
         self._by_key: dict[bytes, list[Version]] = {}
         self._order: list[bytes] | None = None
-        """All keys in their order; None: it has changed."""
+        """The sorted keys, or None if they must be sorted again."""
 
     def add(self, key: bytes, version: Version) -> None:
-        """Add a version, unless it is known."""
+        """Add a version, ignoring duplicates."""
         if (known := self._by_key.get(key)) is None:
             known = self._by_key[key] = []
             self._order = None
@@ -68,35 +68,35 @@ class Versions:
         self.count += 1
 
     def add_event(self, event: WatchEvent) -> None:
-        """Add what a watch has told."""
+        """Add a watch event's version, and the previous one if the event has it."""
         is_put = event.type is EventType.PUT
         self.add(event.key, Version.of(event.kv) if is_put else Version(event.revision, None))
         if event.prev_kv is not None:
             self.add(event.key, Version.of(event.prev_kv))
 
     def of(self, key: bytes) -> Sequence[Version]:
-        """Return the versions of a key, the oldest one first."""
+        """Return the versions of a key, oldest first."""
         return self._by_key.get(key, ())
 
     def at(self, key: bytes, revision: int = 0) -> Version | None:
-        """Return what a key was at a revision; 0: now. None: it did not exist yet, or before."""
+        """Return a key's version at a revision (0 for the latest), or None if none is known."""
         known = self._by_key.get(key, ())
         position = len(known)
         if revision:
             position = bisect_right(known, revision, key=_revision)
         return known[position - 1] if position else None
 
-    def living(self, revision: int = 0) -> Mapping[bytes, Version]:
-        """Return the keys that existed at a revision, in their order; 0: now."""
+    def existing(self, revision: int = 0) -> Mapping[bytes, Version]:
+        """Return the keys that existed at a revision (0 for the latest), in key order."""
         found = ((key, self.at(key, revision)) for key in self)
         return {key: each for key, each in found if each is not None and each.value is not None}
 
     def __iter__(self) -> Iterator[bytes]:
-        """Iterate over all keys that exist or did exist, in their order."""
+        """Iterate over all existing and deleted keys, in key order."""
         return iter(self._in_order())
 
     def within(self, keys: KeyRange) -> Sequence[bytes]:
-        """Return those of a range, in their order."""
+        """Return the existing and deleted keys of a range, in key order."""
         order = self._in_order()
         end = len(order) if keys.end == FROM_KEY else bisect_left(order, keys.end)
         return order[bisect_left(order, keys.start) : end]
@@ -107,22 +107,22 @@ class Versions:
         return self._order
 
     def changes(self) -> Iterator[tuple[bytes, Version]]:
-        """Yield all changes, the latest one first."""
+        """Yield all changes, latest first."""
         found = [(key, each) for key, versions in self._by_key.items() for each in versions]
         yield from sorted(found, key=lambda change: change[1].revision, reverse=True)
 
-    def keep(self, most: int) -> int:
-        """Forget the oldest versions, to save memory; those that are in force stay.
+    def keep(self, limit: int) -> int:
+        """Drop the oldest versions beyond a limit, except for each key's current version.
 
-        Returns the revision from which on all are left; 0: nothing was forgotten.
+        Returns the revision from which the history is complete, or 0 if nothing was dropped.
         """
-        if self.count <= most:
+        if self.count <= limit:
             return 0
         revisions = sorted(each.revision for known in self._by_key.values() for each in known)
-        oldest = revisions[-most]
+        oldest = revisions[-limit]
         for key, versions in list(self._by_key.items()):
-            over = bisect_right(versions, oldest, key=_revision) - 1
-            del versions[: max(over, 0)]
+            current = bisect_right(versions, oldest, key=_revision) - 1
+            del versions[: max(current, 0)]
             if versions[-1].value is None and versions[-1].revision < oldest:
                 del self._by_key[key]
                 self._order = None

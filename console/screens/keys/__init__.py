@@ -1,4 +1,4 @@
-"""Every key, at any moment: what it is, what it was, and how to get it back."""
+"""The Keys screen: browse, edit and restore keys at any revision."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from typing import Final
 
 from starlette.responses import Response
 
+from ... import syntax
 from ...key_range import KeyRange
+from ...leases import times_left
 from ...names import folder_name, key_of
 from ...screen import Screen, View
 from ...sentences import say
@@ -15,30 +17,29 @@ from ...timeline import Timeline
 from ...tree import FIRST_ENTRIES, MAX_ENTRIES, level
 from ...view_context import ViewContext
 from ..changes import timeline_of_changes
-from . import actions
-from .exchange import export, import_, preview_import
-from .folder import folder_view
-from .key import difference, key_view, new_name
+from . import drafts
+from .actions import ACTIONS, preview_action
+from .exchange import export, export_summary, preview_import
+from .folder import prefix_view
+from .key import key_view
 
 
 async def view(context: ViewContext, thing: str) -> View:
-    """Show a key, a folder, or how many keys there are."""
+    """Show a key, a prefix, or the total number of keys."""
     present = await context.present()
     if context.revision and context.revision < present.first_revision:
-        return _before_history(thing, present.first_revision)
+        return _compacted(thing, present.first_revision)
     if not thing:
         return await _all_keys(context)
-    return await (folder_view if thing.endswith("/") else key_view)(context, key_of(thing))
+    return await (prefix_view if thing.endswith("/") else key_view)(context, key_of(thing))
 
 
-def _before_history(thing: str, first_revision: int) -> View:
-    """Show where the history begins, as what was before is compacted."""
-    lead = say("keys.compacted", first_revision)
-    name = folder_name(key_of(thing))
+def _compacted(thing: str, first_revision: int) -> View:
+    """Point to the first revision that has not been compacted."""
     return {
         "kind": "begins",
-        "name": name,
-        "lead": lead,
+        "name": folder_name(key_of(thing)),
+        "lead": say("keys.compacted", first_revision),
         "begins": first_revision,
         "timeline": Timeline(),
     }
@@ -59,31 +60,31 @@ async def _all_keys(context: ViewContext) -> View:
 
 
 async def _level(context: ViewContext, thing: str) -> View:
-    """Read some entries of a folder, for the tree."""
-    present, folder = await context.present(), key_of(thing)
-    gone: dict[bytes, int] = {}
+    """Read a page of a prefix's children, for the tree."""
+    present, prefix = await context.present(), key_of(thing)
+    deleted: dict[bytes, int] = {}
     is_reading = False
     for each in present.readable:
-        if part := each.part(KeyRange.prefix(folder)):
+        if part := each.part(KeyRange.prefix(prefix)):
             deletions = await context.use(Deletions, each)
-            gone |= deletions.within(part, context.revision)
+            deleted |= deletions.within(part, context.revision)
             is_reading |= deletions.progress is not None
-    most = context.options.get("most", "")
-    is_number = most.isascii() and most.isdecimal() and len(most) < 19
+    limit = context.options.get("most", "")
+    is_number = limit.isascii() and limit.isdecimal() and len(limit) < 19
     found = await level(
         context.etcd,
-        folder,
+        prefix,
         present.readable,
-        gone,
+        deleted,
         begin=key_of(context.options.get("begin", "")),
         revision=context.revision,
-        most=min(int(most), MAX_ENTRIES) if is_number else FIRST_ENTRIES,
+        limit=min(int(limit), MAX_ENTRIES) if is_number else FIRST_ENTRIES,
     )
     return {"entries": found.entries, "next": found.next, "reading": is_reading}
 
 
-async def _whole_value(context: ViewContext, thing: str) -> Response:
-    """Return all bytes of a value, as a file."""
+async def _download(context: ViewContext, thing: str) -> Response:
+    """Return a key's complete value as a file."""
     kv = await context.etcd.get(key_of(thing), revision=context.revision)
     headers = {"content-disposition": "attachment; filename=value"}
     return Response(kv.value if kv else b"", headers=headers, media_type="application/octet-stream")
@@ -91,13 +92,20 @@ async def _whole_value(context: ViewContext, thing: str) -> Response:
 
 SCREEN: Final = Screen(
     view,
-    reads={"level": _level, "value": _whole_value, "export": export},
-    previews={"difference": difference, "import-preview": preview_import, "new-name": new_name},
-    actions={
-        "save": actions.save,
-        "delete": actions.delete,
-        "restore": actions.restore,
-        "bring-back": actions.bring_back,
-        "import": import_,
+    reads={
+        "level": _level,
+        "value": _download,
+        "left": times_left,
+        "export": export,
+        "export-summary": export_summary,
     },
+    previews={
+        "new-name": drafts.new_name,
+        "difference": drafts.difference,
+        "language": drafts.language,
+        "syntax": syntax.preview,
+        "import-preview": preview_import,
+        "review": preview_action,
+    },
+    actions=ACTIONS,
 )

@@ -1,15 +1,17 @@
-"""One key: its value, what it was before, and what may be done with it."""
+"""The view of one key: its value, its history and the available actions."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any
 
+from ....client.recipes.configuration.release import ROOT
 from ...comparison import Line, around_changes, compare
-from ...fields import Fields
 from ...key_range import KeyRange
-from ...names import key_of, name_of
+from ...leases import lease_name
+from ...masking import mask
+from ...names import folder_name, name_of
 from ...screen import View
 from ...sentences import Sentence, at, say
 from ...sources.history import History
@@ -19,104 +21,129 @@ from ...timeline import Lane, Mark, Timeline
 from ...values import is_kubernetes, shown_value
 from ...view_context import ViewContext
 from .lanes import MAX_SEGMENTS, change, segments
-
-MAX_LINES: Final = 200
-"""How much of a difference is shown while somebody types."""
+from .ownership import CLAIMS, Owner, owner_of
 
 
 @dataclass(frozen=True, slots=True)
-class Neighbours:
-    """A version of a key, and those around it."""
+class Neighbors:
+    """The version being shown and its place in the key's history."""
 
     shown: Version
     before: Version | None
     newest: Version
     newer: int
-    """How many there are after it."""
+    """The number of later versions."""
 
     @classmethod
-    def of(cls, shown: Version, versions: Sequence[Version]) -> Neighbours:
+    def of(cls, shown: Version, versions: Sequence[Version]) -> Neighbors:
         before = [each for each in versions if each.revision < shown.revision]
         after = [each for each in versions if each.revision > shown.revision]
         return cls(shown, before[-1] if before else None, after[-1] if after else shown, len(after))
 
 
 async def key_view(context: ViewContext, key: bytes) -> View:
-    """Show a key as it is, or was."""
+    """Show a key at the context's revision."""
     history = await context.use(History, KeyRange.one(key))
     versions = history.versions.of(key)
     present = await context.present()
-    is_writable = any(key in each for each in present.writable)
-    told: dict[str, Any] = {
-        "kind": "key",
-        "name": name_of(key),
-        "timeline": _timeline(history, versions),
-    }
-    shown = await _shown(context, key, history.versions)
+    is_writable, is_now = any(key in each for each in present.writable), context.moment.is_now
+    name = name_of(key)
+    view: dict[str, Any] = {"kind": "key", "name": name, "timeline": _timeline(key, history)}
+    shown = await _version_at_revision(context, key, history.versions)
     if shown is None:
-        may = ["create"] if is_writable and context.moment.is_now else []
-        return told | _nothing(history, versions) | {"may": may}
-    around = Neighbours.of(shown, versions)
-    value = await _value(context, key, shown)
-    told |= {
-        "lead": _lead(
-            around, len(versions) if history.versions.since <= present.first_revision else 0
-        ),
+        may = ["create"] if is_writable and is_now else []
+        return view | _no_version(history, versions) | {"may": may}
+    around = Neighbors.of(shown, versions)
+    value = await _whole_value(context, key, shown)
+    owner = _owner(key, around)
+    is_complete = history.versions.since <= present.first_revision
+    view |= {
+        "lead": _lead(around, len(versions) if is_complete else 0),
         "revision": shown.revision,
         "value": None if value is None else shown_value(value),
+        "masked": _masked(name, _text(value)),
+        "lease": lease_name(shown.lease),
+        "owner": owner and _owner_json(owner),
         "compare": {"before": around.before is not None, "now": around.newer > 0},
-        "may": _may(around, key, value, is_now=context.moment.is_now) if is_writable else [],
+        "may": _actions(around, key, value, owner, is_now=is_now) if is_writable else [],
     }
     if wanted := context.options.get("with"):
-        told["lines"] = await _compared(context, key, wanted, around, value, history.versions)
-    return told
+        other = _version_to_compare(key, wanted, around, history.versions)
+        other_value = await _whole_value(context, key, other) if other else None
+        is_later = other is not None and other.revision > shown.revision
+        old, new = (value, other_value) if is_later else (other_value, value)
+        view |= _diff(name, _text(old), _text(new))
+    return view
 
 
-async def _shown(context: ViewContext, key: bytes, versions: Versions) -> Version | None:
-    """Return what the key is, or was; None: nothing."""
+async def _version_at_revision(
+    context: ViewContext, key: bytes, versions: Versions
+) -> Version | None:
     found = versions.at(key, context.revision)
     if found is None and context.revision and context.revision < versions.since:
-        kv = await context.etcd.get(
-            key, revision=context.revision
-        )  # before what is known of its history
+        # The history has not been read that far back.
+        kv = await context.etcd.get(key, revision=context.revision)
         return Version.of(kv) if kv else None
     return found
 
 
-def _nothing(history: History, versions: Sequence[Version]) -> dict[str, Any]:
-    """Say why there is no value."""
+def _no_version(history: History, versions: Sequence[Version]) -> dict[str, Any]:
+    """Explain why there is no value to show."""
     if versions:
-        begins = versions[0].revision
-        return {"lead": say("keys.begins", at(begins)), "begins": begins}
+        first = versions[0].revision
+        return {"lead": say("keys.begins", at(first)), "begins": first}
     return {"lead": say("keys.none" if history.progress is None else "keys.reading")}
 
 
-def _lead(around: Neighbours, count: int) -> Sentence:
-    """Say when this value was written, and which of all it is. ``count``: 0: not all were read."""
+def _lead(around: Neighbors, count: int) -> Sentence:
+    """Say when a version was written. ``count`` is the number of versions, or 0 if unknown."""
     shown = around.shown
-    what = "deleted" if shown.value is None else "created" if shown.is_new else "changed"
+    event = "deleted" if shown.value is None else "created" if shown.is_new else "changed"
     written = at(shown.revision, exactly=True)
-    return say(f"keys.{what}", written, around.newer if count else 0, count, bool(shown.lease))
+    return say(f"keys.{event}", written, around.newer if count else 0, count, bool(shown.lease))
 
 
-def _may(around: Neighbours, key: bytes, value: bytes | None, *, is_now: bool) -> Sequence[str]:
-    """Return what may be done with a key that its user may write."""
+def _owner(key: bytes, around: Neighbors) -> Owner | None:
+    """Return the recipe that owns a key, or that owned it before it was deleted."""
+    version = around.before if around.shown.value is None else around.shown
+    return owner_of(key, version.value or b"", version.lease) if version else None
+
+
+def _owner_json(owner: Owner) -> dict[str, str]:
+    # The Settings screen does not show settings inside a namespace.
+    root, _, layer = folder_name(owner.layer).removesuffix("/").partition("/")
+    return {"kind": owner.kind, "layer": layer if root == ROOT else ""}
+
+
+def _actions(
+    around: Neighbors, key: bytes, value: bytes | None, owner: Owner | None, *, is_now: bool
+) -> Sequence[str]:
+    """Return the actions to offer to a user with write permission.
+
+    This omits the actions that the safeguards would reject even with an override.
+    """
     if value is not None and is_kubernetes(key, value):
         return ()
+    is_claim = owner is not None and owner.kind in CLAIMS
+    is_release = owner is not None and owner.kind == "release"
     if not is_now:
-        return ("restore",) if around.newer and value is not None else ()
+        is_forbidden = is_claim if around.newest.value is None else is_release
+        return ("restore",) if around.newer and value is not None and not is_forbidden else ()
     if value is None:
-        return ("undo", "create") if around.before else ("create",)
-    allowed = {
-        "edit": shown_value(value).is_editable,
-        "undo": around.before is not None and around.before.value is not None,
-        "delete": True,
-    }
-    return [name for name, is_allowed in allowed.items() if is_allowed]
+        offered = {"undo": around.before is not None and not is_claim, "create": owner is None}
+    else:
+        has_previous = around.before is not None and around.before.value is not None
+        offered = {
+            "edit": shown_value(value).is_editable and not is_release,
+            "undo": has_previous and not is_release,
+            "delete": True,
+            **dict.fromkeys(("set-ttl", "duplicate", "rename"), owner is None),
+        }
+    return tuple(action for action, is_offered in offered.items() if is_offered)
 
 
-async def _value(context: ViewContext, key: bytes, version: Version) -> bytes | None:
-    """Return the whole value of a version; None: the key was deleted."""
+async def _whole_value(context: ViewContext, key: bytes, version: Version) -> bytes | None:
+    """Return a version's complete value, or None for a deletion."""
     if version.value is None or version.size <= len(version.value):
         return version.value
     present = await context.present()
@@ -124,51 +151,42 @@ async def _value(context: ViewContext, key: bytes, version: Version) -> bytes | 
     return (await context.use(WholeValue, key, revision)).value
 
 
-async def _compared(
-    context: ViewContext,
-    key: bytes,
-    wanted: str,
-    around: Neighbours,
-    value: bytes | None,
-    versions: Versions,
-) -> Sequence[Line]:
-    """Compare a value with the one ``before``, the one ``now``, or that of a revision."""
+def _version_to_compare(
+    key: bytes, wanted: str, around: Neighbors, versions: Versions
+) -> Version | None:
+    """Return the version for the ``with`` option: ``before``, ``now`` or a revision."""
     if wanted == "before":
-        other = around.before
-    elif wanted.isascii() and wanted.isdecimal() and len(wanted) < 19:
-        other = versions.at(key, int(wanted))
-    else:
-        other = around.newest
-    other_value = await _value(context, key, other) if other else None
-    is_later = other is not None and other.revision > around.shown.revision
-    old, new = (value, other_value) if is_later else (other_value, value)
-    return around_changes(compare(_text(old), _text(new)))
+        return around.before
+    if wanted.isascii() and wanted.isdecimal() and len(wanted) < 19:
+        return versions.at(key, int(wanted))
+    return around.newest
+
+
+def _diff(name: str, old: str, new: str) -> dict[str, Sequence[Line] | None]:
+    """Return a diff, and a masked one if either text has secrets."""
+    masked_old, masked_new = mask(name, old), mask(name, new)
+    masked = None
+    if (masked_old, masked_new) != (old, new):
+        lines = compare(masked_old, masked_new)
+        # If only secrets differ, there are no changed lines to show the context of.
+        masked = lines if masked_old == masked_new else around_changes(lines)
+    return {"lines": around_changes(compare(old, new)), "masked_lines": masked}
+
+
+def _masked(name: str, text: str) -> str | None:
+    """Return a text with its secrets masked, or None if it has none."""
+    masked = mask(name, text)
+    return None if masked == text else masked
 
 
 def _text(value: bytes | None) -> str:
     return "" if value is None else shown_value(value).text
 
 
-async def difference(context: ViewContext, fields: Fields) -> Sequence[Line]:
-    """Return what somebody has changed so far in a text: from ``before`` to ``after``."""
-    lines = compare(fields.text("before"), fields.text("after"))
-    return [(sign, line) for sign, line in lines if sign != " "][:MAX_LINES]
-
-
-async def new_name(context: ViewContext, fields: Fields) -> View:
-    """Return the name of the key that somebody has ``typed`` in a ``folder``, and if it exists.
-
-    What they have added means what it says: nobody knows that a backslash is written as two.
-    """
-    folder, typed = fields.text("folder"), fields.text("typed")
-    kept = folder if typed.startswith(folder) else ""
-    key = key_of(kept + typed.removeprefix(kept).replace("\\", "\\\\"))
-    return {"name": name_of(key), "exists": await context.etcd.count(key) > 0}
-
-
-def _timeline(history: History, versions: Sequence[Version]) -> Timeline:
+def _timeline(key: bytes, history: History) -> Timeline:
+    versions = history.versions.of(key)
     return Timeline(
-        lanes=[Lane(segments=segments(versions))],
+        lanes=[Lane(segments=segments(key, versions))],
         marks=[Mark(each.revision, change(each)) for each in versions[-MAX_SEGMENTS:]],
         label=say("keys.each-value"),
         since=history.versions.since,

@@ -1,4 +1,4 @@
-"""The values of keys along the line of time."""
+"""The versions of keys on the timeline."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ from typing import Final
 from ...sentences import Sentence, say
 from ...sources.versions import Version
 from ...timeline import Segment
-from ...values import short
+from ...values import masked_short
 
 MAX_SEGMENTS: Final = 300
-"""Of more only the latest ones are shown: the line could not tell the others apart."""
+"""The most versions per key. More would be too narrow to tell apart, so the latest are shown."""
 
 
-def segments(versions: Sequence[Version], label: str = "") -> list[Segment]:
-    """Return each value for as long as it held. ``label``: what stands before it."""
+def segments(key: bytes, versions: Sequence[Version], label: str = "") -> list[Segment]:
+    """Return a segment for each value of a key. ``label`` precedes the value in its text."""
     latest = versions[-MAX_SEGMENTS:]
-    ends = [*(each.revision for each in latest[1:]), None]  # the last one still holds
+    ends = [*(each.revision for each in latest[1:]), None]
     return [
-        Segment(each.revision, end, f"{label}{short(each.value)}")
+        Segment(each.revision, end, f"{label}{masked_short(key, each.value)}")
         for each, end in zip(latest, ends, strict=False)
         if each.value is not None
     ]
 
 
 def change(version: Version) -> Sentence:
-    """Say what a change has done."""
+    """Say whether a version created, changed or deleted its key."""
     if version.value is None:
         return say("change.deleted")
     return say("change.created" if version.is_new else "change.changed")

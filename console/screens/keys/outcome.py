@@ -1,76 +1,93 @@
-"""What an action on keys has done, and how to undo it."""
+"""The result of an action on keys, and its undo action."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from ...errors import error_json
 from ...fields import Fields
-from ...guarded import Written
+from ...guarded import Write, Written
 from ...names import common_folder, folder_name, name_of
 from ...screen import ActionRejected, ActionResult
 from ...sentences import say
 
 MAX_NAMES: Final = 1_000
-"""Of how many keys an action remembers the names, so that each can be undone."""
+"""The most keys that an undo action lists by name."""
 MAX_SKIPPED: Final = 5
-"""How many keys are named that somebody has changed meanwhile."""
+"""The most conflicting keys that a result names."""
+
+Undo: TypeAlias = tuple[str, Mapping[str, Any]]
+"""The name and the fields of the action that reverts another one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What has come of an action, all its parts together."""
+    """The combined result of all parts of an action so far."""
 
     count: int
     seen: int
-    """The last revision before the first part."""
+    """The store's revision before the first part."""
     revision: int
     skipped: Sequence[str]
-    """The keys that somebody has changed meanwhile."""
-    trouble: str
-    """Why it has ended early, in etcd's or the network's words."""
+    """The keys that another client changed first."""
+    trouble: Mapping[str, Any]
+    """The error that ended the action early, as JSON. Empty if there was none."""
+    withheld: int
+    """The number of keys left out because they are protected or their lease has expired."""
 
     @classmethod
-    def of(cls, written: Written, seen: int, fields: Fields) -> Outcome:
-        """Add what the earlier parts have done, which the fields of later ones tell."""
+    def of(cls, written: Written, seen: int, withheld: int, fields: Fields) -> Outcome:
+        """Add a part's result to those of the earlier parts, which the request carries."""
         return cls(
             fields.number("done", 0) + written.count,
             fields.number("seen", 0) or seen,
-            written.revision,
+            written.revision or fields.number("revision", 0),
             [*map(str, fields.list("skipped", [])), *written.skipped][:MAX_SKIPPED],
-            error_json(written.trouble)["text"] if written.trouble else "",
+            error_json(written.trouble) if written.trouble else {},
+            fields.number("withheld", 0) + withheld,
         )
 
-    def part(self, what: str, left: int, folder: str, fields: Mapping[str, Any]) -> ActionResult:
-        """Say how far it is. ``left``: how many keys are still to do; ``fields``: for those."""
-        told = {"done": self.count, "seen": self.seen, "skipped": self.skipped}
-        said = say(what, self.count, self.count + left)
-        return ActionResult(
-            said, folder, revision=self.revision, rest={"folder": folder, **fields, **told}
-        )
+    @property
+    def is_complete(self) -> bool:
+        """Whether every planned change was applied."""
+        return not (self.skipped or self.trouble or self.withheld)
 
-    def done(
-        self, what: str, name: str, undo: tuple[str, Mapping[str, Any]] | None
-    ) -> ActionResult:
-        """Say what was done to a key or a folder. Raises CannotDo if that is nothing."""
+    def part(self, sentence: str, left: int, name: str, fields: Mapping[str, Any]) -> ActionResult:
+        """Report progress, with ``left`` keys to go and the ``fields`` of the next request."""
+        so_far = {
+            "done": self.count,
+            "seen": self.seen,
+            "revision": self.revision,
+            "skipped": self.skipped,
+            "withheld": self.withheld,
+        }
+        progress = say(sentence, self.count, self.count + left)
+        return ActionResult(progress, name, revision=self.revision, rest={**fields, **so_far})
+
+    def done(self, sentence: str, name: str, undo: Undo | None) -> ActionResult:
+        """Report the final result. Raises ActionRejected if nothing was written."""
+        if not self.count and self.withheld and not self.skipped:
+            raise ActionRejected(say("keys.all-withheld", self.withheld))
         if not self.count:
             raise ActionRejected(say("keys.changed-meanwhile", *self.skipped[:1]))
-        said = say(what, self.count, name, self.skipped, self.trouble)
-        return ActionResult(said, name, undo, self.revision)
+        result = say(sentence, self.count, name, self.skipped, self.trouble.get("text", ""))
+        if self.withheld or self.trouble:
+            result += [self.withheld, self.trouble]
+        return ActionResult(result, name, undo, self.revision)
 
 
 def about(keys: Sequence[bytes]) -> str:
-    """Return the name of one key, or the folder of several."""
+    """Return the name of a single key, or the common prefix of several."""
     return name_of(keys[0]) if len(keys) == 1 else folder_name(common_folder(keys))
 
 
-def undo_of(
-    keys: Sequence[bytes], written: Written, seen: int
-) -> tuple[str, Mapping[str, Any]] | None:
-    """Return how to make keys what they were when they were ``seen``; None: they are too many."""
-    names = [name for name in map(name_of, keys) if name not in written.skipped]
+def undo_of(writes: Sequence[Write], written: Written, seen: int) -> Undo | None:
+    """Return the action that restores the keys to revision ``seen``, or None for too many keys."""
+    skipped = set(written.skipped)
+    attempted = [each for each in writes if name_of(each.key) not in skipped]
+    names = [name_of(part.key) for each in attempted[: written.count] for part in each.parts]
     if len(names) > MAX_NAMES:
         return None
     return "restore", {"names": names, "at": seen, "known": written.revision}

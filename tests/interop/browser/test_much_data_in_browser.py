@@ -1,4 +1,4 @@
-"""Very many keys."""
+"""The Keys screen with very many keys."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.support.console.served_console import ServedConsole, new_cluster
 pytestmark = pytest.mark.process
 
 MANY = 100_000
-AT_ONCE = 125
+PUTS_PER_TXN = 125
 RECORD_NOTICES = """place => {
     window.notices = [];
     const changes = {childList: true, characterData: true, subtree: true};
@@ -22,7 +22,7 @@ RECORD_NOTICES = """place => {
 
 @pytest.fixture
 def console_cluster(make):
-    """One member is as good as three for this, and a third of the work."""
+    """A single member is enough, and is three times cheaper to fill."""
     with new_cluster(make, size=1, processes=True) as cluster:
         yield cluster
 
@@ -34,23 +34,23 @@ def served(console_cluster):
 
 
 def fill(etcd, count):
-    for start in range(0, count, AT_ONCE):
-        puts = (put(f"carts/{n:06}", f"cart {n}") for n in range(start, start + AT_ONCE))
+    for start in range(0, count, PUTS_PER_TXN):
+        puts = (put(f"carts/{n:06}", f"cart {n}") for n in range(start, start + PUTS_PER_TXN))
         etcd.txn().then(*puts).commit()
 
 
-def test_a_hundred_thousand_keys_are_read_in_pieces(open_page, etcd):
+def test_a_hundred_thousand_keys_are_read_in_pages(open_page, etcd):
     fill(etcd, MANY)
     page = open_page("keys/carts/")
     sizes = []
-    page.on("response", lambda answer: sizes.append(int(answer.headers.get("content-length", 0))))
+    page.on("response", lambda reply: sizes.append(int(reply.headers.get("content-length", 0))))
     expect(page.locator(".lead")).to_contain_text("100,000 keys.")
     rows = page.get_by_role("treeitem")
     expect(rows.nth(1)).to_have_text("000000")
-    first_piece = int(rows.first.get_attribute("aria-setsize"))
-    assert first_piece < MANY / 100
+    first_page = int(rows.first.get_attribute("aria-setsize"))
+    assert first_page < MANY / 100
     page.get_by_role("tree").evaluate("tree => tree.scrollTop = tree.scrollHeight")
-    expect(rows.first).not_to_have_attribute("aria-setsize", str(first_piece))
+    expect(rows.first).not_to_have_attribute("aria-setsize", str(first_page))
     assert rows.count() < 60
 
     page.keyboard.press("/")
@@ -62,18 +62,18 @@ def test_a_hundred_thousand_keys_are_read_in_pieces(open_page, etcd):
     assert max(sizes) < 200_000
 
 
-def test_a_large_folder_is_deleted_and_brought_back_in_parts(open_page, etcd, monkeypatch):
+def test_a_large_prefix_is_deleted_and_restored_in_parts(open_page, etcd, monkeypatch):
     monkeypatch.setattr("etcd_pinwheel.console.screens.keys.actions.PART_KEYS", 500)
     fill(etcd, 2_500)
     page = open_page("keys/carts/")
     page.locator(".notice-place").evaluate(RECORD_NOTICES)
     page.get_by_role("button", name="Delete all 2,500").click()
     page.get_by_role("dialog").get_by_role("button", name="Delete").click()
-    expect(page.get_by_text("2,500 keys deleted.")).to_be_visible()
-    assert "of 2,500 keys deleted…" in page.evaluate("notices.join()")
+    expect(page.get_by_text("Deleted 2,500 keys.")).to_be_visible()
+    assert "Deleted 500 of 2,500 keys…" in page.evaluate("notices.join()")
     assert etcd.count("carts/", prefix=True) == 0
-    page.get_by_role("button", name="Bring back 2,500 keys").click()
-    expect(page.get_by_text("2,500 keys are as they were.")).to_be_visible()
-    assert "of 2,500 keys are back…" in page.evaluate("notices.join()")
+    page.get_by_role("button", name="Restore 2,500 keys").click()
+    expect(page.get_by_text("Restored 2,500 keys.")).to_be_visible()
+    assert "Restored 500 of 2,500 keys…" in page.evaluate("notices.join()")
     assert etcd.count("carts/", prefix=True) == 2_500
     assert etcd.get("carts/002222").text == "cart 2222"

@@ -14,15 +14,20 @@ from etcd_pinwheel.console.names import BadName, key_of, name_of
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.notes_file import NewRoles, Note, NotesFile
 from etcd_pinwheel.console.screen import ActionRejected
-from etcd_pinwheel.console.screens.keys.exchange import _written, keys_in
+from etcd_pinwheel.console.screens.keys.exchange import Entry, _encode, parse_file
 from etcd_pinwheel.console.screens.services.states import in_order
-from etcd_pinwheel.console.values import KUBERNETES, is_kubernetes, short, shown_value
+from etcd_pinwheel.console.values import KUBERNETES, is_kubernetes, masked_short, short, shown_value
 from tests.support.malformed import each_extreme, mutated, mutated_json
 
 NOW = 1_798_222_900.0
 VALUE = {"apiVersion": "v1", "spec": {"ports": [80]}}
 CONFIG_MAP = "k8s\0\n\x0f\n\x02v1\x12\tConfigMap\x12\0"
-EXPORT = {"keys": [{"key": "a", "value": {"base64": "AAE="}}]}
+EXPORT = {
+    "keys": [{"key": "a", "value": {"base64": "AAE="}}],
+    "leased": [{"key": "b", "value": "", "lease": "7b", "ttl": 60}],
+    "leased_omitted": 1,
+}
+VALUES = st.binary() | st.text().map(str.encode)
 LINES = ({"time": NOW - 50, "revision": 7}, {"time": NOW - 50, "roles": {"alder": "leads"}})
 
 
@@ -34,14 +39,15 @@ def folder(tmp_path_factory):
 def preview(value):
     shown = shown_value(value)
     is_kubernetes(b"/registry/a", value)
-    as_json([shown, short(value), compare(json.dumps(VALUE), shown.text)]).encode()
+    summaries = short(value), masked_short(b"a", value)
+    as_json([shown, summaries, compare(json.dumps(VALUE), shown.text)]).encode()
     if shown.is_editable:
         assert shown.text.encode() == value
 
 
 def read_import(content):
     with suppress(ActionRejected):
-        keys_in(b64encode(content).decode())
+        parse_file(b64encode(content).decode())
 
 
 @given(mutated_json(VALUE) | mutated(CONFIG_MAP).map(lambda text: text.encode("latin-1", "ignore")))
@@ -70,12 +76,13 @@ def test_extreme_values_in_an_imported_file():
         read_import(content)
 
 
-@given(st.dictionaries(st.binary(min_size=1), st.binary() | st.text().map(str.encode), max_size=3))
+@given(st.dictionaries(st.binary(min_size=1), VALUES, min_size=1, max_size=3))
 def test_exported_keys_survive_a_round_trip(keys):
     assume(not any(is_kubernetes(*each) for each in keys.items()))
-    entries = [{"key": _written(key), "value": _written(value)} for key, value in keys.items()]
+    entries = [{"key": _encode(key), "value": _encode(value)} for key, value in keys.items()]
     content = json.dumps({"keys": entries}, ensure_ascii=False).encode()
-    assert keys_in(b64encode(content).decode()) == keys
+    entries = parse_file(b64encode(content).decode()).entries
+    assert entries == {key: Entry(value) for key, value in keys.items()}
 
 
 @given(mutated("a/\\xff\\u202e\\U0001f600\\\\"))

@@ -1,4 +1,4 @@
-"""Which deletions belong together."""
+"""Grouping of deletions into waves."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ def unknown(revision):
 
 
 @pytest.mark.parametrize(
-    ("gone", "time_of", "wave"),
+    ("deleted", "time_of", "wave"),
     [
         ({}, unknown, []),
         ({"a": 5}, unknown, ["a"]),
@@ -21,5 +21,5 @@ def unknown(revision):
         ({"a": 5, "b": 10, "c": 11}, {5: 0, 10: 3600, 11: 3601}.get, ["b", "c"]),
     ],
 )
-def test_deletions_shortly_after_each_other_are_one(gone, time_of, wave):
-    assert sorted(latest_wave(gone, time_of)) == wave
+def test_deletions_in_quick_succession_form_one_wave(deleted, time_of, wave):
+    assert sorted(latest_wave(deleted, time_of)) == wave

@@ -1,4 +1,4 @@
-"""What keys were, as far as it was read."""
+"""The in-memory history of keys."""
 
 from __future__ import annotations
 
@@ -45,8 +45,8 @@ def test_a_key_has_a_version_at_each_revision():
     assert versions.at(b"a", 2) is None
     assert versions.at(b"a", 6).is_new
     assert versions.at(b"a").value is None
-    assert versions.living(6).keys() == {b"a"}
-    assert versions.living() == {}
+    assert versions.existing(6).keys() == {b"a"}
+    assert versions.existing() == {}
 
 
 def test_only_the_beginning_of_a_value_is_kept():
@@ -64,15 +64,15 @@ def test_the_keys_of_a_range_are_in_order():
     assert versions.within(KeyRange.prefix(b"")) == list(versions)
 
 
-def test_the_oldest_versions_are_forgotten_but_not_what_is_in_force():
+def test_the_oldest_versions_are_dropped_except_for_current_ones():
     versions = Versions()
-    versions.add(b"old", Version(1, b"in force"))
-    versions.add(b"gone", Version(2, None))
+    versions.add(b"old", Version(1, b"current"))
+    versions.add(b"deleted", Version(2, None))
     for revision in range(3, 23):
         versions.add(b"busy", Version(revision, b""))
     assert versions.keep(100) == 0
     assert versions.keep(10) == 13
     assert [each.revision for each in versions.of(b"busy")] == list(range(13, 23))
-    assert versions.at(b"old").value == b"in force"
+    assert versions.at(b"old").value == b"current"
     assert list(versions) == [b"busy", b"old"]
     assert versions.count == 11

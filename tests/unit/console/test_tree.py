@@ -1,4 +1,4 @@
-"""The tree of keys, read level by level."""
+"""The tree of keys, read one level at a time."""
 
 from __future__ import annotations
 
@@ -8,60 +8,60 @@ from hypothesis import strategies as st
 
 from etcd_pinwheel.console.key_range import ALL_KEYS, KeyRange
 from etcd_pinwheel.console.names import key_of
-from etcd_pinwheel.console.tree import MAX_GONE, PAGE_KEYS, child_of, level
+from etcd_pinwheel.console.tree import MAX_DELETED, PAGE_KEYS, child_of, level
 from tests.support.console.keys_in_memory import KeysInMemory
 
 
-async def whole_level(etcd, folder=b"", readable=(ALL_KEYS,), gone=(), **options):
-    """Read a level to its end, as somebody does who scrolls."""
+async def whole_level(etcd, prefix=b"", readable=(ALL_KEYS,), deleted=(), **options):
+    """Read all pages of a level, as scrolling does."""
     entries, begin = [], b""
     while True:
-        found = await level(etcd, folder, readable, dict(gone), begin=begin, **options)
+        found = await level(etcd, prefix, readable, dict(deleted), begin=begin, **options)
         entries += found.entries
         if not found.next:
             return [(each.name, each.count, each.is_gone) for each in entries]
         begin = key_of(found.next)
 
 
-def living(*entries):
+def existing(*entries):
     return [(name, count, False) for name, count in entries]
 
 
-async def test_a_level_has_keys_and_folders_with_their_numbers():
+async def test_a_level_has_keys_and_prefixes_with_their_counts():
     etcd = KeysInMemory([b"a", b"b/1", b"b/2/3", b"c/", b"c/1", b"/x", b"//y", b"\xff/1", b"b"])
-    assert await whole_level(etcd) == living(
+    assert await whole_level(etcd) == existing(
         ("/", 2), ("a", 1), ("b", 1), ("b/", 2), ("c/", 2), (r"\xff/", 1)
     )
-    assert await whole_level(etcd, b"b/") == living(("b/1", 1), ("b/2/", 1))
-    assert await whole_level(etcd, b"c/") == living((r"c\x2f", 1), ("c/1", 1))
-    assert await whole_level(etcd, b"/") == living(("//", 1), ("/x", 1))
+    assert await whole_level(etcd, b"b/") == existing(("b/1", 1), ("b/2/", 1))
+    assert await whole_level(etcd, b"c/") == existing((r"c\x2f", 1), ("c/1", 1))
+    assert await whole_level(etcd, b"/") == existing(("//", 1), ("/x", 1))
 
 
 SOME_KEYS = st.lists(st.text("ab/", min_size=1, max_size=6).map(str.encode), unique=True)
 
 
 @given(SOME_KEYS, st.integers(1, 5))
-async def test_every_key_is_in_the_tree_once(keys, most):
+async def test_every_key_is_in_the_tree_once(keys, limit):
     etcd = KeysInMemory(keys)
-    found, folders = [], [b""]
-    while folders:
-        for name, count, _ in await whole_level(etcd, folders.pop(), most=most):
+    found, prefixes = [], [b""]
+    while prefixes:
+        for name, count, _ in await whole_level(etcd, prefixes.pop(), limit=limit):
             if name.endswith("/"):
-                folders.append(key_of(name))
+                prefixes.append(key_of(name))
                 assert count == sum(key.startswith(key_of(name)) for key in keys)
             else:
                 found.append(key_of(name))
     assert sorted(found) == sorted(keys)
 
 
-async def test_a_folder_costs_two_reads_however_large_it_is():
-    keys = [f"folder-{n:03}/{k:05}".encode() for n in range(100) for k in range(2 * PAGE_KEYS)]
+async def test_a_prefix_costs_two_reads_however_large_it_is():
+    keys = [f"prefix-{n:03}/{k:05}".encode() for n in range(100) for k in range(2 * PAGE_KEYS)]
     etcd = KeysInMemory(keys)
     assert len(await whole_level(etcd)) == 100
     assert etcd.reads <= 2 * 100 + 1
 
 
-async def test_a_hundred_thousand_keys_are_read_in_pieces():
+async def test_a_hundred_thousand_keys_are_read_in_pages():
     etcd = KeysInMemory(f"carts/{n:06}".encode() for n in range(100_000))
     first = await level(etcd, b"carts/", [ALL_KEYS], {})
     assert len(first.entries) < 1_000
@@ -69,19 +69,19 @@ async def test_a_hundred_thousand_keys_are_read_in_pieces():
     assert etcd.reads < 5
 
 
-async def test_only_what_may_be_read_is_there():
+async def test_only_readable_keys_are_listed():
     etcd = KeysInMemory([b"a/1", b"a/2", b"b/1", b"c", b"d/1"])
     readable = [KeyRange.one(b"a/2"), KeyRange.prefix(b"b/"), KeyRange.one(b"c")]
-    for most in (1, 200):
-        found = await whole_level(etcd, readable=readable, most=most)
-        assert found == living(("a/", 1), ("b/", 1), ("c", 1))
+    for limit in (1, 200):
+        found = await whole_level(etcd, readable=readable, limit=limit)
+        assert found == existing(("a/", 1), ("b/", 1), ("c", 1))
 
 
-async def test_deleted_entries_are_among_the_others_unless_they_exist_again():
+async def test_deleted_entries_are_listed_unless_they_were_recreated():
     etcd = KeysInMemory([b"a", b"b/1", b"d"])
-    gone = {b"a": 3, b"b/2": 4, b"c/1": 5, b"c/2": 6, b"e": 7}
-    for most in (1, 2, 200):
-        assert await whole_level(etcd, gone=gone, most=most) == [
+    deleted = {b"a": 3, b"b/2": 4, b"c/1": 5, b"c/2": 6, b"e": 7}
+    for limit in (1, 2, 200):
+        assert await whole_level(etcd, deleted=deleted, limit=limit) == [
             ("a", 1, False),
             ("b/", 1, False),
             ("c/", 2, True),
@@ -90,14 +90,14 @@ async def test_deleted_entries_are_among_the_others_unless_they_exist_again():
         ]
 
 
-async def test_of_many_deleted_entries_the_latest_are_shown():
-    gone = {f"jobs/{n:05}".encode(): n for n in range(10_000)}
-    found = await whole_level(KeysInMemory([]), b"jobs/", gone=gone)
-    assert [name for name, _, _ in found] == [f"jobs/{n:05}" for n in range(10_000)][-MAX_GONE:]
+async def test_only_the_latest_deleted_entries_are_listed():
+    deleted = {f"jobs/{n:05}".encode(): n for n in range(10_000)}
+    found = await whole_level(KeysInMemory([]), b"jobs/", deleted=deleted)
+    assert [name for name, _, _ in found] == [f"jobs/{n:05}" for n in range(10_000)][-MAX_DELETED:]
 
 
 @pytest.mark.parametrize(
-    ("folder", "key", "child"),
+    ("prefix", "key", "child"),
     [
         (b"", b"a/b/c", b"a/"),
         (b"a/", b"a/b/c", b"a/b/"),
@@ -105,5 +105,5 @@ async def test_of_many_deleted_entries_the_latest_are_shown():
         (b"", b"a", b"a"),
     ],
 )
-def test_a_key_belongs_to_one_entry(folder, key, child):
-    assert child_of(folder, key) == child
+def test_a_key_belongs_to_one_entry(prefix, key, child):
+    assert child_of(prefix, key) == child

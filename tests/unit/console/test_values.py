@@ -1,4 +1,4 @@
-"""Values, as people can read them."""
+"""Readable forms of stored values."""
 
 from __future__ import annotations
 
@@ -7,11 +7,13 @@ from base64 import b64decode
 
 import pytest
 
+from etcd_pinwheel.console.masking import DOTS
 from etcd_pinwheel.console.values import (
     SHOWN_BYTES,
     hex_dump,
     is_kubernetes,
     json_in,
+    masked_short,
     short,
     shown_value,
     with_line_ends_of,
@@ -47,10 +49,10 @@ def test_a_value_has_a_form_and_a_text(value, form, text):
     assert (shown.form, shown.text, shown.size, shown.is_cut) == (form, text, len(value), False)
 
 
-@pytest.mark.parametrize("letter", ["a", "é", "价", "😀"])
+@pytest.mark.parametrize("character", ["a", "é", "价", "😀"])
 @pytest.mark.parametrize("shift", range(4))
-def test_a_long_text_is_cut_between_letters(letter, shift):
-    text = "x" * shift + letter * (SHOWN_BYTES + 1)
+def test_a_long_text_is_truncated_between_characters(character, shift):
+    text = "x" * shift + character * (SHOWN_BYTES + 1)
     shown = shown_value(text.encode())
     assert shown.is_cut
     assert text.startswith(shown.text)
@@ -58,7 +60,7 @@ def test_a_long_text_is_cut_between_letters(letter, shift):
     assert not shown.is_editable
 
 
-def test_a_text_that_ends_within_a_letter_is_none():
+def test_a_text_that_ends_inside_a_character_is_binary():
     assert shown_value("é".encode()[:1]).form == "binary"
 
 
@@ -74,16 +76,16 @@ def test_a_large_binary_value_shows_its_beginning():
     [
         ("a\nb", True),
         ("a\r\nb\r\n", True),
-        ("a\r\nb\n", False),  # a browser would make all line ends the same
+        ("a\r\nb\n", False),  # A textarea normalizes line endings.
         ("a\rb", False),
         ("\0", False),
     ],
 )
-def test_only_what_a_browser_gives_back_unharmed_can_be_edited(text, is_editable):
+def test_only_text_that_survives_a_textarea_is_editable(text, is_editable):
     assert shown_value(text.encode()).is_editable == is_editable
 
 
-def test_a_text_keeps_its_line_ends():
+def test_a_text_keeps_its_line_endings():
     assert with_line_ends_of("a\r\nb", "a\nc\n") == "a\r\nc\r\n"
     assert with_line_ends_of("a\nb", "a\r\nc") == "a\nc"
 
@@ -106,29 +108,43 @@ def test_json_that_is_too_deep_counts_as_text():
         (CONFIG_MAP, "v1 ConfigMap"),
     ],
 )
-def test_a_value_in_a_few_words(value, text):
+def test_a_value_is_summarized(value, text):
     assert short(value) == text
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "text"),
+    [
+        (b"db/host", b"db.example", "db.example"),
+        (b"db/password", b"hunter2", DOTS),
+        (b"db/password", b"\0\xff", DOTS),
+        (b"db", b'{"user": "a", "password": "b"}', f"user: a\npassword: {DOTS}"),
+        (b"db", b'{"password": "' + b"x" * 10_000 + b'"}', f'{{"password": "{DOTS}'),
+    ],
+)
+def test_a_summary_masks_secrets(key, value, text):
+    assert masked_short(key, value) == text
 
 
 OBJECT = json.dumps({"apiVersion": "v1", "kind": "Thing"}).encode()
 
 
 @pytest.mark.parametrize(
-    ("key", "value", "is_theirs"),
+    ("key", "value", "is_owned"),
     [
         (b"/registry/configmaps/default/shop", CONFIG_MAP, True),
         (b"/elsewhere/shop", CONFIG_MAP, True),
         (b"/registry/secrets/default/key", b"k8s:enc:aescbc:v1:key1:\xff", True),
         (b"/registry/example.com/things/a", OBJECT, True),
         (b"manifests/thing.json", OBJECT, False),
-        (b"/registry/of-somebody-else", b"text", False),
+        (b"/registry/unrelated", b"text", False),
     ],
 )
-def test_kubernetes_keys_are_known(key, value, is_theirs):
-    assert is_kubernetes(key, value) == is_theirs
+def test_kubernetes_keys_are_recognized(key, value, is_owned):
+    assert is_kubernetes(key, value) == is_owned
 
 
-def test_bytes_have_their_letters_beside():
+def test_a_hex_dump_has_an_ascii_column():
     assert hex_dump(b"0123456789abcdefg").splitlines() == [
         "0000  30 31 32 33 34 35 36 37 38 39 61 62 63 64 65 66  0123456789abcdef",
         "0010  67                                               g",

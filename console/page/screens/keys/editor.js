@@ -1,62 +1,115 @@
-// Changes a value by hand. What somebody has typed is never lost, whoever else writes meanwhile.
-import { html, useEffect, useRef, useState } from '../../ui.js';
+// Creating a key and editing a value. A draft survives navigation and concurrent changes.
+import { html, useEffect, useState } from '../../ui.js';
+import { Confirm } from '../../confirm.js';
 import { act } from '../../connection.js';
 import { Lines } from '../../diff.js';
-import { perform } from '../../parts.js';
+import { draftOf, keepDraft } from '../../drafts.js';
+import { CodeEditor, useSyntaxProblem } from '../../editor/editor.js';
+import { explain, notifyError } from '../../parts.js';
 import { t } from '../../text/text.js';
+import { run } from './actions.js';
+import { FormDialog, NameField } from './form.js';
+import { NO_TTL, TtlField, secondsOf } from './ttl.js';
 
-const PAUSE_MS = 150;
+const DEBOUNCE_MS = 150;
 
-/** Return what Python finds to be changed so far; null: nothing, or it is not known yet. */
-function useDifference({ before, text }) {
-  const [found, setFound] = useState(null);
+/** Return a new draft. `before` is the value that it started from, and `known` that value's revision, or 0 for a new key. */
+export function draftFor({ value = null, revision = 0 }) {
+  const text = value?.text ?? '';
+  return { text, before: text, known: value ? revision : 0, ttl: NO_TTL };
+}
+
+/** Ask for the name of a new key, and open the editor for its value. */
+export function NewKey({ prefix, close, go }) {
+  const [name, setName] = useState(prefix);
+  const [problem, setProblem] = useState('');
+  const submit = async () => {
+    try {
+      const found = await act('keys', 'new-name', { folder: prefix, typed: name });
+      if (found.exists) return setProblem(t('keys.exists', found.name));
+      if (!draftOf('keys', found.name)) keepDraft('keys', found.name, draftFor({}));
+      close();
+      go('keys', found.name);
+    } catch (error) {
+      setProblem(explain(error));
+    }
+  };
+  return html`<${FormDialog} title=${t('keys.new-title')} action=${t('keys.continue')} isReady=${name !== '' && !name.endsWith('/')} close=${close} submit=${submit}>
+    <${NameField} label=${t('keys.name')} value=${name} onInput=${setName} />
+    <p class=${problem ? 'is-warn' : 'quiet'} role="status">${problem || t('keys.name-hint')}</p>
+  <//>`;
+}
+
+/** Return the latest response of a preview of the draft, or null before the first one. */
+function usePreview(preview, name, { before, text }) {
+  const [response, setResponse] = useState(null);
   useEffect(() => {
-    if (text === before) return setFound(null);
-    let isOld = false;
+    let isStale = false;
     const timer = setTimeout(async () => {
-      const lines = await act('keys', 'difference', { before, after: text }).catch(() => null); // the page says what is wrong
-      if (!isOld && lines) setFound(lines);
-    }, PAUSE_MS);
+      // The screen reports a lost connection.
+      const found = await act('keys', preview, { name, before, after: text }).catch(() => null);
+      if (!isStale && found) setResponse(found);
+    }, DEBOUNCE_MS);
     return () => {
-      isOld = true;
+      isStale = true;
       clearTimeout(timer);
     };
   }, [before, text]);
-  return found;
+  return response;
 }
 
-const isJson = (text) => {
-  try {
-    return typeof JSON.parse(text) === 'object';
-  } catch {
-    return false;
-  }
-};
+/** Check a draft now. The live check lags behind the typing, so it could miss the last mistake. */
+async function checkSyntax(name, { before, text }) {
+  const { language } = await act('keys', 'language', { name, before, after: text });
+  const { problem } = await act('keys', 'syntax', { text, language });
+  return problem && { language, problem };
+}
 
-/** A draft has its `text`, the text `before`, and the revision `known` that has made that one; 0: there was none. */
-export function Editor({ view, draft, write, canWrite }) {
+export function Editor({ view, draft, setDraft, canWrite, place }) {
   const { name, value } = view;
-  const field = useRef();
-  const difference = useDifference(draft);
-  useEffect(() => field.current.focus(), []);
-  const present = value ? view.revision : 0;
-  const isOld = present !== draft.known;
-  const save = async () => {
-    if (await perform('keys', 'save', { name, value: draft.text, known: draft.known })) write(null);
-  };
-  return html`<textarea ref=${field} class="value-text" aria-label=${t('keys.value')} rows=${Math.min(20, draft.text.split('\n').length + 2)} value=${draft.text}
-      onInput=${(event) => write({ ...draft, text: event.target.value })} spellcheck=${false}></textarea>
-    ${isJson(draft.before) && !isJson(draft.text) && html`<p class="is-warn" role="status">${t('keys.no-json')}</p>`}
-    <div class="typed">${
-      difference?.length
-        ? html`<${Lines} lines=${difference} label=${t('keys.what-changed')} />`
-        : html`<p class="value-text quiet">${t('keys.no-difference')}</p>`
-    }</div>
-    ${
-      isOld &&
-      html`<div class="bar left" role="status"><p class="is-warn">${t(value ? 'keys.meanwhile' : 'keys.deleted-meanwhile')}</p>
-      <button onClick=${() => write({ ...draft, before: value?.text ?? '', known: present })}>${t('keys.take-theirs')}</button></div>`
+  const diff = usePreview('difference', name, draft);
+  const language = usePreview('language', name, draft)?.language ?? 'text';
+  const { problem } = useSyntaxProblem(draft.text, language);
+  const [warning, setWarning] = useState(null);
+  const [isSaving, setSaving] = useState(false);
+  const isNew = draft.known === 0;
+  const isChanged = draft.text !== draft.before;
+  const hasConflict = (value ? view.revision : 0) !== draft.known;
+  const ttl = isNew && draft.ttl.amount ? secondsOf(draft.ttl) : 0;
+  const save = async (isConfirmed) => {
+    setSaving(true);
+    try {
+      const found = isConfirmed ? null : await checkSyntax(name, draft);
+      if (found) setWarning(found);
+      else if (await run(place, 'save', { name, value: draft.text, known: draft.known, ttl })) setDraft(null);
+    } catch (error) {
+      notifyError(error);
     }
-    <div class="bar left"><button class="main" disabled=${!canWrite || isOld || (draft.text === draft.before && draft.known > 0)} onClick=${save}>${t('save')}</button>
-      <button onClick=${() => write(null)}>${t('cancel')}</button></div>`;
+    setSaving(false);
+  };
+  const canSave = canWrite && !isSaving && !hasConflict && ttl !== null && (isNew || isChanged);
+  return html`<${CodeEditor} value=${draft.text} onInput=${(text) => setDraft({ ...draft, text })} language=${language} label=${t('keys.value')} problem=${problem} focus />
+    ${
+      isNew
+        ? html`<${TtlField} label=${t('keys.ttl-optional')} ttl=${draft.ttl} onInput=${(next) => setDraft({ ...draft, ttl: next })} />`
+        : html`<div class="typed">${
+            isChanged && diff?.length
+              ? html`<${Lines} lines=${diff} label=${t('keys.diff')} />`
+              : html`<p class="value-text quiet">${t('keys.no-changes')}</p>`
+          }</div>`
+    }
+    ${
+      hasConflict &&
+      !isSaving &&
+      html`<div class="bar left wrap" role="status"><p class="is-warn">${t(value ? 'keys.conflict' : 'keys.conflict-deleted')}</p>
+      <button onClick=${() => setDraft({ ...draftFor(view), text: draft.text })}>${t(value ? 'keys.rebase' : 'keys.rebase-deleted')}</button></div>`
+    }
+    <div class="bar left"><button class="main" disabled=${!canSave} onClick=${() => save(false)}>${t('save')}</button>
+      <button onClick=${() => setDraft(null)}>${t('cancel')}</button></div>
+    ${warning && html`<${SyntaxWarning} ...${warning} close=${() => setWarning(null)} yes=${() => save(true)} />`}`;
 }
+
+const SyntaxWarning = ({ language, problem, close, yes }) =>
+  html`<${Confirm} title=${t('keys.invalid-title', language.toUpperCase())} action=${t('keys.save-anyway')} close=${close} yes=${yes}>
+    <p class="is-bad">${t('editor.position', problem.line, problem.column)}${t('editor.problem', problem)}</p>
+    <p>${t('keys.invalid-effect')}</p><//>`;

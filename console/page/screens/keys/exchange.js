@@ -1,39 +1,49 @@
-// New keys, and folders from files.
+// Exporting a prefix to a file, and importing such a file.
 import { html, useState } from '../../ui.js';
-import { Refused, act } from '../../connection.js';
-import { draftOf, keepDraft } from '../../drafts.js';
-import { Dialog, Plain, explain, perform } from '../../parts.js';
-import { number, size, t } from '../../text/text.js';
+import { address, act, read } from '../../connection.js';
+import { Plain, explain, notifyError } from '../../parts.js';
+import { size, t } from '../../text/text.js';
+import { run } from './actions.js';
+import { FormDialog, Option } from './form.js';
 
-const MAX_BYTES = 5 << 20; // as Base64 a request has a third more, and may have 8 MB
+const MAX_BYTES = 5 << 20; // Base64 adds a third, and a request may have 8 MB.
 
-/** Ask for a name; the value is written in the same editor as any other. */
-export function NewKey({ folder, close, go }) {
-  const [name, setName] = useState(folder);
-  const isWhole = name !== '' && !name.endsWith('/');
-  const [trouble, setTrouble] = useState('');
-  const submit = async (event) => {
+const download = (url) => Object.assign(document.createElement('a'), { href: url, download: '' }).click();
+
+/** A download link that first asks about leased keys, if there may be any. */
+export function Export({ prefix, at }) {
+  const [summary, setSummary] = useState(null);
+  const [isChecking, setChecking] = useState(false);
+  const [withLeased, setWithLeased] = useState(true);
+  const url = (options) => address('keys', 'export', prefix, at, options);
+  const check = async (event) => {
     event.preventDefault();
-    if (!isWhole) return;
+    if (isChecking) return;
+    setChecking(true);
     try {
-      const found = await act('keys', 'new-name', { folder, typed: name });
-      if (found.exists) return setTrouble(t('keys.exists', found.name));
-      if (!draftOf('keys', found.name)) keepDraft('keys', found.name, { text: '', before: '', known: 0 });
-      close();
-      go('keys', found.name);
+      const found = await read(address('keys', 'export-summary', prefix, at));
+      if (found.leased || found.checked < found.count) setSummary(found);
+      else download(url({ leased: 1 })); // A key may have been leased since the check.
     } catch (error) {
-      setTrouble(error instanceof Refused ? explain(error) : t('lost'));
+      notifyError(error);
     }
+    setChecking(false);
   };
-  return html`<${Dialog} close=${close} class="ask-dialog" aria-labelledby="new-title"><form onSubmit=${submit}>
-    <h3 id="new-title">${t('keys.new-title')}</h3>
-    <label>${t('keys.name')}<input class="mono" value=${name} onInput=${(event) => setName(event.target.value)} autocomplete="off" spellcheck=${false} /></label>
-    <p class=${trouble ? 'is-warn' : 'quiet'} role="status">${trouble || t('keys.name-how')}</p>
-    <div class="buttons"><button class="main" disabled=${!isWhole}>${t('keys.write-value')}</button><button type="button" onClick=${close}>${t('cancel')}</button></div>
-  </form><//>`;
+  const close = () => setSummary(null);
+  const submit = () => {
+    close();
+    download(url(withLeased ? { leased: 1 } : {}));
+  };
+  return html`<a class="button" href=${url({ leased: 1 })} download aria-busy=${isChecking} onClick=${check}>${t('keys.export')}</a>
+    ${
+      summary &&
+      html`<${FormDialog} title=${t('keys.export-title')} action=${t('keys.export')} isReady close=${close} submit=${submit}>
+      <p><b>${t('keys.export-leased', summary.leased, summary.checked, summary.count)}</b> ${t('keys.export-hint')}</p>
+      <${Option} checked=${withLeased} onChange=${setWithLeased}>${t('keys.include-leased')}<//><//>`
+    }`;
 }
 
-const inBase64 = (file) =>
+const toBase64 = (file) =>
   new Promise((resolve, reject) => {
     const reader = new FileReader();
     reader.onload = () => resolve(String(reader.result).replace(/^.*?,/, ''));
@@ -41,46 +51,41 @@ const inBase64 = (file) =>
     reader.readAsDataURL(file);
   });
 
-/** Choose a file, see what it would change, and only then write it. */
-export function Import({ close }) {
-  const [file, setFile] = useState('');
+/** Choose a file and preview its changes before importing it. */
+export function Import({ place, close }) {
   const [preview, setPreview] = useState(null);
-  const [trouble, setTrouble] = useState('');
+  const [problem, setProblem] = useState('');
   const choose = async (event) => {
     const [chosen] = event.target.files;
     setPreview(null);
-    setTrouble('');
+    setProblem('');
     if (!chosen) return;
-    if (chosen.size > MAX_BYTES) return setTrouble(t('keys.too-large', size(MAX_BYTES)));
+    if (chosen.size > MAX_BYTES) return setProblem(t('keys.too-large', size(MAX_BYTES)));
     try {
-      const content = await inBase64(chosen);
-      setPreview(await act('keys', 'import-preview', { file: content }));
-      setFile(content);
+      const file = await toBase64(chosen);
+      setPreview({ file, ...(await act('keys', 'import-preview', { file })) });
     } catch (error) {
-      setTrouble(error instanceof Refused ? explain(error) : String(error));
+      setProblem(explain(error));
     }
   };
-  const submit = (event) => {
-    event.preventDefault();
+  const submit = () => {
     close();
-    perform('keys', 'import', { file, known: preview.known });
+    run(place, 'import', { file: preview.file, known: preview.known });
   };
   const count = preview ? preview.new + preview.changed : 0;
-  return html`<${Dialog} close=${close} class="ask-dialog import" aria-labelledby="import-title"><form onSubmit=${submit}>
-    <h3 id="import-title">${t('keys.import-title')}</h3>
+  return html`<${FormDialog} title=${t('keys.import-title')} action=${t('keys.action.import', count)} isReady=${count > 0} isWide close=${close} submit=${submit}>
     <label>${t('keys.file')}<input type="file" accept=".json,application/json" onChange=${choose} /></label>
-    <div role="status">${trouble && html`<p class="is-warn">${trouble}</p>`}
-      ${preview && html`<p>${t('keys.import-counts', number(preview.new), number(preview.changed), number(preview.same))}</p>`}</div>
-    ${
-      count > 0 &&
-      html`<ul class="will-change" tabindex="0" aria-label=${t('keys.what-changed')}>${preview.rows.map(
-        ([key, before, after]) => html`<li key=${key}>
-      <span class="mono"><${Plain} text=${key} /></span>${before !== null && html`<del><${Plain} text=${before.replace(/\n/g, ', ')} /></del>`}
-      <ins><${Plain} text=${after.replace(/\n/g, ', ')} /></ins></li>`,
-      )}</ul>
-      ${preview.rows.length < count && html`<p class="quiet">${t('keys.listed', number(preview.rows.length), number(count))}</p>`}`
-    }
-    <div class="buttons"><button class="main" disabled=${!count}>${count ? t('keys.import-now', count) : t('keys.import-none')}</button>
-      <button type="button" onClick=${close}>${t('cancel')}</button></div>
-  </form><//>`;
+    <div role="status">${problem && html`<p class="is-warn">${problem}</p>`}
+      ${preview && html`<p>${t('keys.import-counts', preview.new, preview.changed, preview.same)}</p>`}
+      ${preview?.leased_omitted > 0 && html`<p class="is-warn">${t('keys.import-omitted', preview.leased_omitted)}</p>`}</div>
+    ${count > 0 && html`<${Changes} rows=${preview.rows} count=${count} />`}
+  <//>`;
 }
+
+const oneLine = (text) => html`<${Plain} text=${text.replace(/\n/g, ', ')} />`;
+
+const Changes = ({ rows, count }) => html`<ul class="will-change" tabindex="0" aria-label=${t('keys.diff')}>${rows.map(
+  ([key, before, after]) => html`<li key=${key}><span class="mono"><${Plain} text=${key} /></span>
+    ${before !== null && html`<del>${oneLine(before)}</del>`}<ins>${oneLine(after)}</ins></li>`,
+)}</ul>
+  ${rows.length < count && html`<p class="quiet">${t('keys.listed', rows.length, count)}</p>`}`;

@@ -1,0 +1,75 @@
+// Every write on the Keys screen, including Undo, goes through `run`: review, confirm if needed, apply.
+import { html, render } from '../../ui.js';
+import { act } from '../../connection.js';
+import { notify, notifyError } from '../../parts.js';
+import { t, tell } from '../../text/text.js';
+import { ReviewDialog } from './review.js';
+
+const SLOW_MS = 1500;
+
+let isConfirming = false;
+
+/** Return the word that confirms a destructive action: the cluster's name in production, and otherwise nothing. */
+export const wordOf = (place) => (place.production ? place.name : '');
+
+/** Ask the server what an action would do. Throws Refused. */
+export async function reviewOf(action, fields) {
+  const timer = setTimeout(() => notify(t('keys.reviewing')), SLOW_MS);
+  try {
+    return await act('keys', 'review', { action, fields });
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/**
+ * Run an action and report its result. Returns whether it was applied.
+ * A caller that has fetched the `review` itself passes it on.
+ */
+export async function run(place, action, fields, review = null) {
+  if (isConfirming) return false; // A double click must not open two dialogs.
+  isConfirming = true;
+  let choices = null;
+  try {
+    choices = await confirm(wordOf(place), action, review ?? (await reviewOf(action, fields)));
+  } catch (error) {
+    notifyError(error);
+  }
+  isConfirming = false;
+  return choices !== null && apply(place, action, { ...fields, ...choices });
+}
+
+/** Apply a confirmed action in as many requests as it takes, and offer to undo it. Returns whether it was applied. */
+export async function apply(place, action, fields) {
+  try {
+    let result = await act('keys', action, fields);
+    while (result.rest) {
+      notify(tell(result.said));
+      result = await act('keys', action, result.rest);
+    }
+    const [undoAction, undoFields] = result.undo ?? [];
+    notify(tell(result.said), undoAction && (() => run(place, undoAction, undoFields)));
+    return true;
+  } catch (error) {
+    const mayHaveRun = ['between', 'internal'].includes(error.trouble?.kind);
+    notifyError(mayHaveRun ? { trouble: { ...error.trouble, outcome_unknown: true } } : error);
+    return false;
+  }
+}
+
+/** Resolve to the fields with the user's choices, or to null if the user cancels. */
+async function confirm(word, action, review) {
+  const isRisky = review.groups.some((group) => group.risk);
+  const isNeeded = isRisky || (review.is_destructive && (word || action === 'delete'));
+  if (!isNeeded) return {};
+  // A notice's Undo button outlives the Keys screen, so the dialog has its own root.
+  const root = document.body.appendChild(document.createElement('div'));
+  root.className = 'dialog-root';
+  const choices = await new Promise((resolve) =>
+    render(html`<${ReviewDialog} action=${action} review=${review} word=${word} resolve=${resolve} />`, root),
+  );
+  root.querySelector('dialog').close(); // The page is inert, and cannot take the focus back, until then.
+  render(null, root);
+  root.remove();
+  return choices;
+}
