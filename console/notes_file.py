@@ -55,7 +55,7 @@ Line: TypeAlias = Note | NewRoles
 
 
 class NotesFile:
-    """An append-only file that is occasionally reencoded to shorten it."""
+    """An append-only file that is occasionally rewritten to shorten it."""
 
     def __init__(self, folder: Path, cluster_id: int) -> None:
         self.path = folder / f"{cluster_id:x}.notes"

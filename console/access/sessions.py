@@ -42,7 +42,7 @@ REDIRECT_PAGE: Final = """<!doctype html>
 <link rel="icon" href="pinwheel.svg">
 <title>pinwheel console</title>
 """
-"""A page instead of an HTTP redirect, after which browsers would withhold the strict cookie."""
+"""An HTTP redirect would not work: it continues a cross-site navigation, without strict cookies."""
 
 
 class Sessions:

@@ -127,5 +127,6 @@ def test_a_held_write_waits_for_its_whole_timeout_and_is_not_sent(endpoint_timeo
     world.caller.options = world.caller.options._replace(endpoint_timeout=endpoint_timeout)
     with pytest.raises(NotSent, match="held because no member confirmed a leader") as caught:
         world.run(kv.put, "k", "v")
+    assert caught.value.is_held
     assert caught.value.elapsed_seconds == pytest.approx(5, abs=0.1)
     assert world.served == []
