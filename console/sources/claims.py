@@ -40,6 +40,8 @@ RESCAN_SECONDS: Final = 30.0
 MIN_HISTORY_PER_LOCK: Final = 100
 MIN_HISTORY: Final = 5_000
 """The number of former claims that are kept, across all locks."""
+MAX_VERIFIED_CLAIMS: Final = 500
+"""The number of claims whose leases are verified, in addition to those that are listed by name."""
 MAX_LOOKALIKES: Final = 50
 """The number of newest lookalikes that are read, in case their leases were not listed."""
 MAX_ORPHANS: Final = 50
@@ -127,10 +129,9 @@ class Claims(HistorySource):
         scan = await self._scan()
         self._previous_cache, self._cache = self._cache, {}
         orphans = scan.possible_orphans()
-        newest = sorted(scan.lookalikes.values(), key=lambda kv: kv.create_revision)
-        wanted = [*_listed_claims(scan), *newest[-MAX_LOOKALIKES:], *orphans[:MAX_ORPHANS]]
+        wanted = [*_keys_to_verify(scan), *scan.known_blockers, *orphans[:MAX_ORPHANS]]
         read = await self._read(wanted)
-        # The claims that are not listed are assumed to be attached to their leases
+        # The remaining claims are assumed to be attached to their leases
         unread = scan.claims.keys() - {kv.key for kv in wanted}
         attached = (kv for kv in read if is_named_after(kv.key, kv.lease))
         claims = _claims_of([*attached, *(scan.claims[key] for key in unread)])
@@ -166,7 +167,7 @@ class Claims(HistorySource):
             return ()
 
     async def _find_blockers(
-        self, scan: KeyScan, read: Iterable[KeyValue], queues: Iterable[Sequence[Claim]]
+        self, scan: KeyScan, read: Sequence[KeyValue], queues: Iterable[Sequence[Claim]]
     ) -> Sequence[Claim]:
         """Return the orphans among the keys that were ``read``, and the blockers of ``queues``."""
         found = [
@@ -175,7 +176,7 @@ class Claims(HistorySource):
             if scan.is_orphan(kv) and (name := parse_claim_key(kv.key))
         ]
         # A blocker stays listed after its waiters time out, because it will block their retries
-        current = {kv.key: kv for kv in await self._read(scan.known_blockers)}
+        current = {kv.key: kv for kv in read}
         found += [
             blocker_of(kv, each.prefix)
             for each in self.blockers
@@ -228,12 +229,19 @@ def _claims_of(kvs: Iterable[KeyValue]) -> Sequence[Claim]:
     return [claim for kv in kvs if (claim := claim_of(kv))]
 
 
-def _listed_claims(scan: KeyScan) -> Sequence[KeyValue]:
-    """Return the keys of the claims that the screen lists by name."""
+def _keys_to_verify(scan: KeyScan) -> Sequence[KeyValue]:
+    """Choose the keys to read: the claims that are listed by name, and a sample of the others."""
     queues = by_lock(_claims_of(scan.claims.values()))
     mixed = {lock for lock, queue in queues.items() if queue[0].prefix in scan.mixed_prefixes}
     listed = (each for lock in top_locks(queues, mixed) for each in queues[lock][:MAX_NAMED])
-    return [scan.claims[each.key] for each in listed]
+    # Rewritten keys come first, because a put without a lease detaches a key
+    others = sorted(scan.claims.values(), key=lambda kv: (kv.version == 1, kv.create_revision))
+    lookalikes = sorted(scan.lookalikes.values(), key=lambda kv: kv.create_revision)
+    return [
+        *(scan.claims[each.key] for each in listed),
+        *others[:MAX_VERIFIED_CLAIMS],
+        *lookalikes[-MAX_LOOKALIKES:],
+    ]
 
 
 class FormerClaims:
