@@ -58,9 +58,9 @@ class MemberDirectory:
         if source is None:
             return cls({}, {})
         ids = {url: each.id for each in source.members for url in each.client_urls}
-        statuses = {url: each.status for url, each in source.answers.items() if each.status}
+        statuses = {url: each.status for url, each in source.reports.items() if each.status}
         ids |= {url: each.header.member_id for url, each in statuses.items()}
-        current = [each for url, each in statuses.items() if source.answers[url].is_up]
+        current = [each for url, each in statuses.items() if source.reports[url].is_up]
         latest = max(current, key=lambda each: (each.raft_term, each.leader != 0), default=None)
         names = {each.id: each.name for each in source.members}
         return cls(names, ids, latest.leader if latest else 0)
