@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import wraps
 from pathlib import Path
@@ -11,13 +10,22 @@ from typing import Any, Final
 import click
 
 from ....client.errors import InvalidArgument
-from ....client.recipes.configuration.dotted_names import name_with_dots
-from ....client.recipes.configuration.file_formats import FORMATS, format_of
-from ....client.recipes.configuration.file_options import DottedNames, FileOptions, Format
-from ....client.recipes.configuration.files import read_settings, write_settings
+from ....client.recipes.configuration.file_formats import FORMATS
+from ....client.recipes.configuration.file_options import (
+    DottedNames,
+    FileOptions,
+    Format,
+    OptionNeeded,
+)
+from ....client.recipes.configuration.files import (
+    check_dotted_names,
+    choose_format,
+    has_empty_mapping,
+    read_settings,
+    write_settings,
+)
 from ....client.recipes.configuration.release import check_size, stored_form
 from ....escaping import escape_line, shell_word
-from ....text_files import decode_text
 from ...exits import BadArguments, Failure
 from ...output import stderr
 
@@ -84,25 +92,21 @@ def read_file(file: str, options: FileOptions) -> dict[str, Any]:
 
 def read_for_publishing(file: str, options: FileOptions) -> dict[str, Any]:
     """Like ``read_file``, but reject a file that is probably not what the user meant to publish."""
-    values = read_file(file, options)
-    if not values and (options.profile or not _has_empty_mapping(Path(file), options)):
+    path, values = Path(file), read_file(file, options)
+    # A pipe cannot be read a second time.
+    if not values and not (path.is_file() and has_empty_mapping(path.read_bytes(), options)):
         hint = "to remove all settings, publish a .json file that contains {}"
         raise Failure(f"nothing was published: {file} has no settings; {hint}")
-    is_properties = (options.format or format_of(Path(file).name)) == "properties"
-    if not (options.dotted_names or is_properties) and (problem := name_with_dots(values)):
-        hint = options.dotted_name_choices
-        raise Failure(f"nothing was published: in {file}, {problem}; {hint}")
+    try:
+        check_dotted_names(values, choose_format(path.name, options), options)
+    except OptionNeeded as error:
+        raise Failure(f"nothing was published: in {file}, {error}") from None
     return values
 
 
 def save_file(values: Mapping[str, Any], file: str, file_format: Format | None) -> None:
     """Save settings, and print any warnings."""
     _warn(file, write_settings(values, file, FileOptions(format=file_format, spell=_as_flag)))
-
-
-def _has_empty_mapping(file: Path, options: FileOptions) -> bool:
-    text = decode_text(file.read_bytes(), options.encoding) if file.is_file() else ""
-    return re.search(r"{\s*}", re.sub(r"#.*", "", text)) is not None
 
 
 def _as_flag(option: str, value: str) -> str:

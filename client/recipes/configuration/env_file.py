@@ -34,13 +34,14 @@ _EXPANDS_IN_DOUBLE_QUOTES: Final = re.compile(r"`|\$[^ ]")
 """A shell needs a backslash before these, and python-dotenv would keep that backslash."""
 
 
-def read_env(text: str) -> dict[str, Any]:
+def read_env(text: str, *, use_environment: bool = True) -> dict[str, Any]:
     """Parse a ``.env`` file. All values are strings. Raises ValueError."""
     found: dict[str, str] = {}
-    known = ChainMap(found, os.environ)
+    known = ChainMap(found, os.environ) if use_environment else found
+    searched = "earlier in the file" + (" or in the environment" if use_environment else "")
     expansion = Expansion("variables")
     for name, value in _lines(text):
-        found[name] = "".join(_expand_variables(name, value, known, expansion))
+        found[name] = "".join(_expand_variables(name, value, known, searched, expansion))
     return _nested(found.items())
 
 
@@ -103,14 +104,14 @@ def _lines(text: str) -> Iterator[tuple[str, str]]:
 
 
 def _expand_variables(
-    name: str, value: str, known: Mapping[str, str], expansion: Expansion
+    name: str, value: str, known: Mapping[str, str], searched: str, expansion: Expansion
 ) -> Iterator[str]:
     """Yield the pieces of a value. Unlike python-dotenv, reject undefined variables."""
     for part in parse_variables(value):
         if isinstance(part, Variable) and part.default is None and part.name not in known:
             raise ValueError(
-                f"{name} refers to ${{{part.name}}}, which is not set earlier in the file or in "
-                "the environment; use a .yaml file for literal values"
+                f"{name} refers to ${{{part.name}}}, which is not set {searched}; "
+                "use a .yaml file for literal values"
             )
         piece = part.resolve(known)
         expansion.add(len(piece))

@@ -28,7 +28,9 @@ def format_of(name: str) -> Format | None:
     return "env" if _ENV_FILE.search(name.lower()) else None
 
 
-def parse(text: str, file_format: Format) -> tuple[Sequence[Any], Sequence[str]]:
+def parse(
+    text: str, file_format: Format, *, use_environment: bool = True
+) -> tuple[Sequence[Any], Sequence[str]]:
     """Return a file's documents and any warnings. Raises ValueError or ImportError."""
     match file_format:
         case "json":
@@ -43,7 +45,7 @@ def parse(text: str, file_format: Format) -> tuple[Sequence[Any], Sequence[str]]
         case "env":
             from .env_file import read_env
 
-            return [read_env(text)], ()
+            return [read_env(text, use_environment=use_environment)], ()
         case "properties":
             from .properties_file import read_properties
 

@@ -8,6 +8,24 @@ from typing import Literal, TypeAlias
 
 Format: TypeAlias = Literal["toml", "yaml", "json", "env", "properties"]
 DottedNames: TypeAlias = Literal["nest", "keep"]
+Option: TypeAlias = Literal["encoding", "format", "profile", "dotted_names"]
+
+
+class OptionNeeded(ValueError):
+    """A file that can only be read with a different value for one of the options.
+
+    The message ends with advice for callers who pass arguments or flags. A form shows ``problem``
+    and points to its own field for ``option``.
+    """
+
+    def __init__(self, option: Option, problem: str, advice: str) -> None:
+        super().__init__(option, problem, advice)
+        self.option = option
+        self.problem = problem
+        self.advice = advice
+
+    def __str__(self) -> str:
+        return f"{self.problem}; {self.advice}"
 
 
 def _as_argument(option: str, value: str) -> str:
@@ -24,6 +42,9 @@ class FileOptions:
     dotted_names: DottedNames | None = None
     spell: Callable[[str, str], str] = _as_argument
     """Formats an option and its value for error messages, for example as a command-line flag."""
+    use_environment: bool = True
+    """Whether ``${NAME}`` in a ``.env`` file may read this process's environment. Turn it off for
+    uploaded files, which could otherwise extract the process's secrets."""
 
     @property
     def dotted_name_choices(self) -> str:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Generator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,9 +14,16 @@ from ....text_files import UndecodableText, decode_text, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
 from ...runtime import events
-from .dotted_names import SetTwice, ValueAndSection, check_spellings, merge_unnested, nest
+from .dotted_names import (
+    SetTwice,
+    ValueAndSection,
+    check_spellings,
+    merge_unnested,
+    name_with_dots,
+    nest,
+)
 from .file_formats import FORMATS, format_of, parse, serialize
-from .file_options import DottedNames, FileOptions, Format
+from .file_options import DottedNames, FileOptions, Format, OptionNeeded
 from .limits import MAX_FILE_BYTES
 from .profiles import select_documents
 from .release import check_size, stored_form
@@ -25,6 +33,10 @@ MAX_WARNINGS: Final = 5
 """The maximum number of warnings reported per file, and of settings named in one warning."""
 _HINT_COLUMNS: Final = 1000
 """The number of columns that are searched for template syntax. The search is quadratic."""
+
+
+class Unrepresentable(ValueError):
+    """A setting that a file format cannot hold, such as null in TOML."""
 
 
 def load_settings(
@@ -97,45 +109,100 @@ def save_settings(
 def read_settings(path: PathLike, options: FileOptions) -> tuple[dict[str, Any], tuple[str, ...]]:
     """Like :func:`load_settings`, but return the warnings instead of logging them."""
     file = Path(path)
-    file_format = _format(file, options)
+    with _errors_naming(file):
+        file_format = choose_format(file.name, options)
     if options.dotted_names not in (None, "nest", "keep"):
         raise InvalidArgument(
             f"dotted_names must be 'nest' or 'keep'; got {options.dotted_names!r}"
         )
     with file.open("rb") as opened:
         data = opened.read(MAX_FILE_BYTES + 1)
-    if len(data) > MAX_FILE_BYTES:
-        raise InvalidArgument(f"{file}: the file must be at most {MAX_FILE_BYTES:,} bytes")
-    text = _decode(data, options, file)
-    try:
-        documents, warnings = parse(text, file_format)
-    except ImportError as error:
-        raise _missing_dependency(file, error) from None
-    except RecursionError:  # for example, a long chain of YAML merge keys
-        raise InvalidArgument(f"{file}: {TooDeep()}") from None
-    except Exception as error:  # The libraries raise many types for malformed input.
-        raise InvalidArgument(f"{file}: {_with_hint(str(error), text)}") from None
-    try:
-        return _combine(documents, file_format, options), _truncated(warnings)
-    except ValueError as error:
-        raise InvalidArgument(f"{file}: {error}") from None
+    with _errors_naming(file):
+        return decode_settings(data, file_format, options)
 
 
 def write_settings(values: Mapping[str, Any], path: PathLike, options: FileOptions) -> list[str]:
     """Like :func:`save_settings`, but return the warnings instead of logging them."""
     file = Path(path)
-    file_format = _format(file, options)
+    with _errors_naming(file):
+        file_format = choose_format(file.name, options)
+        try:
+            text, warnings = encode_settings(values, file_format)
+        except Unrepresentable as error:
+            raise ValueError(f"{error}; save as .yaml or .json instead") from None
+    file.write_bytes(text.encode())  # A shell would keep the CR of Windows line endings.
+    return warnings
+
+
+def choose_format(name: str, options: FileOptions) -> Format:
+    """Return the format that the options or else the file name select. Raises ValueError."""
+    file_format = options.format or format_of(name)
+    if file_format is None:
+        raise OptionNeeded(
+            "format",
+            f"the file name must end in one of .{', .'.join(FORMATS)}",
+            f"or name the format, as in {options.spell('format', 'yaml')}",
+        )
+    if file_format not in FORMATS:
+        raise InvalidArgument(f"format must be one of {', '.join(FORMATS)}; got {file_format!r}")
+    return file_format
+
+
+def decode_settings(
+    data: bytes, file_format: Format, options: FileOptions
+) -> tuple[dict[str, Any], tuple[str, ...]]:
+    """Parse the contents of a file, and return its settings and any warnings. Raises ValueError."""
+    if len(data) > MAX_FILE_BYTES:
+        raise ValueError(f"the file must be at most {MAX_FILE_BYTES:,} bytes")
+    text = _decode(data, options)
+    try:
+        documents, warnings = parse(text, file_format, use_environment=options.use_environment)
+    except ImportError as error:
+        raise _missing_dependency(error) from None
+    except RecursionError:  # for example, a long chain of YAML merge keys
+        raise TooDeep from None
+    except Exception as error:  # The libraries raise many types for malformed input.
+        raise ValueError(_with_hint(str(error), text)) from None
+    return _combine(documents, file_format, options), _truncated(warnings)
+
+
+def encode_settings(values: Mapping[str, Any], file_format: Format) -> tuple[str, list[str]]:
+    """Return the text of a file with these settings, and any warnings. Raises ValueError."""
     check_size(values, MAX_FILE_BYTES)
     plain = stored_form(values)
     try:
         text = serialize(plain, file_format)
-        warnings = _changes_on_reading(plain, text, file_format)
+        return text, _changes_on_reading(plain, text, file_format)
     except ImportError as error:
-        raise _missing_dependency(file, error) from None
+        raise _missing_dependency(error) from None
     except ValueError as error:
-        raise InvalidArgument(f"{file}: {error}; save as .yaml or .json instead") from None
-    file.write_bytes(text.encode())  # A shell would keep the CR of Windows line endings.
-    return warnings
+        raise Unrepresentable(str(error)) from None
+
+
+def has_empty_mapping(data: bytes, options: FileOptions) -> bool:
+    """Return whether a file without settings is empty on purpose, because it contains ``{}``."""
+    text = re.sub(r"#.*", "", _decode(data, options))
+    return not options.profile and re.search(r"{\s*}", text) is not None
+
+
+def check_dotted_names(
+    values: Mapping[str, Any], file_format: Format, options: FileOptions
+) -> None:
+    """Raise OptionNeeded if nothing decides whether the dots in a name stand for nesting."""
+    is_decided = options.dotted_names or file_format == "properties"
+    if not is_decided and (problem := name_with_dots(values)):
+        raise OptionNeeded("dotted_names", problem, options.dotted_name_choices)
+
+
+@contextmanager
+def _errors_naming(file: Path) -> Generator[None]:
+    """Turn a problem with a file into InvalidArgument, with the file's path in the message."""
+    try:
+        yield
+    except InvalidArgument:
+        raise  # The problem is in an argument, not in the file.
+    except ValueError as error:
+        raise InvalidArgument(f"{file}: {error}") from None
 
 
 def _load(path: PathLike, options: FileOptions) -> dict[str, Any]:
@@ -149,25 +216,13 @@ def _log_warnings(path: PathLike, warnings: Sequence[str]) -> None:
         events.settings_doubtful(str(path), "; ".join(warnings))
 
 
-def _format(file: Path, options: FileOptions) -> Format:
-    file_format = options.format or format_of(file.name)
-    if file_format is None:
-        raise InvalidArgument(
-            f"{file}: the file name must end in one of .{', .'.join(FORMATS)}; "
-            f"or name the format, as in {options.spell('format', 'yaml')}"
-        )
-    if file_format not in FORMATS:
-        raise InvalidArgument(f"format must be one of {', '.join(FORMATS)}; got {file_format!r}")
-    return file_format
-
-
-def _decode(data: bytes, options: FileOptions, file: Path) -> str:
+def _decode(data: bytes, options: FileOptions) -> str:
     try:
         text = decode_text(data, options.encoding)
     except UndecodableText as error:
         example = options.spell("encoding", "cp1252")
         advice = f"save the file as UTF-8, or name its encoding, as in {example}"
-        raise InvalidArgument(f"{file}: {error}; {advice}") from None
+        raise OptionNeeded("encoding", str(error), advice) from None
     except LookupError:
         raise InvalidArgument(f"unknown encoding {options.encoding!r}") from None
     return text.replace("\r\n", "\n").replace("\r", "\n")
@@ -186,7 +241,7 @@ def _combine(documents: Sequence[Any], file_format: Format, options: FileOptions
     try:
         values = nest(selected, strict=not choice) if is_nested else merge_unnested(selected)
     except ValueAndSection as error:
-        raise ValueError(f"{error}; {options.dotted_name_choices}") from None
+        raise OptionNeeded("dotted_names", str(error), options.dotted_name_choices) from None
     if len(selected) > 1:
         _check_overrides(values, options, is_nested=is_nested)
     if file_format == "yaml" and (problem := same_names(values)):  # Others have only string keys.
@@ -200,9 +255,10 @@ def _check_overrides(values: Mapping[str, Any], options: FileOptions, *, is_nest
         check_spellings(values)
     except SetTwice as error:
         advice = "use one spelling"
-        if not is_nested:
-            advice += f", or pass {options.spell('dotted_names', 'nest')}"
-        raise ValueError(f"{error}; {advice}") from None
+        if is_nested:
+            raise ValueError(f"{error}; {advice}") from None
+        advice += f", or pass {options.spell('dotted_names', 'nest')}"
+        raise OptionNeeded("dotted_names", str(error), advice) from None
 
 
 def _changes_on_reading(values: Mapping[str, Any], text: str, file_format: Format) -> list[str]:
@@ -224,8 +280,8 @@ def _changes_on_reading(values: Mapping[str, Any], text: str, file_format: Forma
     ]
 
 
-def _missing_dependency(file: Path, error: ImportError) -> InvalidArgument:
-    return InvalidArgument(f"{file}: this format requires {error.name}: {install('settings')}")
+def _missing_dependency(error: ImportError) -> ValueError:
+    return ValueError(f"this format requires {error.name}: {install('settings')}")
 
 
 def _with_hint(problem: str, text: str) -> str:

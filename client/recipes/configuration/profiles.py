@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from .dotted_names import Index, nest, split_name
-from .file_options import FileOptions
+from .file_options import FileOptions, OptionNeeded
 from .values import below
 
 DEFAULT_PROFILE: Final = "default"
@@ -59,28 +59,29 @@ def select_documents(
     parsed = [_Document.of(each) for each in documents]
     known = list(dict.fromkeys(name for each in parsed for name in each.profiles))
     default = options.spell("profile", DEFAULT_PROFILE)
+    for_shared = f"pass {default} for the shared settings"
     if options.profile is None:
         if known:
             example = next((name for name in known if name != DEFAULT_PROFILE), "NAME")
-            raise ValueError(
-                f"the file has the profiles {', '.join(known)}; select one with "
-                f"{options.spell('profile', example)}, or pass {default} for the shared settings"
+            raise OptionNeeded(
+                "profile",
+                f"the file has the profiles {', '.join(known)}",
+                f"select one with {options.spell('profile', example)}, or {for_shared}",
             )
         if path := _first_override(documents):
-            raise ValueError(
-                f"{path} has different values in two documents, and neither has a profile; "
-                f"pass {default} to let later documents override earlier ones"
+            raise OptionNeeded(
+                "profile",
+                f"{path} has different values in two documents, and neither has a profile",
+                f"pass {default} to let later documents override earlier ones",
             )
         return documents
     wanted = _names(options.profile)
     if not wanted:  # probably an unset variable in a deployment script
-        raise ValueError(f"the profile name is empty; pass {default} for the shared settings")
+        raise OptionNeeded("profile", "the profile name is empty", for_shared)
     for name in wanted if known else ():
         if name not in (*known, DEFAULT_PROFILE) and not _group(parsed, name):
-            raise ValueError(
-                f"the file has no profile {name!r}, only {', '.join(known)}; "
-                f"pass {default} for the shared settings"
-            )
+            problem = f"the file has no profile {name!r}, only {', '.join(known)}"
+            raise OptionNeeded("profile", problem, for_shared)
     active = _with_included(parsed, set(wanted))
     return [each.values for each in parsed if each.applies(active)]
 
