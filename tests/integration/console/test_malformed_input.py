@@ -10,10 +10,13 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from etcd_pinwheel.client.recipes.configuration.file_formats import FORMATS
 from etcd_pinwheel.console.screens import SCREENS
 from tests.support.malformed import EXTREME_JSON, as_bytes, each_extreme, mutated, mutated_json
 
 FILE = b64encode(b'{"keys": [{"key": "sent/a", "value": "1"}]}').decode()
+UPLOAD = {"name": "a.json", "file": FILE, "encoding": "cp1252"}
+TYPED = {"text": "a.b: 1", "format": "yaml", "profile": "a", "dotted_names": "nest"}
 BODIES = {
     "keys/save": {"name": "sent/a", "known": 0, "value": "1", "done": 0, "skipped": ["a"]},
     "keys/delete": {"folder": "sent/", "known": 2, "begin": "", "seen": 1},
@@ -28,11 +31,18 @@ BODIES = {
     "settings/publish": {"thing": "sent/b", "base": 0, "comment": "a", "count": 1, "changes": {}},
     "settings/back": {"thing": "sent/b", "to": 1, "base": 0},
     "settings/again": {"thing": "sent/b", "release": 1, "labels": {"a": "b"}, "percent": "1"},
+    "settings/create-preview": {"app": "sent", "env": "c", "kind": "environment", **UPLOAD},
+    "settings/create": {"app": "created", "env": "a", "comment": "a", **TYPED},
+    "settings/import-preview": {"thing": "sent/b", "mode": "merge", **TYPED},
+    "settings/import": {"thing": "sent/d", "base": 0, "canaries": [1], **UPLOAD},
+    "settings/copy-preview": {"thing": "sent/e", "source": "b"},
+    "settings/copy": {"thing": "sent/e", "source": "b", "release": 1, "base": 0, "comment": "a"},
 }
 PAGES = [
     f"{name}/{read}".rstrip("/") for name, screen in SCREENS.items() for read in ("", *screen.reads)
 ]
 OPTIONS = ("thing", "at", "time", "most", "begin", "with", "in", "key", "leases", "all", "release")
+OPTIONS += ("format", "inherited")
 REGISTRATION = {"Addr": "10.0.0.7:80", "Metadata": {"weight": 1, "metadata": {"zone": "a"}}}
 SHARES_THE_CONSOLE = settings(suppress_health_check=list(HealthCheck))
 
@@ -110,4 +120,8 @@ def test_every_screen_shows_a_store_with_extreme_values(served, etcd):
         assert "view" in send(served, f"keys?thing=odd/{name}")
         assert "view" in send(served, f"settings?thing=odd/{name}")
         send(served, f"settings/rows?thing=odd/{name}&release=1")
+        send(served, f"settings/compare?thing=odd/{name}&with=nan")
+        send(served, "settings/copy-preview", json.dumps({"thing": "odd/new", "source": name}))
+        for file_format in FORMATS:
+            send(served, f"settings/export?thing=odd/{name}&release=1&format={file_format}")
     assert "1.1.1.1:1" in json.dumps(send(served, "services?thing=odd&all=1"))

@@ -9,6 +9,7 @@ from hypothesis import assume, example, given
 from hypothesis import strategies as st
 
 from etcd_pinwheel.console.comparison import compare
+from etcd_pinwheel.console.fields import Fields
 from etcd_pinwheel.console.json_text import as_json
 from etcd_pinwheel.console.names import BadName, key_of, name_of
 from etcd_pinwheel.console.notes import Notes
@@ -16,8 +17,9 @@ from etcd_pinwheel.console.notes_file import NewRoles, Note, NotesFile
 from etcd_pinwheel.console.screen import ActionRejected
 from etcd_pinwheel.console.screens.keys.exchange import Entry, _encode, parse_file
 from etcd_pinwheel.console.screens.services.states import in_order
+from etcd_pinwheel.console.screens.settings.uploads import Upload
 from etcd_pinwheel.console.values import KUBERNETES, is_kubernetes, masked_short, short, shown_value
-from tests.support.malformed import each_extreme, mutated, mutated_json
+from tests.support.malformed import as_bytes, each_extreme, mutated, mutated_json
 
 NOW = 1_798_222_900.0
 VALUE = {"apiVersion": "v1", "spec": {"ports": [80]}}
@@ -28,6 +30,13 @@ EXPORT = {
     "leased_omitted": 1,
 }
 VALUES = st.binary() | st.text().map(str.encode)
+SETTINGS_FILES = {
+    "a.yaml": "a: &x {b.c: [1]}\n---\nspring.profiles: prod\nd: *x\n",
+    "a.json": '{"a": {"b": [1.5, null]}}',
+    "a.toml": "[a]\nb = 2026-01-02\n",
+    "a.env": "A__B='1'\nC=${A__B}\n",
+    "a.properties": "a.b[0]=\\u00e9\n",
+}
 LINES = ({"time": NOW - 50, "revision": 7}, {"time": NOW - 50, "roles": {"alder": "leads"}})
 
 
@@ -83,6 +92,14 @@ def test_exported_keys_survive_a_round_trip(keys):
     content = json.dumps({"keys": entries}, ensure_ascii=False).encode()
     entries = parse_file(b64encode(content).decode()).entries
     assert entries == {key: Entry(value) for key, value in keys.items()}
+
+
+@pytest.mark.parametrize("name", SETTINGS_FILES)
+@given(data=st.data(), profile=st.sampled_from(["", "prod"]))
+def test_any_settings_file(name, data, profile):
+    content = b64encode(as_bytes(data.draw(mutated(SETTINGS_FILES[name])))).decode()
+    with suppress(ActionRejected):
+        as_json(Upload.of(Fields({"name": name, "file": content, "profile": profile})).parse())
 
 
 @given(mutated("a/\\xff\\u202e\\U0001f600\\\\"))

@@ -1,0 +1,144 @@
+"""Comparison of two environments of an application, and copying from one to the other."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from ....client.recipes.configuration.release import Layer, layers
+from ....client.recipes.configuration.values import differences, merged
+from ...fields import Fields
+from ...screen import ActionRejected, ActionResult, Writer
+from ...sentences import say
+from ...view_context import ViewContext
+from .described import NOTHING, Description, description_of
+from .forms import in_worker, reporting_problems
+from .instances import inherits_of
+from .merging import applications, inherited, parse_layer
+from .redaction import is_secret
+from .replacing import (
+    canaries_of,
+    check_writable,
+    keys_of,
+    publish_reviewed,
+    read_pointer,
+    read_values,
+    review,
+)
+from .typed import Typed, leaves
+
+MAX_ROWS: Final = 500
+
+
+@dataclass(frozen=True, slots=True)
+class Environment:
+    """The settings that an environment defines, and those that it inherits."""
+
+    own: Mapping[str, Any]
+    inherited: Mapping[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Cell:
+    """The effective value of a setting in one environment."""
+
+    value: Typed | None
+    """None if the environment neither defines nor inherits the setting."""
+    inherited: bool
+    secret: bool
+
+
+@dataclass(frozen=True, slots=True)
+class ComparedRow:
+    """A setting in two environments."""
+
+    path: str
+    label: str
+    unit: str
+    differs: bool
+    cells: Sequence[Cell]
+
+
+@reporting_problems
+async def compare(context: ViewContext, thing: str) -> Mapping[str, Any]:
+    """Compare the active settings of an environment with those of the environment ``with``."""
+    layer = parse_layer(thing)
+    keys, readable = await applications(context), (await context.present()).readable
+    sides, environments, hidden = [], [], set[str]()
+    for each in (layer, _sibling(layer, context.options.get("with", ""))):
+        pointer = await read_pointer(context, each)
+        own = await read_values(context, each, pointer.release)
+        environments.append(Environment(own, await inherited(context, keys, each)))
+        sides.append(
+            {"env": each.env, "release": pointer.release, "canaries": canaries_of(pointer)}
+        )
+        parents = layers(each.app, each.env, inherits_of(keys.instances().get(each, ()), each.app))
+        hidden |= {str(parent) for parent in parents if not keys_of(parent).is_within(readable)}
+    description = description_of(context.models.get(layer.app))
+    compared = await in_worker(side_by_side, environments, description)
+    return {"sides": sides, "hidden": sorted(hidden), **compared}
+
+
+def side_by_side(
+    environments: Sequence[Environment], description: Description | None
+) -> Mapping[str, Any]:
+    """Return a row for each effective setting of two environments, differences first."""
+    left, right = (merged([each.inherited, each.own]) for each in environments)
+    differing = {each.path for each in differences(left, right)}
+    effective = leaves(left), leaves(right)
+    own = [leaves(each.own) for each in environments]
+    paths = sorted(effective[0] | effective[1], key=lambda path: (path not in differing, path))
+    rows = []
+    for path in paths[:MAX_ROWS]:
+        about = description.of(path) if description else NOTHING
+        cells = [_cell(path, *each, description) for each in zip(effective, own, strict=True)]
+        rows.append(ComparedRow(path, about.label, about.unit, path in differing, cells))
+    return {"rows": rows, "count": len(paths), "different": len(differing)}
+
+
+def _cell(
+    path: str, effective: Mapping[str, Any], own: Mapping[str, Any], description: Description | None
+) -> Cell:
+    if path not in effective:
+        return Cell(None, inherited=False, secret=False)
+    value = effective[path]
+    return Cell(Typed.of(value), path not in own, is_secret(path, description, value))
+
+
+@reporting_problems
+async def preview_copy(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
+    """Review the release that copying the active release of ``source`` would publish."""
+    layer = parse_layer(fields.text("thing"))
+    source = _sibling(layer, fields.text("source"))
+    await check_writable(context, layer)
+    copied = await read_pointer(context, source)
+    if not copied.release:
+        raise ActionRejected(say("manage.no-source-release", source.env))
+    values = await read_values(context, source, copied.release)
+    return {
+        "release": copied.release,
+        "source_canaries": canaries_of(copied),
+        **await review(context, layer, await read_pointer(context, layer), values),
+    }
+
+
+async def copy(writer: Writer, fields: Fields) -> ActionResult:
+    """Publish a copy of ``release`` of the environment ``source``, if ``base`` is still active.
+
+    The reviewed release is copied even if the source has a newer one by now.
+    """
+    layer, number = parse_layer(fields.text("thing")), fields.number("release")
+    source = _sibling(layer, fields.text("source"))
+    if not number:
+        raise ActionRejected(say("manage.no-source-release", source.env))
+    # Unlike copy_from, this rejects names that the model does not have, as the preview does.
+    values = await read_values(writer.context, source, number)
+    return await publish_reviewed(writer, layer, values, fields, base=fields.number("base"))
+
+
+def _sibling(layer: Layer, env: str) -> Layer:
+    """Return another environment of the same application."""
+    if env == layer.env:
+        raise ActionRejected(say("manage.same-env"))
+    return parse_layer(f"{layer.app}/{env}")
