@@ -18,6 +18,7 @@ from ..screen import Screen, View
 from ..sentences import Sentence, say, when
 from ..sources.endpoints import Endpoints, Period, State, is_ejected, state_of
 from ..sources.members import Members
+from ..standing import names_of
 from ..timeline import Lane, Segment, Timeline, Tone
 from ..view_context import SHORT_SECONDS, ViewContext
 from .client_routing import Route, Routing
@@ -46,8 +47,8 @@ REASONS: Final = (
 class MemberDirectory:
     """The members behind the client's endpoints, as far as they are known."""
 
-    names: Mapping[int, str]
-    """Each member's name by its ID."""
+    labels: Mapping[int, str]
+    """Each member's label by its ID."""
     ids: Mapping[str, int]
     """The member ID behind each URL."""
     leader_id: int = 0
@@ -62,11 +63,10 @@ class MemberDirectory:
         ids |= {url: each.header.member_id for url, each in statuses.items()}
         current = [each for url, each in statuses.items() if source.reports[url].is_up]
         latest = max(current, key=lambda each: (each.raft_term, each.leader != 0), default=None)
-        names = {each.id: each.name for each in source.members}
-        return cls(names, ids, latest.leader if latest else 0)
+        return cls(names_of(source.members), ids, latest.leader if latest else 0)
 
     def label(self, member_id: int) -> str:
-        return member_label(self.names.get(member_id, ""), member_id)
+        return self.labels.get(member_id) or member_label("", member_id)
 
     def endpoint_label(self, url: str) -> str:
         """Return the label of the member behind an endpoint, or else the endpoint's address."""
@@ -187,13 +187,12 @@ def recovery(view: EndpointView, now: float) -> Sentence:
     return []
 
 
-def segments(periods: Iterable[Period]) -> list[Segment]:
+def segments(periods: Sequence[Period]) -> list[Segment]:
     """Build an endpoint's lane in the timeline."""
-    states = [(when(each.start_seconds), each.state) for each in periods]
-    ends = [*(start for start, _ in states[1:]), None]
+    starts = [when(each.start_seconds) for each in periods]
     return [
-        Segment(start, end, say(f"client.is-{state}"), TONES.get(state, "quiet"))
-        for (start, state), end in zip(states, ends, strict=True)
+        Segment(start, end, say(f"client.is-{each.state}"), TONES.get(each.state, "quiet"))
+        for each, start, end in zip(periods, starts, [*starts[1:], None], strict=True)
     ]
 
 

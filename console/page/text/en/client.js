@@ -61,7 +61,7 @@ export default {
 
   'client.held-writes': 'Held writes',
   'client.held-count': (current, total) => `${current} now, ${total} in total`,
-  'client.holds': 'Writes wait while the leader is in doubt, so none is dropped.',
+  'client.holds': 'Writes wait while the leader is in doubt.',
   'client.holds-never': 'This configuration never holds writes.',
   'client.holds-custom': 'Writes that the policy delayed although an endpoint was eligible.',
 
