@@ -14,8 +14,9 @@ from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...sources.claims import Claims
 from ...sources.queues import Claim, parse_claim_key
-from ...values import KUBERNETES
+from ...values import is_kubernetes
 from ...view_context import ViewContext
+from ..keys.ownership import owner_of
 
 MAX_RANGES: Final = 20
 """The number of key ranges that are scanned for a user who may not read all keys."""
@@ -44,6 +45,8 @@ def blocker_row(blocker: Claim) -> Mapping[str, Any]:
 async def delete_blocker(writer: Writer, fields: Fields) -> ActionResult:
     """Delete a key that the screen reports as blocking a lock. Any other key is rejected.
 
+    So is a key that Kubernetes or a recipe owns, such as a release under a lock's prefix.
+
     Fields:
         key: The key's name.
         known: The mod revision that the user saw. The key is kept if it has changed since.
@@ -57,9 +60,13 @@ async def delete_blocker(writer: Writer, fields: Fields) -> ActionResult:
     blocker = next((each for each in listed if each.is_stuck and name_of(each.key) == name), None)
     if blocker is None or blocker.mod_revision != known:
         raise changed
-    current = await writer.etcd.get(blocker.key)
-    if current is not None and current.value.startswith(KUBERNETES):
+    if (current := await writer.etcd.get(blocker.key)) is None:
+        raise changed
+    if is_kubernetes(current.key, current.value):
         raise ActionRejected(say("keys.kubernetes", name))
+    owner = owner_of(current.key, current.value, current.lease)
+    if owner is not None and owner.kind != "orphan":
+        raise ActionRejected(say("locks.blocker-protected", name))
     deletion = Txn().when(mod_revision(blocker.key) == known).then(delete(blocker.key))
     result = await writer.etcd.commit(deletion)
     if not result.succeeded:

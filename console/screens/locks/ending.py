@@ -11,7 +11,7 @@ from ...leases import lease_id, lease_name
 from ...names import name_of
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
-from ...values import KUBERNETES
+from ...values import is_kubernetes
 from ...view_context import ViewContext
 
 MAX_LISTED: Final = 1_000
@@ -43,7 +43,7 @@ async def revoke_lease(writer: Writer, fields: Fields) -> ActionResult:
     if _fingerprint(found.keys) != fields.text("known"):
         raise ActionRejected(say("locks.other-keys"))
     first = await writer.etcd.get(found.keys[0]) if found.keys else None
-    if first is not None and first.value.startswith(KUBERNETES):
+    if first is not None and is_kubernetes(first.key, first.value):
         raise ActionRejected(say("keys.kubernetes", name_of(first.key)))
     revoked = await writer.etcd.leases.revoke(lease)
     about = f"lease {lease_name(lease)}, {len(found.keys)} keys"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcd_pinwheel.console.sources.queues import MAX_LOCKS
-from tests.support.waiting import eventually
+from tests.support.contract import eventually
 
 
 def blockers(served):
@@ -23,7 +23,19 @@ def test_blocked_locks_are_listed_ahead_of_healthy_ones(served, etcd):
     for lock in ("shadowed", "healthy"):
         etcd.put(f"{lock}/{waiter:x}", "", lease=waiter)
     stuck = {"detached": ["no-lease"], "shadowed": ["no-lease"]}
-    eventually(lambda: blockers(served) == stuck | {"healthy": ["nested"] * 3}, "all are found")
+    eventually(lambda: blockers(served) == stuck | {"healthy": ["nested"] * 3})
 
     etcd.leases.revoke(waiter)
-    eventually(lambda: blockers(served) == stuck, "a blocker outlasts its waiters")
+    eventually(lambda: blockers(served) == stuck)  # a stuck key stays listed without waiters
+    for prefix in ("detached/", "shadowed/"):
+        etcd.delete(prefix, prefix=True)
+
+
+def test_a_release_is_not_deleted_to_unblock_a_lock(served, etcd):
+    release = "prod/settings/billing/default/releases/0000000001"
+    known, waiter = etcd.put(release, "{}").revision, etcd.leases.grant(600).id
+    etcd.put(f"prod/{waiter:x}", "", lease=waiter)
+    eventually(lambda: "prod" in blockers(served))
+    status, response = served.ask("api/locks/unblock", {"key": release, "known": known})
+    assert (status, response["cannot"]) == (409, ["locks.blocker-protected", release])
+    assert etcd.delete(release).deleted == 1

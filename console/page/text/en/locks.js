@@ -49,6 +49,8 @@ export default {
   'locks.unblock-yes': 'Delete key',
   'locks.blocker-changed': (key) =>
     `${key} was not deleted, because it has changed or is not blocking a lock. Check the lock again.`,
+  'locks.blocker-protected': (key) =>
+    `${key} was not deleted, because a recipe such as settings or a job queue owns it. Give the lock its own prefix.`,
   'locks.did-unblock': (key) => `Deleted the blocking key ${key}.`,
 
   'locks.leases': 'Other leases',

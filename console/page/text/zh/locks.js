@@ -41,6 +41,7 @@ export default {
   'locks.unblock-data': '该键不是锁的键，可能是业务数据。如需保留，请改为给锁换一个名称。',
   'locks.unblock-yes': '删除键',
   'locks.blocker-changed': (key) => `未删除 ${key}：该键已被修改或并未阻塞锁。请重新检查。`,
+  'locks.blocker-protected': (key) => `未删除 ${key}：该键由配置、任务队列等组件管理。请为锁使用单独的前缀。`,
   'locks.did-unblock': (key) => `已删除阻塞键 ${key}。`,
 
   'locks.leases': '其他租约',
