@@ -157,7 +157,8 @@ def _registration_entries(registration: Registration) -> Iterator[Entry]:
 
 def _report_entry(report: Report) -> Entry:
     labels = _labels(report.labels or {})
-    return Entry("settings-instance", report.instance, str(report.layer), labels)
+    options = {"instances": "all", "filter": report.instance}
+    return Entry("settings-instance", report.instance, str(report.layer), labels, options=options)
 
 
 def _labels(labels: Mapping[str, Any]) -> list[tuple[Attribute, str]]:

@@ -100,6 +100,20 @@ def test_settings_instances_and_values_are_found_but_secrets_are_not(open_page, 
     expect(page.locator(".value", has_text="Database connections")).to_contain_text("40")
 
 
+def test_a_settings_instance_opens_in_the_instance_list(open_page, etcd):
+    etcd.releases("shop", env="prod").publish({"discount": 10})
+    for name in ("till", "kiosk"):
+        report = {"instance": name, "releases": {"shop/prod": 1}, "source": "etcd", "trouble": ""}
+        etcd.put(f"settings/shop/prod/instances/{name}", json.dumps(report))
+    page = open_page("users")
+    field, results, _ = open_find(page)
+    field.fill("till")
+    results.filter(has_text="Settings instance").click()
+    instances = page.get_by_role("dialog").filter(has=page.get_by_text("till", exact=True))
+    expect(instances.get_by_role("combobox")).to_be_visible()
+    expect(instances).not_to_contain_text("kiosk")
+
+
 def test_the_value_search_shows_progress_and_its_limit(open_page, etcd, monkeypatch):
     monkeypatch.setattr(find, "STEP_SECONDS", 0)  # Each request reads one page.
     monkeypatch.setattr(search, "MAX_VALUES", 11)
