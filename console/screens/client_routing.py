@@ -1,4 +1,4 @@
-"""Where the client's balancer sends reads and writes, and why. No I/O.
+"""The routes of the client's reads and writes, with their reasons. No I/O.
 
 The rules for ``health_aware`` follow balancers/selection.py and balancers/leader.py.
 """
