@@ -23,7 +23,7 @@ export function Screen({ view, thing, at, isPast, options, setOptions }) {
         <div class="table" role="region" tabindex="0" aria-label=${t('services.instances')}><table>
           <thead><tr><th>${t('services.address')}</th>${columns.map((column) => html`<th class="label"><${Plain} text=${column.name} /></th>`)}
             <th class="num">${t('services.calls')}</th><th class="since">${t('services.since')}</th>${!isPast && html`<th>${t('services.heard')}</th>`}</tr></thead>
-          <tbody>${rows.map((row) => html`<${Row} key=${`${row.id} ${row.address}`} row=${row} isPast=${isPast} time=${timeLeft(row.lease)} />`)}</tbody></table>
+          <tbody>${rows.map((row) => html`<${Row} key=${`${row.id} ${row.address}`} row=${row} isLinked=${(row.id || row.address) === options.instance} isPast=${isPast} time=${timeLeft(row.lease)} />`)}</tbody></table>
           ${!rows.length && html`<p class="quiet">${t('services.no-such')}</p>`}</div>
         ${
           rows.length < view.fitting &&
@@ -69,9 +69,9 @@ async function copy(text) {
   }
 }
 
-function Row({ row, isPast, time }) {
+function Row({ row, isLinked, isPast, time }) {
   const kept = row.kept_until && Math.max(0, Math.ceil((row.kept_until - now()) / 1000));
-  return html`<tr class=${row.kept_until ? 'silent' : ''} data-lease=${row.lease}>
+  return html`<tr class=${row.kept_until ? 'silent' : ''} data-lease=${row.lease} aria-current=${isLinked ? 'true' : undefined}>
     <td><button class="copy mono" title=${t('services.copy')} onClick=${() => copy(row.address)}><${Plain} text=${row.address} /></button>
       ${row.id && html`<small class="instance-id"><${Plain} text=${row.id} /></small>`}</td>
     ${row.labels.map((label) => html`<td class="label"><${Plain} text=${label} /></td>`)}

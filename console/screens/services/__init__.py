@@ -81,7 +81,8 @@ def _instances_shown(seen: Sequence[Seen], context: ViewContext) -> Mapping[str,
         if name.startswith(LABEL) and value
     }
     limit = MAX_ROWS if context.options.get("all") else ROWS
-    current = rows(seen, context.revision, context.notes.time_of, wanted, limit)
+    linked = context.options.get("instance", "")
+    current = rows(seen, context.revision, context.notes.time_of, wanted, limit, linked)
     return {**current, **gone(seen, context.revision)}
 
 

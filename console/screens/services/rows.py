@@ -30,14 +30,22 @@ class Row:
 
 
 def rows(
-    seen: Iterable[Seen], revision: int, time_of: TimeOf, wanted: Mapping[str, str], limit: int
+    seen: Iterable[Seen],
+    revision: int,
+    time_of: TimeOf,
+    wanted: Mapping[str, str],
+    limit: int,
+    first: str = "",
 ) -> Mapping[str, Any]:
-    """Return the columns, and up to ``limit`` instances that have the ``wanted`` labels."""
+    """Return the columns, and up to ``limit`` instances that have the ``wanted`` labels.
+
+    The instance with the ID ``first`` is listed first, so that the limit cannot hide it.
+    """
     current = [_row(each, revision, time_of) for each in seen if each.is_there]
     shown = columns(each.labels for each in current)
     total = sum(each.weight for each in current)
     fitting = [each for each in current if fits(each.labels, wanted)]
-    fitting.sort(key=lambda each: (in_order(each.address), each.id))
+    fitting.sort(key=lambda each: (each.id != first, in_order(each.address), each.id))
     return {
         "columns": shown,
         "count": len(current),

@@ -45,7 +45,8 @@ def test_an_instance_registers_and_expires(open_page, etcd):
 def test_self_preservation_keeps_stale_instances_listed(open_page, etcd, axe):
     leases = [register(etcd, "search", f"10.0.4.{n}:80", zone="a") for n in range(3)]
     etcd.put("services/search/<img src=x>:80", '{"Op": 0, "Addr": "10.0.4.9:80"}')
-    page = open_page("services/search")
+    page = open_page("services/search?instance=10.0.4.2:80")
+    expect(page.locator("tbody tr[aria-current]:first-child")).to_contain_text("10.0.4.2:80")
     expect(page.get_by_role("heading", level=1)).to_contain_text("4 instances")
     for lease in leases:
         etcd.leases.revoke(lease)
