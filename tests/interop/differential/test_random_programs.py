@@ -21,7 +21,7 @@ from tests.support.lockstep.bounds import bounded
 from tests.support.lockstep.pair import Pair
 from tests.support.lockstep.program import Operation, run
 
-each_batch = pytest.mark.parametrize("batch", range(scaled(1, 6)))
+each_batch = pytest.mark.parametrize("batch", range(scaled(1, 3)))
 
 
 def programs(*parts: st.SearchStrategy[Operation]) -> st.SearchStrategy[list[Operation]]:

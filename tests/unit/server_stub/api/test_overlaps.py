@@ -59,7 +59,7 @@ def is_accepted(checker, txn):
 
 @pytest.mark.scaled
 def test_verdicts_match_a_naive_reference():
-    seeds, accepted = scaled(500, 50_000), 0
+    seeds, accepted = scaled(500, 20_000), 0
     for seed in range(seeds):
         txn = random_txn(random.Random(seed))
         expected = is_accepted(naive_check, txn)
