@@ -134,7 +134,7 @@ class Description:
         elif help_text and len(help_text) <= MAX_LABEL_LENGTH and "\n" not in help_text:
             label, help_text = help_text.removesuffix("."), ""
         choices = resolved.get("enum", ())[:MAX_CHOICES]
-        default = schema.get("default", _HIDDEN_DEFAULT)
+        has_default = "default" in schema and schema["default"] != _HIDDEN_DEFAULT
         return Described(
             label,
             help_text,
@@ -142,7 +142,7 @@ class Description:
             self._kind(resolved),
             tuple(map(Typed.of, choices)),
             _limits(resolved),
-            None if default == _HIDDEN_DEFAULT else Typed.of(default),
+            Typed.of(schema["default"]) if has_default else None,
         )
 
     def _kind(self, schema: Schema) -> Kind | None:

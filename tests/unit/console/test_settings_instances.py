@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 
 import pytest
@@ -20,8 +21,16 @@ from etcd_pinwheel.console.screens.settings.instances import (
 )
 from etcd_pinwheel.console.screens.settings.lanes import MAX_BANDS, bands
 from etcd_pinwheel.console.sentences import say
-from etcd_pinwheel.console.sources.applications import Active, Report, SettingsKeys
+from etcd_pinwheel.console.sources.applications import (
+    ALL_SETTINGS,
+    MAX_LAYERS,
+    Active,
+    Report,
+    SettingsKeys,
+    read_settings_keys,
+)
 from etcd_pinwheel.console.sources.versions import Version, Versions
+from tests.support.console.keys_in_memory import KeysInMemory
 
 SHOP = Layer("shop", "prod")
 
@@ -200,6 +209,17 @@ def test_an_unreadable_pointer_is_reported():
     keys = SettingsKeys()
     keys.put(kv("settings/shop/prod/current", "?"))
     assert "cannot be read" in keys.layers[SHOP].trouble
+
+
+@pytest.mark.parametrize(("count", "is_truncated"), [(MAX_LAYERS, False), (MAX_LAYERS + 1, True)])
+def test_the_scan_reports_when_it_stops_at_its_limit(count, is_truncated):
+    class Store(KeysInMemory):
+        async def range(self, start, end, *, limit, revision, keys_only=False):
+            return await super().range(start, end, limit=limit, revision=revision, keys_only=True)
+
+    store = Store(f"settings/app{n}/prod/releases/1".encode() for n in range(count))
+    found, _ = asyncio.run(read_settings_keys(store, [ALL_SETTINGS]))
+    assert (len(found.layers), found.is_truncated) == (MAX_LAYERS, is_truncated)
 
 
 def history(*changes):
