@@ -276,6 +276,32 @@ def test_a_secret_field_of_the_model_is_masked_in_validation_errors(open_page, e
     assert mark["text"] == ["settings.mark", 1, f"Set the PIN to {DOTS}"]
 
 
+def test_settings_are_added_to_an_empty_release_and_removed(open_page, etcd):
+    releases = etcd.releases("blank", env="prod")
+    releases.publish({})
+    page = open_page("settings/blank/prod")
+    button(page, "Edit settings").click()
+    for path in ("routes", "db.password"):
+        page.get_by_label("New setting").fill(path)
+        button(page, "Add").click()
+        expect(page.get_by_label(path, exact=True)).to_be_focused()
+    page.keyboard.type("hunter2")
+    page.get_by_label("Type of routes").select_option("json")
+    editor = page.get_by_role("textbox", name="routes").and_(page.locator(".code-editor textarea"))
+    editor.fill("[\n  1,\n  x\n]")
+    expect(page.locator(".code-message")).to_contain_text("Line 3, column 3")
+    editor.fill("[1, 2]")
+    expect(page.locator(".diff li")).to_have_count(2)
+    expect(page.get_by_label("db.password", exact=True)).to_have_attribute("type", "password")
+    publish_draft(page, 2)
+    assert releases.current().values == {"routes": [1, 2], "db": {"password": "hunter2"}}
+    button(page, "Edit settings").click()
+    button(page, "Remove routes").click()
+    button(page, "Remove db.password").click()
+    publish_draft(page, 3)
+    assert releases.current().values == {}
+
+
 def test_a_field_of_the_model_is_set_and_removed(open_page, etcd):
     page = open_page("settings/fresh")
     button(page, "Edit settings").click()
