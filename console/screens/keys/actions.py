@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
-from ....client.errors import InvalidArgument
+from ....client.errors import InvalidArgument, Refused
 from ...fields import Fields
 from ...guarded import Write, Written, write
 from ...names import name_of
@@ -17,7 +17,7 @@ from ...sentences import say
 from ...view_context import ViewContext
 from . import copying, editing, exchange, restoring
 from .outcome import Outcome, about, undo_of
-from .plan import Change, Plan, Planner
+from .plan import Change, Origin, Plan, Planner
 from .review import Review, review_of
 from .safeguards import Choices, Inspector, is_destructive
 from .ttl import new_lease_id, revoke_unused
@@ -107,8 +107,6 @@ async def _apply(
     writer: Writer, plan: Plan, changes: Sequence[Change]
 ) -> tuple[Sequence[Write], Written]:
     """Grant the new leases, write the changes, and revoke the leases that are left unused."""
-    # A deleted key's lease stays until it expires, so that the deletion can be undone.
-    replaced = [each.current.lease for each in changes if each.current and each.changes_lease]
     granted = {ttl: new_lease_id() for ttl in {each.new_ttl_seconds for each in changes} if ttl}
     writes = [
         _write_of(each, granted.get(each.new_ttl_seconds, each.lease), plan.known)
@@ -117,9 +115,22 @@ async def _apply(
     try:
         for ttl_seconds, lease in granted.items():
             await writer.etcd.leases.grant(ttl_seconds, id=lease)
-        return writes, await write(writer.etcd, writes)
-    finally:
-        await revoke_unused(writer.etcd, [*granted.values(), *replaced])
+        written = await write(writer.etcd, writes)
+    except Refused:  # After any other error, a write may still be in flight and need its lease.
+        await revoke_unused(writer.etcd, granted.values())
+        raise
+    skipped = set(written.skipped)
+    attached = {each.lease for each in writes if name_of(each.key) not in skipped}
+    candidates = {*granted.values(), *_vacated_leases(changes, plan.origin)}
+    await revoke_unused(writer.etcd, (lease for lease in candidates if lease not in attached))
+    return writes, written
+
+
+def _vacated_leases(changes: Sequence[Change], origin: Origin) -> Iterator[int]:
+    """Yield the leases that keys leave. Delete keeps the lease, so that Undo can reattach it."""
+    for each in changes:
+        if each.current and (each.changes_lease or (each.value is None and origin == "history")):
+            yield each.current.lease
 
 
 def _write_of(change: Change, lease: int | None, known: int | None) -> Write:

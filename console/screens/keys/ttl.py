@@ -64,7 +64,7 @@ def is_console_lease(lease: int) -> bool:
 
 async def revoke_unused(etcd: AsyncClient, leases: Iterable[int]) -> None:
     """Revoke those leases that a console granted and that have no keys."""
-    for lease in filter(is_console_lease, set(leases)):
+    for lease in filter(is_console_lease, leases):
         with suppress(EtcdError):  # The lease then expires by itself.
             if not (await etcd.leases.time_to_live(lease, keys=True)).keys:
                 await etcd.leases.revoke(lease)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcd_pinwheel.client.errors import InvalidArgument
+from etcd_pinwheel.client.errors import InvalidArgument, RequestTooLarge
 from etcd_pinwheel.console import guarded
 from etcd_pinwheel.console.screen import ActionRejected
 from etcd_pinwheel.console.screens.keys.ttl import is_console_lease
@@ -90,6 +90,19 @@ async def test_undoing_a_first_ttl_makes_the_key_permanent_again(user):
     await user.undo(await user.do("set-ttl", name="first/a", known=created.revision, ttl=600))
     restored = await user.etcd.get("first/a")
     assert (restored.value, restored.lease) == (b"\xff", 0)
+    assert await console_leases(user) == before
+
+
+async def test_undoing_a_creation_revokes_its_lease(user):
+    before = await console_leases(user)
+    await user.undo(await user.do("save", name="undone/a", value="1", known=0, ttl=600))
+    assert await console_leases(user) == before
+
+
+async def test_a_rejected_write_leaks_no_lease(user):
+    before = await console_leases(user)
+    with pytest.raises(RequestTooLarge):
+        await user.do("save", name="rejected/a", value="x" * 1_600_000, known=0, ttl=600)
     assert await console_leases(user) == before
 
 
