@@ -21,7 +21,8 @@ _REGISTRY: Final = b"/registry/"
 _CONTROL_CHARACTER: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\x7f]")
 _HEX_COLUMNS: Final = 16
 _HEX_BYTES: Final = 4 << 10
-_SUMMARIZED_BYTES: Final = 4 << 10
+_SUMMARIZED_BYTES: Final = 512
+"""The bytes that a summary searches for secrets. A timeline can have thousands of summaries."""
 
 Form: TypeAlias = Literal["text", "json", "binary", "kubernetes"]
 
