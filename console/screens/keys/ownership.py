@@ -47,8 +47,8 @@ _BY_NAME: Final[dict[Kind, re.Pattern[bytes]]] = {
     "marker": re.compile(re.escape(EXACTLY_ONCE_PREFIX.encode())),
     "mirror": re.compile(re.escape(MIRRORS)),
 }
-_GENERATED_LEASE_ID: Final = re.compile(rb"/(?:[1-7][0-9a-f]{15}|[1-9a-f][0-9a-f]{13,14})\Z")
-"""The lease IDs that etcd generates: 63 bits that start with part of a member ID."""
+_LEASE_ID: Final = re.compile(rb"/(?!\d+\Z)(?:[1-7][0-9a-f]{15}|[1-9a-f][0-9a-f]{13,14})\Z")
+"""A last segment like the 63-bit lease IDs that etcd generates, but unlike a timestamp."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ def owner_of(key: bytes, value: bytes, lease: int) -> Owner | None:
             return Owner(kind)
     if not lease:
         # etcdctl's claims are empty. Without a lease, such a key blocks its lock forever.
-        return Owner("orphan") if not value and _GENERATED_LEASE_ID.search(key) else None
+        return Owner("orphan") if not value and _LEASE_ID.search(key) else None
     if _is_registration(key, value, lease):
         return Owner("registration")
     return Owner("claim") if key.endswith(b"/%x" % lease) else None

@@ -52,6 +52,7 @@ def kind_of(key, value="", lease=0):
         ("settings/db/prod/instances/1", "10.0.0.1", 0, None),
         ("services/web/static", '{"Op":0,"Addr":"10.0.0.1:80"}', 0, None),
         ("print.queue/jobs/limit", "5", 0, None),
+        ("events/1798222900000000", "", 0, None),
         ("sessions/abc123", "", LEASE, None),
         (f"users/{LEASE:x}", "Ada", 0, None),
     ],
