@@ -13,7 +13,7 @@ from ..reading import names_in
 from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0
-"""How often the keys are counted. They are reread when the count changes."""
+"""The interval between counts of the keys, which are reread when the count changes."""
 MAX_COUNTS: Final = 30
 """The keys are reread after this many counts, in case one key has replaced another."""
 MAX_DUTY_CYCLE: Final = 0.1

@@ -107,7 +107,7 @@ class HistorySource(Source):
     """The number of revisions in the first chunk."""
     most_versions: ClassVar = 20_000
     most_revisions: ClassVar[int | None] = None
-    """How many revisions to read back. None reads back to the last compaction."""
+    """The number of revisions to read back. None reads back to the last compaction."""
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange) -> None:
         super().__init__(etcd, notes)
@@ -185,7 +185,7 @@ class HistorySource(Source):
             first = max(first, newest - self.most_revisions)
         while last >= first and (room := self.most_versions - self.taken) > 0:
             begin, before = last - size + 1, self.taken
-            if begin - first < size:  # The remainder is too small for a chunk of its own.
+            if begin - first < size:  # The remainder is too small for a separate chunk.
                 begin = first
             try:
                 await self._read_part(begin, last, first, newest)

@@ -19,7 +19,7 @@ from ...view_context import ViewContext
 from .outcome import Outcome, Undo
 
 Origin: TypeAlias = Literal["user", "history", "copy"]
-"""Where new values come from: the user's input, the key's own past, or a file or another key."""
+"""The source of new values: the user's input, the key's own history, or a file or another key."""
 
 
 @dataclass(frozen=True, slots=True)

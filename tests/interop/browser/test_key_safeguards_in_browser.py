@@ -96,7 +96,7 @@ def test_importing_staging_into_prod_keeps_its_releases(open_page, served, etcd,
     page = open_page("keys//prod/")
     page.get_by_role("button", name="Import").click()
     page.get_by_label("Export file").set_input_files(file)
-    page.get_by_role("button", name="Import 3 keys").click()
+    page.get_by_role("button", name="Continue").click()
     expect(page.get_by_text("1 key cannot be written: settings release")).to_be_visible()
     expect(page.get_by_label("Override the protection")).to_have_count(0)
     assert axe(page) == []

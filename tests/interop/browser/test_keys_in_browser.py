@@ -247,7 +247,7 @@ def test_an_export_asks_about_leased_keys(open_page, etcd, axe):
     etcd.leases.revoke(lease)
     page.get_by_role("button", name="Import").click()
     page.get_by_label("Export file").set_input_files(file)
-    page.get_by_role("button", name="Import 1 key").click()
+    page.get_by_role("button", name="Continue").click()
     page.get_by_label("with the TTL from the file").check()
     page.get_by_role("button", name="Import 1 key").click()
     expect(page.get_by_text("Imported leased/b.")).to_be_visible()

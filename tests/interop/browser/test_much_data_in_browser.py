@@ -56,7 +56,8 @@ def test_a_hundred_thousand_keys_are_read_in_pages(open_page, etcd):
     page.keyboard.press("/")
     page.keyboard.type("99998")
     # The scan can take longer than the default timeout while other tests compete for the CPU
-    expect(page.get_by_text("and the names of all 100,000 keys")).to_be_visible(timeout=60_000)
+    expect(page.get_by_text("All 100,000 keys").first).to_be_visible(timeout=60_000)
+    expect(page.get_by_role("option", name="99998")).to_be_visible()
     page.keyboard.press("Enter")
     expect(page.get_by_label("Value", exact=True).last).to_have_text("cart 99998")
     assert max(sizes) < 200_000

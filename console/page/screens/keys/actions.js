@@ -1,9 +1,9 @@
 // Every write on the Keys screen, including Undo, goes through `run`: review, confirm if needed, apply.
 import { html, render } from '../../ui.js';
 import { act } from '../../connection.js';
-import { notify, notifyError } from '../../parts.js';
-import { t, tell } from '../../text/text.js';
-import { ReviewDialog } from './review.js';
+import { notify, notifyError, perform } from '../../parts.js';
+import { t } from '../../text/text.js';
+import { ReviewDialog, isRisky } from './review.js';
 
 const SLOW_MS = 1500;
 
@@ -39,28 +39,13 @@ export async function run(place, action, fields, review = null) {
   return choices !== null && apply(place, action, { ...fields, ...choices });
 }
 
-/** Apply a confirmed action in as many requests as it takes, and offer to undo it. Returns whether it was applied. */
-export async function apply(place, action, fields) {
-  try {
-    let result = await act('keys', action, fields);
-    while (result.rest) {
-      notify(tell(result.said));
-      result = await act('keys', action, result.rest);
-    }
-    const [undoAction, undoFields] = result.undo ?? [];
-    notify(tell(result.said), undoAction && (() => run(place, undoAction, undoFields)));
-    return true;
-  } catch (error) {
-    const mayHaveRun = ['between', 'internal'].includes(error.trouble?.kind);
-    notifyError(mayHaveRun ? { trouble: { ...error.trouble, outcome_unknown: true } } : error);
-    return false;
-  }
-}
+/** Apply a confirmed action, and offer an Undo that is reviewed too. Returns whether it was applied. */
+export const apply = (place, action, fields) =>
+  perform('keys', action, fields, (undoAction, undoFields) => run(place, undoAction, undoFields));
 
 /** Resolve to the fields with the user's choices, or to null if the user cancels. */
 async function confirm(word, action, review) {
-  const isRisky = review.groups.some((group) => group.risk);
-  const isNeeded = isRisky || (review.is_destructive && (word || action === 'delete'));
+  const isNeeded = isRisky(review) || (review.is_destructive && (word || action === 'delete'));
   if (!isNeeded) return {};
   // A notice's Undo button outlives the Keys screen, so the dialog has its own root.
   const root = document.body.appendChild(document.createElement('div'));

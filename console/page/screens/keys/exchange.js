@@ -3,8 +3,10 @@ import { html, useState } from '../../ui.js';
 import { address, act, read } from '../../connection.js';
 import { Plain, explain, notifyError } from '../../parts.js';
 import { size, t } from '../../text/text.js';
-import { run } from './actions.js';
+import { reviewOf, run } from './actions.js';
 import { FormDialog, Option } from './form.js';
+import { isRisky } from './review.js';
+import { Summary } from './summary.js';
 
 const MAX_BYTES = 5 << 20; // Base64 adds a third, and a request may have 8 MB.
 
@@ -63,29 +65,31 @@ export function Import({ place, close }) {
     if (chosen.size > MAX_BYTES) return setProblem(t('keys.too-large', size(MAX_BYTES)));
     try {
       const file = await toBase64(chosen);
-      setPreview({ file, ...(await act('keys', 'import-preview', { file })) });
+      const changes = await act('keys', 'import-preview', { file });
+      const fields = { file, known: changes.known };
+      setPreview({ ...changes, fields, review: await reviewOf('import', fields) });
     } catch (error) {
       setProblem(explain(error));
     }
   };
   const submit = () => {
     close();
-    run(place, 'import', { file: preview.file, known: preview.known });
+    run(place, 'import', preview.fields, preview.review);
   };
   const count = preview ? preview.new + preview.changed : 0;
-  return html`<${FormDialog} title=${t('keys.import-title')} action=${t('keys.action.import', count)} isReady=${count > 0} isWide close=${close} submit=${submit}>
+  const needsChoices = preview && isRisky(preview.review);
+  return html`<${FormDialog} title=${t('keys.import-title')} action=${needsChoices ? t('keys.continue') : t('keys.action.import', count)} isReady=${count > 0} isWide close=${close} submit=${submit}>
     <label>${t('keys.file')}<input type="file" accept=".json,application/json" onChange=${choose} /></label>
     <div role="status">${problem && html`<p class="is-warn">${problem}</p>`}
       ${preview && html`<p>${t('keys.import-counts', preview.new, preview.changed, preview.same)}</p>`}
+      ${needsChoices && html`<p class="is-warn">${t('keys.import-risky')}</p>`}
       ${preview?.leased_omitted > 0 && html`<p class="is-warn">${t('keys.import-omitted', preview.leased_omitted)}</p>`}</div>
     ${count > 0 && html`<${Changes} rows=${preview.rows} count=${count} />`}
   <//>`;
 }
 
-const oneLine = (text) => html`<${Plain} text=${text.replace(/\n/g, ', ')} />`;
-
 const Changes = ({ rows, count }) => html`<ul class="will-change" tabindex="0" aria-label=${t('keys.diff')}>${rows.map(
   ([key, before, after]) => html`<li key=${key}><span class="mono"><${Plain} text=${key} /></span>
-    ${before !== null && html`<del>${oneLine(before)}</del>`}<ins>${oneLine(after)}</ins></li>`,
+    ${before !== null && html`<del><${Summary} text=${before} /></del>`}<ins><${Summary} text=${after} /></ins></li>`,
 )}</ul>
   ${rows.length < count && html`<p class="quiet">${t('keys.listed', rows.length, count)}</p>`}`;

@@ -10,6 +10,7 @@ import { CopyButtons } from './copy.js';
 import { NewKey } from './editor.js';
 import { Export, Import } from './exchange.js';
 import { Heading } from './heading.js';
+import { Summary } from './summary.js';
 import { duration } from './ttl.js';
 
 export function Prefix({ view, ...tools }) {
@@ -24,7 +25,7 @@ export function Prefix({ view, ...tools }) {
   const row = ([key, value], i) => {
     const time = !isPast && timeLeft(leases[i]);
     return html`<li key=${key} data-lease=${leases[i] || undefined}><a href=${href('keys', key, at)}>
-      <span class="mono"><${Plain} text=${key.slice(name.length)} /></span><span><${Plain} text=${value.replace(/\n/g, ', ')} /></span>
+      <span class="mono"><${Plain} text=${key.slice(name.length)} /></span><span><${Summary} text=${value} /></span>
       ${leases[i] && html`<small>${time ? t('keys.left', duration(time.left)) : t('keys.leased')}</small>`}</a></li>`;
   };
   return html`<${Heading} view=${view} />

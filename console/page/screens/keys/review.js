@@ -7,6 +7,9 @@ import { DEFAULT_TTL, TtlField, secondsOf } from './ttl.js';
 
 const total = (groups, field = 'count') => groups.reduce((sum, group) => sum + group[field], 0);
 
+/** Return whether an action involves protected keys or expired leases. */
+export const isRisky = (review) => review.groups.some((group) => group.risk);
+
 /** Calls `resolve` with the request fields for the user's choices, or with null if the user cancels. */
 export function ReviewDialog({ action, review, word, resolve }) {
   const [isOverriding, setOverriding] = useState(false);
@@ -27,9 +30,9 @@ export function ReviewDialog({ action, review, word, resolve }) {
   const leaseOption = (choice) =>
     html`<${Option} name="lease" checked=${leaseChoice === choice} onChange=${() => setLeaseChoice(choice)}>${t(`keys.expired.${choice}`)}<//>`;
 
-  return html`<${FormDialog} title=${t(`keys.confirm.${verb}`, total(review.groups))} action=${t(`keys.action.${verb}`, count)} isWide=${review.groups.length > safe.length}
+  return html`<${FormDialog} title=${t(`keys.confirm.${verb}`, total(review.groups))} action=${t(`keys.action.${verb}`, count)} isWide=${isRisky(review)}
       isReady=${count > 0 && seconds !== null} word=${review.is_destructive || accepted.length ? word : ''} close=${() => resolve(null)} submit=${submit}>
-    ${safe.map((group) => html`<${Names} group=${group} />`)}
+    ${safe.map((group) => html`${isRisky(review) && html`<p><b>${t('keys.group.safe', group.count)}</b></p>`}<${Names} group=${group} />`)}
     ${[...forbidden, ...overridable].map((group) => html`<${OwnedKeys} group=${group} />`)}
     ${
       overridable.length > 0 &&

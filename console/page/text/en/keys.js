@@ -40,15 +40,15 @@ const OWNERS = {
 
 const ADVICE = {
   release:
-    'Releases are immutable. Publish, roll back or copy settings on the Settings screen or with “pinwheel settings”.',
+    'Releases are immutable. Publish, roll back or copy settings on the Settings screen or with the pinwheel settings command.',
   pointer:
-    'The pointer selects the active release. Publish or roll back on the Settings screen or with “pinwheel settings”.',
+    'The pointer selects the active release. Publish or roll back on the Settings screen or with the pinwheel settings command.',
   report: 'A running instance maintains its own report. The Settings screen lists the instances.',
   registration: 'A running instance maintains its own registration. Change or stop the instance instead.',
   claim:
     'Only the client that made a claim can release it. To free a stuck lock, revoke its lease on the Locks screen.',
   orphan: 'If the prefix is a lock or an election, such a key blocks it until the key is deleted.',
-  job: 'Raw edits can lose or repeat jobs. Use the queue’s API, etcd.queue(), instead.',
+  job: 'Raw edits can lose or repeat jobs. Use etcd.queue() instead.',
   'job-claim': 'A worker holds the job until it finishes or its lease expires. Stop the worker instead.',
   group: 'The participants maintain these keys. Stop a participant to remove its entry.',
   once: 'The marker keeps etcd.once() from running the job again in the same period. It expires by itself.',
@@ -175,9 +175,10 @@ export default {
   'keys.file': 'Export file (JSON)',
   'keys.import-counts': (n, changed, same) =>
     `${number(n)} new, ${number(changed)} changed, ${number(same)} unchanged.`,
+  'keys.import-risky': 'Some of these keys are protected or had a lease. Continue to review them before importing.',
   'keys.import-omitted': (n) => `This file was exported without ${many(n, 'leased key')}.`,
   'keys.too-large': (size) => `The file is too large. The limit is ${size}.`,
-  'keys.file-encoding': 'The file’s encoding is not supported. Save it as UTF-8.',
+  'keys.file-encoding': 'The encoding of the file is not supported. Save it as UTF-8.',
   'keys.file-json': (line, column) => `The file is not valid JSON: error at line ${line}, column ${column}.`,
   'keys.file-entry': (n) =>
     `Entry ${n} is invalid. It needs the strings "key" and "value", and a leased key needs a hexadecimal "lease".`,
@@ -213,6 +214,7 @@ export default {
     [overwritten && `This overwrites ${keys(overwritten)}.`, deleted && `This deletes ${keys(deleted)}.`]
       .filter(Boolean)
       .join(' '),
+  'keys.group.safe': (n) => many(n, 'ordinary key'),
   'keys.group.protected': (n, kind) => `${many(n, 'protected key')}: ${OWNERS[kind]}`,
   'keys.group.forbidden': (n, kind) => `${keys(n)} cannot be written: ${OWNERS[kind]}`,
   'keys.override': (n) => `Override the protection of ${keys(n)}. This can break running applications.`,
