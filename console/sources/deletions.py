@@ -20,7 +20,7 @@ class Deletions(HistorySource):
     """
 
     filters = (WatchFilter.NOPUT,)
-    most_versions = 100_000
+    max_versions = 100_000
 
     def take(self, events: Iterable[WatchEvent]) -> None:
         for event in events:

@@ -20,7 +20,7 @@ class Releases(HistorySource):
     """The history of the keys that point to each environment's active release."""
 
     filters = (WatchFilter.NODELETE,)
-    most_revisions = MAX_REVISIONS
+    max_revisions = MAX_REVISIONS
 
     def take(self, events: Iterable[WatchEvent]) -> None:
         super().take(event for event in events if layer_of(event.key) is not None)
@@ -39,10 +39,10 @@ class Departures(HistorySource):
     """The deletions of service registrations."""
 
     filters = (WatchFilter.NOPUT,)
-    most_revisions = MAX_REVISIONS
+    max_revisions = MAX_REVISIONS
 
 
 class LatestDeletions(Deletions):
     """Recent deletions of any key. etcd needs about a second to replay 10,000 revisions."""
 
-    most_revisions = MAX_REVISIONS
+    max_revisions = MAX_REVISIONS

@@ -105,15 +105,15 @@ class HistorySource(Source):
     """Whether events must include the previous key-value pair."""
     first_part: ClassVar = 10_000
     """The number of revisions in the first chunk."""
-    most_versions: ClassVar = 20_000
-    most_revisions: ClassVar[int | None] = None
+    max_versions: ClassVar = 20_000
+    max_revisions: ClassVar[int | None] = None
     """The number of revisions to read back. None reads back to the last compaction."""
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange) -> None:
         super().__init__(etcd, notes)
         self.keys = keys
         self.versions = Versions()
-        self._trim_above = 2 * self.most_versions
+        self._trim_above = 2 * self.max_versions
         self._trimmed_before = 0
         """The revision before which versions were dropped, or 0."""
         self.progress: float | None = 0.0
@@ -121,7 +121,7 @@ class HistorySource(Source):
 
     @property
     def taken(self) -> int:
-        """The number of items read, which ``most_versions`` limits."""
+        """The number of items read, which ``max_versions`` limits."""
         return self.versions.count
 
     def take(self, events: Iterable[WatchEvent]) -> None:
@@ -174,16 +174,16 @@ class HistorySource(Source):
         """Drop the oldest versions once there are twice as many as the limit."""
         if self.versions.count <= self._trim_above:
             return
-        self._trimmed_before = max(self._trimmed_before, self.versions.keep(self.most_versions))
+        self._trimmed_before = max(self._trimmed_before, self.versions.keep(self.max_versions))
         # A single revision can exceed the limit, and trimming again would not help.
-        self._trim_above = 2 * max(self.versions.count, self.most_versions)
+        self._trim_above = 2 * max(self.versions.count, self.max_versions)
 
     async def _read_earlier(self, last: int) -> None:
         newest, size = last, self.first_part
         first = await first_revision(self.etcd, self.keys.start)
-        if self.most_revisions is not None:
-            first = max(first, newest - self.most_revisions)
-        while last >= first and (room := self.most_versions - self.taken) > 0:
+        if self.max_revisions is not None:
+            first = max(first, newest - self.max_revisions)
+        while last >= first and (room := self.max_versions - self.taken) > 0:
             begin, before = last - size + 1, self.taken
             if begin - first < size:  # The remainder is too small for a separate chunk.
                 begin = first

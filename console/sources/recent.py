@@ -21,7 +21,7 @@ class Recent(HistorySource):
 
     needs_previous = False
     first_part = 1_000
-    most_versions = 20_000
+    max_versions = 20_000
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange) -> None:
         super().__init__(etcd, notes, keys)
@@ -54,7 +54,7 @@ class Recent(HistorySource):
 class Before(Recent):
     """The changes before a past revision, read once."""
 
-    most_versions = 3_000
+    max_versions = 3_000
 
     def __init__(self, etcd: Reader, notes: Notes, keys: KeyRange, stretch: int) -> None:
         """Read up to the end of block number ``stretch``, of ``STRETCH_REVISIONS`` revisions."""

@@ -61,7 +61,7 @@ class ShortHistory(History):
     """A thousandth of the real sizes. It notes what it tells the pages."""
 
     first_part = 10
-    most_versions = 100
+    max_versions = 100
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
