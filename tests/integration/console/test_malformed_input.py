@@ -15,17 +15,26 @@ from etcd_pinwheel.console.screens import SCREENS
 from tests.support.malformed import EXTREME_JSON, as_bytes, each_extreme, mutated, mutated_json
 
 FILE = b64encode(b'{"keys": [{"key": "sent/a", "value": "1"}]}').decode()
+RESTORE = {"names": ["sent/a"], "at": 1, "known": 2}
 UPLOAD = {"name": "a.json", "file": FILE, "encoding": "cp1252"}
 TYPED = {"text": "a.b: 1", "format": "yaml", "profile": "a", "dotted_names": "nest"}
 BODIES = {
     "keys/save": {"name": "sent/a", "known": 0, "value": "1", "done": 0, "skipped": ["a"]},
     "keys/delete": {"folder": "sent/", "known": 2, "begin": "", "seen": 1},
-    "keys/restore": {"names": ["sent/a"], "at": 1, "known": 2},
+    "keys/set-ttl": {"name": "sent/a", "known": 2, "ttl": 60},
+    "keys/duplicate": {"name": "sent/", "to": "copied/"},
+    "keys/rename": {"name": "sent/", "to": "moved/", "begin": "", "seen": 1},
+    "keys/restore": {**RESTORE, "protected": "skip", "expired": "ttl", "ttl": 5},
+    "keys/review": {"action": "restore", "fields": RESTORE},
+    "keys/language": {"name": "a", "before": "", "after": "{"},
+    "keys/syntax": {"text": "a: [", "language": "yaml"},
     "keys/bring-back": {"folder": "sent/", "since": 1, "at": 1, "seen": 1},
     "keys/import": {"file": FILE, "known": 2},
     "keys/difference": {"before": '{"a": 1}', "after": '{"a": 2}'},
     "keys/new-name": {"folder": "sent/", "typed": "a"},
     "locks/end": {"lease": "7b", "known": ""},
+    "locks/unblock": {"key": "sent/a", "known": 2},
+    "overview/defragment": {"member": "missing", "risk": "", "word": ""},
     "overview/promote": {"member": "nobody"},
     "settings/preview": {"thing": "sent/a", "base": 0, "changes": {"a.b": ["json", "[1]"]}},
     "settings/publish": {"thing": "sent/b", "base": 0, "comment": "a", "count": 1, "changes": {}},
@@ -42,7 +51,7 @@ PAGES = [
     f"{name}/{read}".rstrip("/") for name, screen in SCREENS.items() for read in ("", *screen.reads)
 ]
 OPTIONS = ("thing", "at", "time", "most", "begin", "with", "in", "key", "leases", "all", "release")
-OPTIONS += ("format", "inherited")
+OPTIONS += ("format", "inherited", "instances", "filter", "leased", "restart", "leader_aware")
 REGISTRATION = {"Addr": "10.0.0.7:80", "Metadata": {"weight": 1, "metadata": {"zone": "a"}}}
 SHARES_THE_CONSOLE = settings(suppress_health_check=list(HealthCheck))
 
