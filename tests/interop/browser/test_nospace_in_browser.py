@@ -7,7 +7,6 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from etcd_pinwheel import Client
 from etcd_pinwheel.client.errors import Compacted
 from tests.support.console.full_database import QUOTA_BYTES, fill, small_cluster
 from tests.support.console.served_console import ServedConsole
@@ -16,8 +15,8 @@ pytestmark = pytest.mark.process
 
 
 @pytest.fixture
-def console_cluster(make, size):
-    with small_cluster(make, size) as cluster:
+def console_cluster(make, size, quota_bytes):
+    with small_cluster(make, size, quota_bytes) as cluster:
         yield cluster
 
 
@@ -42,7 +41,7 @@ def confirm(dialog, button):
     dialog.get_by_role("button", name=button).click()
 
 
-@pytest.mark.parametrize("size", [3])
+@pytest.mark.parametrize(("size", "quota_bytes"), [(3, QUOTA_BYTES)])
 def test_compact_defragment_and_disarm(open_page, console_cluster, etcd, axe):
     leader = console_cluster.wait_for_leader().name
     followers = sorted(each.name for each in console_cluster if each.name != leader)
@@ -63,7 +62,7 @@ def test_compact_defragment_and_disarm(open_page, console_cluster, etcd, axe):
     confirm(dialog, "Compact")
     expect(page.get_by_text("Compacted to revision")).to_be_visible()
     with pytest.raises(Compacted):
-        etcd.get("ballast/0", revision=2)
+        etcd.get("ballast", revision=2)
 
     for name in (*followers, leader):
         dialog = open_dialog(page, f"Defragment {name}…")
@@ -84,21 +83,20 @@ def test_compact_defragment_and_disarm(open_page, console_cluster, etcd, axe):
     assert etcd.get("greeting").text == "Hello"
 
 
-@pytest.mark.parametrize("size", [1])
-def test_the_only_voter_needs_a_confirmation_and_no_alarm(open_page, console_cluster, axe):
+@pytest.mark.parametrize(("size", "quota_bytes"), [(1, QUOTA_BYTES)])
+def test_the_only_voter_can_be_defragmented_without_an_alarm(open_page, console_cluster, etcd, axe):
     name = console_cluster[0].name
-    with Client(console_cluster.endpoints) as etcd:
-        first = etcd.put("greeting", "Hello").revision
-        etcd.put("greeting", "Welcome")
-        page = open_page()
-        page.get_by_role("button", name="Reclaim space").click()
-        page.get_by_role("button", name="Skip and keep history").click()
-        dialog = open_dialog(page, f"Defragment {name}…")
-        expect(dialog).to_contain_text("is the only voter, so the whole cluster is unavailable")
-        assert axe(page) == []
-        confirm(dialog, "Defragment anyway")
-        expect(page.locator(".step-defragment li")).to_contain_text("→")
-        assert etcd.get("greeting", revision=first).text == "Hello"
+    first = etcd.put("greeting", "Hello").revision
+    etcd.put("greeting", "Welcome")
+    page = open_page()
+    page.get_by_role("button", name="Reclaim space").click()
+    page.get_by_role("button", name="Skip and keep history").click()
+    dialog = open_dialog(page, f"Defragment {name}…")
+    expect(dialog).to_contain_text("is the only voter, so the whole cluster is unavailable")
+    assert axe(page) == []
+    confirm(dialog, "Defragment anyway")
+    expect(page.locator(".step-defragment li")).to_contain_text("→")
+    assert etcd.get("greeting", revision=first).text == "Hello"
 
     with ServedConsole(console_cluster.endpoints) as read_only:
         page = open_page(url=read_only.url)
@@ -107,3 +105,21 @@ def test_the_only_voter_needs_a_confirmation_and_no_alarm(open_page, console_clu
         expect(page.locator(".maintenance code")).to_have_text(commands)
         expect(page.locator(".maintenance button")).to_have_count(0)
         page.close()
+
+
+@pytest.mark.parametrize(("size", "quota_bytes"), [(1, 4096)])
+def test_disarming_is_withheld_while_the_database_is_over_the_quota(
+    open_page, console_cluster, served, etcd
+):
+    """Even an empty database exceeds this quota."""
+    if not etcd.maintenance.status().db_size_quota_bytes:
+        pytest.skip("etcd reports its quota from 3.6 on")
+    name = console_cluster[0].name
+    fill(etcd)
+    page = open_page()
+    page.get_by_role("button", name="Skip and keep history").click()
+    confirm(open_dialog(page, f"Defragment {name}…"), "Defragment anyway")
+    expect(page.get_by_text(f"still over the quota on {name}, so disarming")).to_be_visible()
+    expect(page.get_by_role("button", name="Disarm NOSPACE")).to_be_disabled()
+    assert served.ask("api/overview/disarm", {})[0] == 409
+    assert len(etcd.maintenance.alarms()) == 1

@@ -12,21 +12,18 @@ from .served_console import new_cluster
 QUOTA_BYTES = 2 << 20
 
 
-def small_cluster(make, size):
-    """Return a cluster with a 2 MiB quota. Several members keep their leader through a stall."""
+def small_cluster(make, size, quota_bytes=QUOTA_BYTES):
+    """Return a cluster with a small quota. Several members keep their leader through a stall."""
     steady = ("--heartbeat-interval=250", "--election-timeout=4000") if size > 1 else ()
-    return new_cluster(make, f"--quota-backend-bytes={QUOTA_BYTES}", *steady, size=size)
+    return new_cluster(make, f"--quota-backend-bytes={quota_bytes}", *steady, size=size)
 
 
-def fill(etcd, *, keys=1):
-    """Write to this many keys in turn until etcd raises the NOSPACE alarm.
-
-    With one key, the database consists of history, which compaction can discard.
-    """
+def fill(etcd):
+    """Overwrite one key until its history fills the database and etcd raises NOSPACE."""
 
     def write():
-        for n in range(2000):
-            etcd.put(f"ballast/{n % keys}", "x" * 100_000, timeout=60)
+        for _ in range(2000):
+            etcd.put("ballast", "x" * 100_000, timeout=60)
 
     with pytest.raises(NoSpace):
         write()

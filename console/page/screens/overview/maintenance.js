@@ -48,7 +48,7 @@ function CompactStep({ plan, send, ask, isIdle }) {
   return html`<${Step} name="compact" isCurrent=${isPending && !plan.is_disarmed}>
     ${state !== 'pending' && html`<p>${t(`overview.compaction-${state}`, number(plan.compacted_revision))}</p>`}
     <div class="bar left wrap">
-      <button class=${isPending ? 'main' : ''} disabled=${!isIdle} onClick=${() => ask({ Component: CompactDialog })}>${t(isPending ? 'overview.do-compact' : 'overview.do-compact-again')}</button>
+      <button class=${isPending ? 'main' : ''} disabled=${!isIdle} onClick=${() => ask({ Component: CompactDialog })}>${t(plan.compaction === 'done' ? 'overview.do-compact-again' : 'overview.do-compact')}</button>
       <button disabled=${!isIdle} onClick=${() => send('skip-compaction')}>${t(isPending ? 'overview.do-skip' : 'overview.do-restart')}</button>
     </div>
   <//>`;

@@ -106,7 +106,7 @@ export function Picture({ picture, severities, rate, isPast, toggle, children })
         ...running.filter(({ name }) => name !== leader).map(({ name }) => [at[leader], at[name]]),
       ]
     : running.slice(0, works ? running.length : 1).map(({ name }) => [layout.clients, at[name]]);
-  return html`<figure class="picture ${isPast ? 'still' : ''}">
+  return html`<figure class="picture ${isPast ? 'still' : ''} ${works ? '' : 'rejecting'}">
     <svg viewBox="0 0 ${layout.size.join(' ')}" role="img" aria-label=${t('overview.picture')}>
       ${links.map(([from, to]) => html`<line class="link" x1=${from[0]} y1=${from[1]} x2=${to[0]} y2=${to[1]} />`)}
       <g class="dots" ref=${circles}>${Array.from({ length: MAX_DOTS }, () => html`<circle r="2.5" cx="-9999" cy="0" />`)}</g>

@@ -28,10 +28,10 @@ export default {
   'overview.do-compact': 'Compact…',
   'overview.do-compact-again': 'Compact again…',
   'overview.do-skip': 'Skip and keep history',
-  'overview.do-restart': 'Repeat step 2',
+  'overview.do-restart': 'Restart step 2',
   'overview.compaction-running': 'Compacting…',
   'overview.compaction-done': (revision) => `Compacted to revision ${revision}.`,
-  'overview.compaction-skipped': 'Skipped. The history is kept.',
+  'overview.compaction-skipped': 'Skipped.',
   'overview.compact-title': 'Compact the history?',
   'overview.compact-warning':
     'This permanently discards all history before the current revision, and cannot be undone. The timeline will no ' +
@@ -70,7 +70,7 @@ export default {
   'overview.defragment-unconfirmed': (name) =>
     `Defragmenting ${name} now puts quorum at risk, so it was not started. Check the members and confirm again.`,
   'overview.defragment-no-response': (name) =>
-    `${name} does not respond and may still be busy. Wait until it responds.`,
+    `${name} does not respond and may still be busy. Wait for it, or restart step 2 to skip it if it is down.`,
   'overview.did-defragment': (name) => `Defragmented ${name}.`,
   'overview.failed-defragment': (name) => `Defragmenting ${name} failed.`,
 

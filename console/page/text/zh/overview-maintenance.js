@@ -28,7 +28,7 @@ export default {
   'overview.do-restart': '重做第 2 步',
   'overview.compaction-running': '正在压缩…',
   'overview.compaction-done': (revision) => `已压缩到修订版本 ${revision}。`,
-  'overview.compaction-skipped': '已跳过，历史已保留。',
+  'overview.compaction-skipped': '已跳过。',
   'overview.compact-title': '要压缩历史吗？',
   'overview.compact-warning':
     '此操作会永久丢弃当前修订版本之前的全部历史，且无法撤销。时间线将不再显示更早的值，已删除的键也无法再恢复。',
@@ -61,7 +61,8 @@ export default {
     next ? `还没有轮到 ${name}，请先整理 ${next}。` : '没有需要碎片整理的成员了。',
   'overview.defragment-unconfirmed': (name) =>
     `现在整理 ${name} 可能导致失去法定人数，因此没有执行。请检查成员后再次确认。`,
-  'overview.defragment-no-response': (name) => `${name} 没有响应，可能仍在忙。请等待其恢复响应。`,
+  'overview.defragment-no-response': (name) =>
+    `${name} 没有响应，可能仍在忙。请等待其恢复；如果它已宕机，可重做第 2 步以跳过它。`,
   'overview.did-defragment': (name) => `${name} 的碎片整理已完成。`,
   'overview.failed-defragment': (name) => `${name} 的碎片整理失败。`,
 
