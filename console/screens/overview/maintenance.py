@@ -37,7 +37,7 @@ from .maintenance_plan import (
 
 STATUS_TIMEOUT_SECONDS: Final = 3.0
 RESPONSE_SECONDS: Final = 5.0
-"""How long a request waits for its step. The page follows a longer step through the view."""
+"""The time that a request waits for its step. The page follows a longer step in the view."""
 IDLE_SECONDS: Final = 3600.0
 """A run is forgotten after this long without a step, because new history has accumulated."""
 

@@ -59,6 +59,6 @@ def test_an_outage_disables_saving_and_keeps_the_draft(open_page, console_cluste
     for member in console_cluster:
         member.resume()
     page.get_by_role("button", name="Save").click()
-    expect(page.get_by_text("greeting is saved.")).to_be_visible()
+    expect(page.get_by_text("Saved greeting.")).to_be_visible()
     with Client(console_cluster.endpoints) as etcd:
         assert etcd.get("greeting").text == "Welcome"
