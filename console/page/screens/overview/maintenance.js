@@ -26,7 +26,7 @@ export function Maintenance({ plan, place, canWrite, keepOpen }) {
 }
 
 const Failure = ({ step, error, may_be_running: mayBeRunning }) => html`<p class="is-bad" role="alert">
-  ${t(`overview.failed-${step.name}`, step.member)} ${explain({ cannot: null, trouble: error })} ${mayBeRunning && t('overview.may-be-running')}</p>`;
+  ${t(`overview.failed-${step.name}`, step.member)} ${explain({ trouble: error })} ${mayBeRunning && t('overview.may-be-running')}</p>`;
 
 function Commands({ commands, isReadOnly }) {
   const listing = html`<pre>${commands.map((command) => html`<code>${command}${'\n'}</code>`)}</pre>

@@ -7,7 +7,7 @@ export default {
   'overview.word': (word) => `This is a production cluster. Type ${word} to confirm.`,
   'overview.step-continues': 'Still running. The step continues even if you close this page.',
   'overview.step-busy': 'Another maintenance step is running. Wait for it to finish.',
-  'overview.may-be-running': 'etcd may still be working on it, so the console did not retry. Check before you do.',
+  'overview.may-be-running': 'The step was not retried, because etcd may still be working on it.',
   'overview.blocked-corrupt': (names) =>
     `Resolve the CORRUPT alarm on ${and(names)} first. The console never disarms a CORRUPT alarm.`,
   'overview.blocked-denied': 'Maintenance requires a user with the root role.',

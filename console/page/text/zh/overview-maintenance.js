@@ -7,7 +7,7 @@ export default {
   'overview.word': (word) => `这是生产集群。请输入 ${word} 以确认。`,
   'overview.step-continues': '仍在执行。即使关闭此页面，该步骤也会继续。',
   'overview.step-busy': '另一个维护步骤正在执行，请等待其完成。',
-  'overview.may-be-running': 'etcd 可能仍在执行该步骤，因此控制台没有重试。重试前请先确认。',
+  'overview.may-be-running': 'etcd 可能仍在执行该步骤，因此没有自动重试。',
   'overview.blocked-corrupt': (names) => `请先处理 ${list(names)} 的 CORRUPT 告警。控制台不会解除 CORRUPT 告警。`,
   'overview.blocked-denied': '维护操作需要具有 root 角色的用户。',
   'overview.blocked-no-leader': '维护操作要求集群满足法定人数且有领导者，请先恢复集群。',
