@@ -31,7 +31,9 @@ Kind: TypeAlias = Literal[
 
 CLAIMS: Final[frozenset[Kind]] = frozenset({"claim", "job-claim"})
 """Keys that exclude other clients for as long as they exist."""
-EPHEMERAL: Final[frozenset[Kind]] = CLAIMS | {"report", "registration", "group", "once", "marker"}
+EPHEMERAL: Final[frozenset[Kind]] = frozenset(
+    {*CLAIMS, "report", "registration", "group", "once", "marker"}
+)
 """Keys that are only meaningful with the lease that their owner gave them."""
 
 _SETTINGS: Final = re.compile(
