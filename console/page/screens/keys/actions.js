@@ -45,7 +45,7 @@ export const apply = (place, action, fields) =>
 
 /** Resolve to the fields with the user's choices, or to null if the user cancels. */
 async function confirm(word, action, review) {
-  const isNeeded = isRisky(review) || (review.is_destructive && (word || action === 'delete'));
+  const isNeeded = isRisky(review) || review.is_partial || (review.is_destructive && (word || action === 'delete'));
   if (!isNeeded) return {};
   // A notice's Undo button outlives the Keys screen, so the dialog has its own root.
   const root = document.body.appendChild(document.createElement('div'));

@@ -30,8 +30,8 @@ export function ReviewDialog({ action, review, word, resolve }) {
   const leaseOption = (choice) =>
     html`<${Option} name="lease" checked=${leaseChoice === choice} onChange=${() => setLeaseChoice(choice)}>${t(`keys.expired.${choice}`)}<//>`;
 
-  return html`<${FormDialog} title=${t(`keys.confirm.${verb}`, total(review.groups))} action=${t(`keys.action.${verb}`, count)} isWide=${isRisky(review)}
-      isReady=${count > 0 && seconds !== null} word=${review.is_destructive || accepted.length ? word : ''} close=${() => resolve(null)} submit=${submit}>
+  return html`<${FormDialog} title=${t(`keys.confirm.${verb}`, total(review.groups))} action=${t(`keys.action.${verb}`, review.is_partial ? 0 : count)} isWide=${isRisky(review)}
+      isReady=${(count > 0 || review.is_partial) && seconds !== null} word=${review.is_destructive || review.is_partial || accepted.length ? word : ''} close=${() => resolve(null)} submit=${submit}>
     ${safe.map((group) => html`${isRisky(review) && html`<p><b>${t('keys.group.safe', group.count)}</b></p>`}<${Names} group=${group} />`)}
     ${[...forbidden, ...overridable].map((group) => html`<${OwnedKeys} group=${group} />`)}
     ${

@@ -224,7 +224,7 @@ export default {
   'keys.expired.ttl': 'Use a new lease with a TTL of your choice',
   'keys.expired.permanent': 'Use no lease (never expires)',
   'keys.review-partial': (n) =>
-    `Only the first ${keys(n)} were checked. Your choices also apply to the remaining keys.`,
+    `Only the first ${keys(n)} were checked. The action also covers the remaining keys, and skips protected or expired ones unless you chose otherwise.`,
 
   // Progress and results
   'keys.reviewing': 'Checking the affected keys…',

@@ -212,7 +212,8 @@ export default {
   'keys.expired.former-ttl': '使用新租约，沿用文件中的 TTL',
   'keys.expired.ttl': '使用新租约，自定义 TTL',
   'keys.expired.permanent': '不使用租约（永不过期）',
-  'keys.review-partial': (n) => `仅检查了前 ${keys(n)}。您的选择同样适用于其余的键。`,
+  'keys.review-partial': (n) =>
+    `仅检查了前 ${keys(n)}。操作同样作用于其余的键；除非另行选择，受保护或已过期的键会被跳过。`,
 
   // Progress and results
   'keys.reviewing': '正在检查受影响的键…',
