@@ -20,7 +20,7 @@ MAX_INTERVAL_SECONDS: Final = 5.0
 MAX_CPU_SHARE: Final = 0.2
 """The share of CPU time that one page may use. An expensive view is rebuilt less often."""
 NOTES_SECONDS: Final = 30.0
-"""How often the notes are sent. In between, the page extends them itself."""
+"""The interval at which the notes are sent. In between, the page extends them itself."""
 STREAM_SECONDS: Final = 60.0
 
 CACHED_FIELDS: Final = frozenset({"view", "clock"})

@@ -19,7 +19,7 @@ from .notes_file import Line, NewRoles, Note, NotesFile, Role
 from .thinning import thinned
 
 INTERVAL_SECONDS: Final = 10.0
-"""How often a note is written to the file."""
+"""The interval at which a note is written to the file."""
 RESOLUTION_SECONDS: Final = 0.5
 """Notes closer than this are merged, or a busy cluster would produce thousands per minute."""
 MAX_DELAY_SECONDS: Final = 10.0

@@ -14,7 +14,7 @@ S = TypeVar("S", bound=Source)
 
 FIRST_RESPONSE_SECONDS: Final = 10.0
 SHORT_SECONDS: Final = 0.3
-"""How long a view waits for optional data."""
+"""The time for which a view waits for optional data."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,7 @@ export function address(screen, name, thing = '', at = null, options = {}) {
  * A failed request. `trouble` is an error as described in errors.py. `cannot` is a sentence that says why an action
  * was rejected. Pass the exception to `explain` for a message.
  */
-export class Refused extends Error {
+class RequestError extends Error {
   constructor(body) {
     super(body.trouble?.text ?? 'rejected');
     this.trouble = body.trouble;
@@ -53,7 +53,7 @@ function parseBody(text) {
   }
 }
 
-/** Fetch JSON. Throws `Refused` for every failure, unless the caller's signal aborted the request. */
+/** Fetch JSON. Throws `RequestError` for every failure, unless the caller's signal aborted the request. */
 export async function read(url, options) {
   let response;
   let body;
@@ -61,13 +61,13 @@ export async function read(url, options) {
     response = await fetch(url, { redirect: 'manual', ...options });
     body = parseBody(await response.text());
   } catch (error) {
-    throw error.name === 'AbortError' ? error : new Refused({ trouble: CONSOLE_UNREACHABLE });
+    throw error.name === 'AbortError' ? error : new RequestError({ trouble: CONSOLE_UNREACHABLE });
   }
   if (response.ok && body) return body;
-  throw new Refused(body?.trouble || body?.cannot ? body : { trouble: describeResponse(response) });
+  throw new RequestError(body?.trouble || body?.cannot ? body : { trouble: describeResponse(response) });
 }
 
-/** Run an action or a preview. Throws `Refused`. A failed request is never retried. */
+/** Run an action or a preview. Throws `RequestError`. A failed request is never retried. */
 export async function act(screen, name, fields) {
   const result = await read(`api/${screen}${name ? `/${name}` : ''}`, {
     method: 'POST',

@@ -12,7 +12,7 @@ export const isTransient = (trouble) =>
   ['away', 'between'].includes(trouble?.kind) || TRANSIENT_CAUSES.includes(trouble?.cause);
 
 /**
- * Return the message for a `Refused`, for `{ trouble }`, or for any other exception: the cause, the fix and the
+ * Return the message for a `RequestError`, for `{ trouble }`, or for any other exception: the cause, the fix and the
  * server's own words. Set `isRetrying` only if the caller repeats the request.
  */
 export function explain(error, { isRetrying = false } = {}) {

@@ -1,12 +1,10 @@
 // Small components that several screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './ui.js';
-import { t, tell } from './text/text.js';
+import { tell } from './text/text.js';
 import { DialogError } from './notices.js';
 
 export { explain } from './errors.js';
 export { notify, notifyError, perform } from './notices.js';
-
-export const capital = (name) => name.charAt(0).toUpperCase() + name.slice(1);
 
 export const Wheel = ({
   size = 20,
@@ -116,22 +114,4 @@ export function Dialog({ close, children, ...attributes }) {
     return () => opener?.focus?.();
   }, []);
   return html`<dialog ref=${dialog} onClose=${close} onClick=${(event) => event.target === dialog.current && close()} ...${attributes}>${children}<${DialogError} /></dialog>`;
-}
-
-/** The confirmation for deleting keys. In production, the user must type `word`, the cluster's name. */
-export function Deletion({ names, count = names.length, word, close, yes }) {
-  const [typed, setTyped] = useState('');
-  const submit = (event) => {
-    event.preventDefault();
-    if (typed !== word) return;
-    close();
-    yes(typed);
-  };
-  return html`<${Dialog} close=${close} class="ask-dialog" aria-labelledby="ask-title"><form onSubmit=${submit}>
-    <h3 id="ask-title">${t('delete.title', count)}</h3>
-    <ul>${names.slice(0, 6).map((name) => html`<li class="mono">${name}</li>`)}${count > 6 && html`<li class="quiet">${t('delete.more', count - 6)}</li>`}</ul>
-    <p>${t('delete.means', count)}</p>
-    ${word && html`<label>${t('delete.word', word)}<input value=${typed} onInput=${(event) => setTyped(event.target.value)} autocomplete="off" spellcheck=${false} /></label>`}
-    <div class="buttons"><button class="main" disabled=${typed !== word}>${t('delete')}</button><button type="button" onClick=${close}>${t('cancel')}</button></div>
-  </form><//>`;
 }

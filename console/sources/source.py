@@ -16,7 +16,7 @@ from ..reader import Reader
 S = TypeVar("S", bound="Source")
 
 IDLE_SECONDS: Final = 60.0
-"""How long a source keeps running after its last use."""
+"""The time for which a source keeps running after its last use."""
 RETRY_SECONDS: Final = 2.0
 
 _log = logging.getLogger("etcd_pinwheel.console")

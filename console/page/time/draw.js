@@ -103,11 +103,13 @@ function drawLanes(ctx, lanes, xOf, width, height, at) {
   });
 }
 
+export const textOf = (segment) => (typeof segment.text === 'string' ? segment.text : tell(segment.text));
+
 /** Draw a segment as a labeled box, or as a thin line if it has no text or no room for it. */
 function drawSegment(ctx, segment, { rowHeight, middle, xOf, width, at, isOnlyLane }) {
   const from = xOf(segment.start);
   const to = segment.end === null ? width : xOf(segment.end);
-  const text = typeof segment.text === 'string' ? segment.text : tell(segment.text);
+  const text = textOf(segment);
   if (to - from < 0.5) return;
   ctx.fillStyle = theme[TONE_COLORS[segment.look]];
   if (!text || rowHeight < 13) {
@@ -123,7 +125,10 @@ function drawSegment(ctx, segment, { rowHeight, middle, xOf, width, at, isOnlyLa
     ctx.fillRect(from, top, Math.max(1, to - from - 1), height);
     ctx.globalAlpha = isLater ? 0.45 : 1;
     ctx.fillRect(from, top, 2, height);
-    if (to - from > 26) drawLabel(ctx, text, from + 9, top, to - from - 15, height);
+    // The start of a stored value is useful, but part of a status is not. The tooltip has the whole text.
+    const room = to - from - 15;
+    if (typeof segment.text === 'string' || ctx.measureText(text).width <= room)
+      drawLabel(ctx, text, from + 9, top, room, height);
     ctx.globalAlpha = 1;
   }
   if (segment.ended_badly) {
@@ -146,6 +151,7 @@ function drawLabel(ctx, text, x, top, width, height) {
 
 /** Shorten a text to a width in pixels, ending it with an ellipsis. A meaningless stub is dropped. */
 function ellipsize(ctx, text, width) {
+  if (width <= 0) return '';
   const fullWidth = ctx.measureText(text).width;
   if (fullWidth <= width) return text;
   const characters = [...text];

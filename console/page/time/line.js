@@ -2,7 +2,7 @@
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../ui.js';
 import { ago, clock, isTimed, number, span, t, tell } from '../text/text.js';
 import { firstRevision, latestRevision, now, revisionAt, timeOf } from './clock.js';
-import { draw, laneAt } from './draw.js';
+import { draw, laneAt, textOf } from './draw.js';
 import { makeScale } from './scale.js';
 
 /** @type {[number, string, number][]} the amount, the unit and the age in milliseconds of each tick */
@@ -140,7 +140,10 @@ function Rail({ timeline, scale, at, setAt, lost, hasHint, isCollapsed }) {
       .sort((a, b) => a.distance - b.distance)[0];
     const moment = x > box.width - 8 ? null : nearest ? momentOf(nearest.mark.position) : scale.momentAt(x / box.width);
     const lane = isCollapsed ? undefined : laneAt(lanes, event.clientY - box.top);
-    return { x, share: x / box.width, mark: nearest?.mark, moment, lane };
+    const share = x / box.width;
+    const segment = lane?.segments.find(({ start, end }) => scale.place(start) <= share && share <= scale.place(end));
+    const caption = [lane?.label, segment && textOf(segment)].filter(Boolean).join(' · ');
+    return { x, share, mark: nearest?.mark, moment, caption };
   };
   const onPointerDown = (event) => {
     localStorage.setItem('time-used', '1');
@@ -214,7 +217,7 @@ function Ticks({ scale }) {
 function Tip({ target }) {
   const percent = Math.min(1, Math.max(0, target.share)) * 100;
   return html`<div class="tip" style=${{ left: `${percent}%`, transform: `translateX(-${percent}%)` }}>
-    ${target.lane?.label && html`<b>${target.lane.label}</b>`}${describeTarget(target)}</div>`;
+    ${target.caption && html`<b>${target.caption}</b>`}${describeTarget(target)}</div>`;
 }
 
 function describeTarget({ x, mark, moment }) {

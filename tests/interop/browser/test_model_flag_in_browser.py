@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 from playwright.sync_api import expect
 
@@ -40,15 +38,15 @@ def test_a_model_from_the_command_line_labels_and_validates_settings(open_page, 
     releases.publish({"pool_size": 10})
     page = open_page(url=served.address)
     page.get_by_role("link", name="Settings").click()
-    page.get_by_role("button", name=re.compile("(Edit|Change) settings")).click()
+    page.get_by_role("button", name="Edit settings").click()
     field = page.get_by_label("Database connections", exact=True)
     publish = page.get_by_role("button", name="Publish")
-    page.get_by_label(re.compile("Why|Comment")).fill("More traffic")
+    page.get_by_label("Comment").fill("More traffic")
     field.fill("500")
     expect(page.locator(".is-bad")).to_contain_text("100")
     expect(publish).to_be_disabled()
     field.fill("50")
     publish.click()
-    expect(page.get_by_role("heading", level=1)).to_contain_text(re.compile("[Rr]elease 2"))
+    expect(page.get_by_role("heading", level=1)).to_contain_text("release 2")
     assert releases.current().values == {"pool_size": 50}
     page.close()

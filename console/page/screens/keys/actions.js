@@ -12,7 +12,7 @@ let isConfirming = false;
 /** Return the word that confirms a destructive action: the cluster's name in production, and otherwise nothing. */
 export const wordOf = (place) => (place.production ? place.name : '');
 
-/** Ask the server what an action would do. Throws Refused. */
+/** Ask the server what an action would do. Throws `RequestError`. */
 export async function reviewOf(action, fields) {
   const timer = setTimeout(() => notify(t('keys.reviewing')), SLOW_MS);
   try {

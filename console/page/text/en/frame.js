@@ -30,7 +30,6 @@ export default {
   edit: 'Edit',
   save: 'Save',
   cancel: 'Cancel',
-  delete: 'Delete',
 
   // Times and revisions
   now: 'Now',
@@ -73,10 +72,4 @@ export default {
   'login.user': 'Username',
   'login.password': 'Password',
   'login.wrong': 'Incorrect username or password.',
-
-  // Deletion
-  'delete.title': (n) => (n === 1 ? 'Delete this key?' : `Delete these ${many(n, 'key')}?`),
-  'delete.more': (n) => `and ${n} more`,
-  'delete.means': (n) => `You can restore ${n === 1 ? 'the key' : 'the keys'} until the history is compacted.`,
-  'delete.word': (word) => `This is a production cluster. Type ${word} to confirm.`,
 };

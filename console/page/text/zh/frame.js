@@ -30,7 +30,6 @@ export default {
   edit: '编辑',
   save: '保存',
   cancel: '取消',
-  delete: '删除',
 
   // Times and revisions
   now: '现在',
@@ -72,10 +71,4 @@ export default {
   'login.user': '用户名',
   'login.password': '密码',
   'login.wrong': '用户名或密码不正确。',
-
-  // Deletion
-  'delete.title': (n) => (n === 1 ? '删除这个键？' : `删除这 ${number(n)} 个键？`),
-  'delete.more': (n) => `还有 ${n} 个`,
-  'delete.means': () => '在历史被压缩之前，可以恢复已删除的键。',
-  'delete.word': (word) => `这是生产集群。请输入 ${word} 以确认。`,
 };
