@@ -106,6 +106,7 @@ async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
             await wire.opened
             return wire
     except BaseException as error:
+        wire.opened.cancel()  # nothing awaits it now, so asyncio would log its exception
         is_connected = wire.is_connected
         if is_connected:
             wire.close()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import socket
 import time
 from collections.abc import Callable
@@ -120,6 +121,23 @@ async def test_a_connection_is_closed_if_connecting_is_cancelled_at_its_end(
         await connected
     assert len(closed) == 1
     goes_on.set()
+
+
+async def test_canceling_a_connection_attempt_logs_nothing() -> None:
+    """An exception that no task retrieves makes asyncio log an error."""
+    reports = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, report: reports.append(report))
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        setup = connection_setup(Config(), Endpoint(f"127.0.0.1:{silent.getsockname()[1]}"))
+        for iterations in range(10):
+            attempt = asyncio.create_task(async_dialer.connect(setup))
+            for _ in range(iterations):
+                await asyncio.sleep(0)
+            attempt.cancel()
+            await asyncio.wait([attempt])
+    await asyncio.sleep(0)
+    gc.collect()
+    assert reports == []
 
 
 def test_a_stream_gives_all_messages_that_came_before_its_end() -> None:
