@@ -107,7 +107,7 @@ async def view(context: ViewContext, thing: str) -> View:
 
 
 async def timeline_of_changes(context: ViewContext) -> Timeline:
-    """Return this screen's timeline, for screens that have none of their own."""
+    """Return this screen's timeline, for screens that have no timeline."""
     followed = await _followed(context)
     lines = lines_of(chain.from_iterable(each.bursts() for each in followed))
     return _timeline(lines, [each.progress for each in followed])

@@ -17,7 +17,9 @@ from ..names import folder_name
 from .versions import Version, Versions
 
 End: TypeAlias = Literal["left", "vanished", "gone"]
-"""How a lifetime ended: by deregistration, by lease expiry, or in a format that cannot tell."""
+"""The end of a lifetime: deregistration, lease expiry, or a removal of unknown cause."""
+EXPIRED: Final = "vanished"
+"""The released JSON value for a lease expiry."""
 
 MARKS_SHUTDOWN: Final = {"own": "/[0-9a-f]+$", "skydns": "", "traefik": ""}
 """Per format, the keys whose owners mark a clean shutdown. etcd's Go resolver does not."""
@@ -144,7 +146,7 @@ class Registry(Versions):
         by_id: dict[str, list[Life]] = defaultdict(list)
         for key in keys:
             marks_shutdown = self._marks_shutdown and self._marks_shutdown.search(text_of(key))
-            on_delete: End = "vanished" if marks_shutdown else "gone"
+            on_delete: End = EXPIRED if marks_shutdown else "gone"
             for life in _lives(self.of(key), self._records[key], on_delete):
                 by_id[life.statements[0].registration.instance.id].append(life)
         return [KnownInstance(name, _merged(lives)) for name, lives in sorted(by_id.items())]

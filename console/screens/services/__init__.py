@@ -10,7 +10,7 @@ from ...leases import times_left
 from ...screen import Screen, View
 from ...sentences import say, when
 from ...sources.lately import SERVICES
-from ...sources.lives import KnownInstance
+from ...sources.lives import EXPIRED, KnownInstance
 from ...sources.registrations import Formats, Registrations
 from ...timeline import Timeline
 from ...view_context import ViewContext
@@ -65,12 +65,12 @@ def _instances(sources: Collection[Registrations], service: str) -> Sequence[Kno
 def _summary(name: str, seen: Sequence[Seen]) -> Mapping[str, Any]:
     """Return a service's sidebar entry: its instance counts and status dots."""
     shown: list[State] = [each.state for each in seen if each.is_there or each.is_recent]
-    counts = {state: shown.count(state) for state in ("here", "silent", "vanished")}
+    counts = {state: shown.count(state) for state in ("here", "silent", EXPIRED)}
     return {"name": name, **counts, "dots": dots(shown)}
 
 
 def _least_healthy_first(summary: Mapping[str, Any]) -> tuple[bool, bool, str]:
-    return not summary["silent"], not summary["vanished"], summary["name"]
+    return not summary["silent"], not summary[EXPIRED], summary["name"]
 
 
 def _instances_shown(seen: Sequence[Seen], context: ViewContext) -> Mapping[str, Any]:

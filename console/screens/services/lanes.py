@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from ...sentences import say
-from ...sources.lives import KnownInstance, Life
+from ...sources.lives import EXPIRED, KnownInstance, Life
 from ...sources.past import HistorySource
 from ...timeline import Lane, Mark, Segment, Timeline
 
@@ -45,7 +45,7 @@ def _lane(instance: KnownInstance) -> Lane:
 
 
 def _segment(life: Life) -> Segment:
-    is_lost = bool(life.gone) and life.how == "vanished"
+    is_lost = bool(life.gone) and life.how == EXPIRED
     return Segment(life.came, life.gone or None, look="live", ended_badly=is_lost)
 
 

@@ -11,13 +11,13 @@ from typing import Final, Literal, TypeAlias
 
 from ....client.recipes.discovery.live_instances import is_protected
 from ...sentences import Sentence, at, say
-from ...sources.lives import End, KnownInstance, Life
+from ...sources.lives import EXPIRED, End, KnownInstance, Life
 
 PROTECTED_SHARE: Final = 0.5
 GRACE_SECONDS: Final = 30.0
 """The default self-preservation settings of the client's ``services()``."""
 RECENT_SECONDS: Final = 3600.0
-"""How long an expired lease stays in the headline."""
+"""The time for which an expired lease stays in the headline."""
 MAX_DOTS: Final = 20
 
 State: TypeAlias = Literal["here", "silent"] | End
@@ -63,14 +63,14 @@ def seen_at(
             here += 1
             found.append(Seen(each, life, "here"))
             continue
-        time = time_of(life.gone) if life.how == "vanished" and now is not None else None
+        time = time_of(life.gone) if life.how == EXPIRED and now is not None else None
         age = float("inf") if time is None or now is None else now - time
         state: State = "silent" if age < GRACE_SECONDS else life.how
         found.append(Seen(each, life, state, age < RECENT_SECONDS))
     silent = sum(each.state == "silent" for each in found)
     if silent and not is_protected(silent, here, PROTECTED_SHARE):
         return [
-            Seen(each.instance, each.life, "vanished", is_recent=True)
+            Seen(each.instance, each.life, EXPIRED, is_recent=True)
             if each.state == "silent"
             else each
             for each in found
@@ -81,7 +81,7 @@ def seen_at(
 def title(service: str, seen: Sequence[Seen]) -> list[Sentence]:
     """Return the headline: the instance count, then any stale or expired instances."""
     silent = [each for each in seen if each.state == "silent"]
-    lost = [each for each in seen if each.state == "vanished" and each.is_recent]
+    lost = [each for each in seen if each.state == EXPIRED and each.is_recent]
     count = sum(each.is_there for each in seen)
     state = say("services.has", service, count)
     if silent:
