@@ -1,4 +1,4 @@
-"""Debian's Chromium, through Playwright. What the browser's log says fails the test."""
+"""Fixtures that drive Chromium through Playwright. Any browser console message fails the test."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from tests.support.node_packages import with_packages
 __all__ = ["etcd", "own_notes", "served", "shared"]
 
 PROGRAMS = ("chromium-headless-shell", "chromium", "google-chrome")
-"""The first draws no window around each page, which takes as long as the page itself."""
-PATIENCE_MS = 45_000
+"""The headless shell comes first, because drawing a window takes as long as the page itself."""
+TIMEOUT_MS = 45_000
 SETTLED = """() => Promise.allSettled(document.getAnimations().filter(
     (each) => each instanceof CSSTransition).map((each) => each.finished))"""
-"""Waits until no colour changes any more."""
+"""A script that waits for color transitions to finish."""
 QUIET = ("--disable-background-networking", "--disable-component-update", "--disable-sync")
 NAMES = "--host-resolver-rules=MAP shop.example 127.0.0.1"
 
-expect.set_options(timeout=PATIENCE_MS)
+expect.set_options(timeout=TIMEOUT_MS)
 
 
 @pytest.fixture(params=["etcd"])
@@ -38,7 +38,7 @@ def console_cluster(shared, make):
 
 @pytest.fixture(scope="module")
 def chromium():
-    """A browser for the tests of one module: while it runs, this thread has an event loop."""
+    """One browser per module, because Playwright runs an event loop in this thread."""
     path = next(filter(None, map(shutil.which, PROGRAMS)), None)
     if path is None:
         pytest.skip("needs Chromium")
@@ -50,14 +50,16 @@ def chromium():
 
 @pytest.fixture
 def open_page(chromium, served):
-    """Return a function that opens a view of ``served``, with the browser's size, colours, ..."""
+    """Return a function that opens a view of ``served`` with a given size, theme and language."""
     contexts, problems, expected = [], [], []
 
-    def opened(view="", *, url=None, width=1280, theme="light", language="en", **options):
+    def opened(
+        view="", *, url=None, width=1280, height=900, theme="light", language="en", **options
+    ):
         # Without a GPU, the endless animations take half a core and starve a loaded renderer
         options.setdefault("reduced_motion", "reduce")
-        context = chromium.new_context(viewport={"width": width, "height": 900}, **options)
-        context.set_default_timeout(PATIENCE_MS)
+        context = chromium.new_context(viewport={"width": width, "height": height}, **options)
+        context.set_default_timeout(TIMEOUT_MS)
         contexts.append(context)
         choices = f"localStorage.theme ??= '{theme}'; localStorage.language ??= '{language}'"
         context.add_init_script(choices)
@@ -67,7 +69,7 @@ def open_page(chromium, served):
         page.goto(f"{url or served.url}#/{view}")
         return page
 
-    opened.expects = expected.append  # a problem with this text
+    opened.expects = expected.append  # allow console messages that contain this text
     yield opened
     for context in contexts:
         context.close()
@@ -76,7 +78,7 @@ def open_page(chromium, served):
 
 @pytest.fixture(scope="session")
 def axe(tmp_path_factory):
-    """Return a function that has axe look at a page, and returns what it finds."""
+    """Return a function that runs axe on a page and returns the violations."""
     folder = with_packages(tmp_path_factory.mktemp("axe"), "axe-core@4.14.1")
     script = (folder / "axe-core" / "axe.min.js").read_text()
 

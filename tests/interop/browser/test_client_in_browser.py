@@ -22,7 +22,7 @@ class WritingApplication(ServedConsole):
     """An application that mounts the console and keeps writing through the same client."""
 
     @asynccontextmanager
-    async def beside(self, etcd):
+    async def background(self, etcd):
         async def write():
             while True:
                 with suppress(EtcdError):

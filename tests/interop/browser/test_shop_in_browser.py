@@ -1,4 +1,4 @@
-"""The shop of ``pinwheel console --demo``, as somebody uses it who has never seen etcd."""
+"""Every screen and a newcomer's first tasks, on the shop of ``pinwheel console --demo``."""
 
 from __future__ import annotations
 
@@ -16,33 +16,33 @@ from tests.support.console.served_console import ServedConsole, steady_cluster
 pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etcd"])]
 
 SCREENS = {
-    "overview": ("Everything works.", "一切正常"),
-    "settings/checkout": ("Checkout uses release", "checkout 正在使用配置版本"),
-    "keys": ("Every key, at any moment.", "任意时刻"),
+    "overview": ("Healthy", "健康"),
+    "settings/checkout": ("checkout uses release", "checkout 当前生效版本"),
+    "keys": ("All keys.", "所有键"),
     "keys/shop/banner.json?with=before": ("shop/banner.json",) * 2,
     "keys/shop/promotions/winter/": (PROMOTION,) * 2,
-    "services/billing": ("Billing has", "billing"),
+    "services/billing": ("billing has", "billing"),
     "changes": ("changes", "变更"),
     "locks": ("held", "锁"),
-    "client": ("get calls", "接收请求"),
-    "users?key=shop/": ("Everybody may do everything.", "任何人"),
+    "client": ("rotation", "轮转"),
+    "users?key=shop/": ("Authentication is disabled.", "未开启身份验证"),
 }
-"""Each view, and a part of its first sentence in English and in Chinese."""
+"""Each view, and part of its headline in English and in Chinese."""
 
 TOO_WIDE = """() => [document.documentElement, ...document.querySelectorAll('main, .stage, .dock')]
     .filter((each) => each.scrollWidth > each.clientWidth + 1).map((each) => each.className)"""
-NO_WORDS = re.compile(r"undefined|NaN|\[object|\b(overview|keys|services|locks|users)\.[a-z]")
-"""What a page shows where a sentence lacks its words or its values."""
+MISSING_TEXT = re.compile(r"undefined|NaN|\[object|\b(overview|keys|services|locks|users)\.[a-z]")
+"""The output of a text that lacks its translation or its arguments."""
 
 
 class ServedShop(ServedConsole):
-    """The demo on a cluster of either kind. Its members do not fail."""
+    """The demo on etcd or the bundled server, without member failures."""
 
     def __init__(self, cluster):
         super().__init__(cluster.endpoints, write=True, name="shop", models=MODELS)
 
     @asynccontextmanager
-    async def beside(self, etcd):
+    async def background(self, etcd):
         async with Shop(etcd.config, pause_seconds=0) as shop:
             await shop.has_history.wait()
             yield
@@ -71,19 +71,19 @@ def served(console_cluster):
     ],
 )
 def test_every_screen(open_page, axe, width, theme, language):
-    page = open_page(width=width, theme=theme, language=language)
+    page = open_page(width=width, height=720, theme=theme, language=language)
     for view, sentences in SCREENS.items():
         page.evaluate("view => location.hash = `#/${view}`", view)
         expect(page.get_by_role("heading", level=1)).to_contain_text(sentences[language == "zh"])
         expect(page.locator("nav [aria-current]")).to_be_in_viewport()
         expect(page.locator(".rail")).to_be_in_viewport()
         assert page.evaluate(TOO_WIDE) == [], view
-        assert not NO_WORDS.search(page.inner_text("body")), view
+        assert not MISSING_TEXT.search(page.inner_text("body")), view
         assert axe(page) == [], view
 
 
 def test_every_screen_has_a_past(open_page):
-    """The line is pulled to its beginning, when the shop had nothing."""
+    """Drag the timeline to its start, when the shop was empty."""
     page = open_page("keys")
     expect(page.get_by_role("treeitem", name="carts/")).to_be_visible()
     rail = page.locator(".rail").bounding_box()
@@ -94,40 +94,42 @@ def test_every_screen_has_a_past(open_page):
     expect(page).to_have_url(re.compile(r"\?at=1$"))
     expect(page.get_by_role("treeitem")).to_have_count(0)
     for screen, sentence in {
-        "Overview": "Nobody knows how the members were.",
+        "Overview": "No member state was recorded",
         "Settings": "has no release",
         "Services": "No service",
-        "Changes": "Nothing changed",
+        "Changes": "No changes",
         "Locks": "No lock",
     }.items():
         page.get_by_role("link", name=screen, exact=True).click()
         expect(page.get_by_role("heading", level=1)).to_contain_text(sentence)
-        assert not NO_WORDS.search(page.inner_text("body")), screen
+        assert not MISSING_TEXT.search(page.inner_text("body")), screen
     page.get_by_role("button", name="Back to now").click()
     # The table of leases may have a row with the lock's key, too
     expect(page.get_by_role("row", name=re.compile("^stock-count"))).to_be_visible()
 
 
-def test_a_newcomer_publishes_a_setting_and_brings_a_folder_back(open_page, etcd):
+def test_a_newcomer_publishes_a_setting_and_restores_a_prefix(open_page, etcd):
     page = open_page()
     page.get_by_role("link", name="Settings").click()
     page.get_by_role("link", name="mail").click()
-    expect(page.get_by_role("heading", name="Mail uses release 1.")).to_be_visible()
-    page.get_by_role("button", name="Change settings").click()
+    expect(page.get_by_role("heading", name="mail uses release 1.")).to_be_visible()
+    page.get_by_role("button", name="Edit settings").click()
     page.get_by_label("Emails per minute", exact=True).fill("60")
-    page.get_by_label("Why?").fill("Slower still")
+    page.get_by_label("Comment").fill("Slower still")
     page.get_by_role("button", name="Publish").click()
     title = page.get_by_role("heading", level=1)
-    expect(title).to_have_text(re.compile(r"Mail uses release 2\. (Both|Its one) instances? run"))
+    expect(title).to_have_text(
+        re.compile(r"mail uses release 2\. (All 2 instances run|1 instance runs)")
+    )
     assert etcd.releases("mail", env=ENV).current().values["per_minute"] == 60
 
     page.get_by_role("link", name="Keys").click()
-    for folder in ("shop/", "promotions/", "winter/ deleted"):
-        page.get_by_role("treeitem", name=folder).click()
+    for prefix in ("shop/", "promotions/", "winter/ deleted"):
+        page.get_by_role("treeitem", name=prefix).click()
     expect(title).to_have_text(PROMOTION)
-    expect(page.locator(".lead")).to_contain_text(re.compile("Deleted .*, with 7 keys"))
-    page.get_by_role("button", name="Bring back 7 keys").click()
-    expect(page.get_by_text("7 keys are as they were.")).to_be_visible()
+    expect(page.locator(".lead")).to_contain_text("7 keys deleted")
+    page.get_by_role("button", name="Restore 7 keys").click()
+    expect(page.get_by_text("Restored 7 keys.")).to_be_visible()
     assert {kv.key.decode(): kv.text for kv in etcd.get_prefix(PROMOTION)} == PROMOTION_KEYS
 
 
@@ -146,18 +148,18 @@ def press(page, name, role="button"):
     page.keyboard.press("Enter")
 
 
-def test_the_same_with_the_keyboard_alone(open_page, etcd):
+def test_the_same_tasks_work_with_the_keyboard_alone(open_page, etcd):
     page = open_page()
     press(page, "Settings", "link")
     press(page, "mail", "link")
-    expect(page.get_by_role("heading", name="Mail uses release 1.")).to_be_visible()
-    press(page, "Change settings")
+    expect(page.get_by_role("heading", name="mail uses release 1.")).to_be_visible()
+    press(page, "Edit settings")
     tab_to(page, page.get_by_label("Emails per minute", exact=True))
     page.keyboard.type("60")
-    tab_to(page, page.get_by_label("Why?"))
+    tab_to(page, page.get_by_label("Comment"))
     page.keyboard.type("Slower still")
     press(page, "Publish")
-    expect(page.get_by_role("heading", name="Mail uses release 2.")).to_be_visible()
+    expect(page.get_by_role("heading", name="mail uses release 2.")).to_be_visible()
     assert etcd.releases("mail", env=ENV).current().values["per_minute"] == 60
 
     page.keyboard.press("/")
@@ -165,13 +167,13 @@ def test_the_same_with_the_keyboard_alone(open_page, etcd):
     page.keyboard.press("Enter")
     tab_to(page, page.get_by_role("tree"))
     expect(page.get_by_role("treeitem", name="winter/")).to_be_visible()
-    for folder in ("spring/", "winter/"):
+    for prefix in ("spring/", "winter/"):
         page.keyboard.press("ArrowDown")
-        expect(page.get_by_role("treeitem", name=folder, selected=True)).to_be_visible()
-    # The folder above it has such a button, too
+        expect(page.get_by_role("treeitem", name=prefix, selected=True)).to_be_visible()
+    # The parent prefix has the same button
     expect(page.get_by_role("heading", level=1)).to_have_text(PROMOTION)
-    press(page, "Bring back 7 keys")
-    expect(page.get_by_text("7 keys are as they were.")).to_be_visible()
+    press(page, "Restore 7 keys")
+    expect(page.get_by_text("Restored 7 keys.")).to_be_visible()
     assert len(etcd.get_prefix(PROMOTION)) == len(PROMOTION_KEYS)
 
     press(page, "Delete all 7")

@@ -1,4 +1,4 @@
-"""A browser without a window: it asks an application directly, and keeps its cookies."""
+"""A minimal browser that calls an ASGI application directly and keeps its cookies."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from urllib.parse import unquote
 HOST = "127.0.0.1:2378"
 
 
-class Answer:
-    """What a browser gets."""
+class Response:
+    """An HTTP response."""
 
     def __init__(self, status, headers, body):
         self.status = status
@@ -23,14 +23,14 @@ class Answer:
 
 
 class Browser:
-    """One person's browser."""
+    """One user's browser."""
 
     def __init__(self, app):
         self._app = app
         self.cookies = SimpleCookie()
 
     async def ask(self, method, path, body=None, **headers):
-        """Send a request, with JSON as its body; ``sec_fetch_site="none"`` is a header."""
+        """Send a request with a JSON body. Keyword arguments are headers, with ``_`` for ``-``."""
         sent = {"host": HOST} | {name.replace("_", "-"): text for name, text in headers.items()}
         if self.cookies:
             sent["cookie"] = "; ".join(
@@ -47,16 +47,16 @@ class Browser:
             "root_path": "",
             "headers": [(name.encode(), text.encode("latin-1")) for name, text in sent.items()],
         }
-        told, unread = [], [{"type": "http.request", "body": data}]
+        messages, unread = [], [{"type": "http.request", "body": data}]
 
-        async def receive():  # live views end at once, as it leaves
+        async def receive():  # disconnecting ends a live view immediately
             return unread.pop() if unread else {"type": "http.disconnect"}
 
         async def send(message):
-            told.append(message)
+            messages.append(message)
 
         await self._app(scope, receive, send)
-        start, *parts = told
-        answered = {name.decode(): text.decode() for name, text in start["headers"]}
-        self.cookies.load(answered.get("set-cookie", ""))
-        return Answer(start["status"], answered, b"".join(part["body"] for part in parts))
+        start, *parts = messages
+        received = {name.decode(): text.decode() for name, text in start["headers"]}
+        self.cookies.load(received.get("set-cookie", ""))
+        return Response(start["status"], received, b"".join(part["body"] for part in parts))

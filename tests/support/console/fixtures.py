@@ -1,4 +1,4 @@
-"""A cluster and its console, shared by the tests of a file. Each test has keys of its own."""
+"""A cluster and its console, shared by the tests of a module. Each test uses separate keys."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .served_console import ServedConsole, new_cluster
 
 @pytest.fixture(scope="module", autouse=True)
 def own_notes(tmp_path_factory):
-    """No test writes into the notes of the user who runs it."""
+    """Keep the console's state files out of the developer's home directory."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         yield
@@ -22,13 +22,13 @@ def own_notes(tmp_path_factory):
 
 @pytest.fixture
 def make():
-    """Whose members: ``ours`` or ``etcd``. The tests in the browser run on both."""
+    """The server to test against: ``ours`` for the bundled server, or ``etcd``."""
     return "ours"
 
 
 @pytest.fixture(scope="module")
 def shared():
-    """Return a function that enters ``kind(*arguments)`` once for all tests of a file."""
+    """Return a function that enters ``kind(*arguments)`` once per module."""
     with ExitStack() as entered:
         yield cache(lambda kind, *arguments: entered.enter_context(kind(*arguments)))
 
@@ -50,5 +50,5 @@ def allowing_everything(cluster):
 
 @pytest.fixture
 def served(shared, console_cluster):
-    """The console, with everything allowed, of a cluster called ``shop``."""
+    """A writable console for a cluster named ``shop``."""
     return shared(allowing_everything, console_cluster)

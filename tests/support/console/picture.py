@@ -1,4 +1,4 @@
-"""Takes the picture of the console that the manual shows, from ``pinwheel console --demo``."""
+"""Takes the manual's screenshot of ``pinwheel console --demo``."""
 
 from __future__ import annotations
 
@@ -10,13 +10,15 @@ from tests.support.cli.running_console import console
 from tests.support.paths import ROOT
 
 PICTURE = ROOT / "docs" / "tools" / "console.png"
-SETTLE_MS = 40_000
-"""Until the shop has a past to show."""
+SETTLE_MS = 90_000
+"""The time that the shop needs to build up a history."""
 
 if __name__ == "__main__":
     with console("--demo") as running, sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
-        page = browser.new_page(viewport={"width": 1280, "height": 900}, locale="en-GB")
+        browser = playwright.chromium.launch(
+            executable_path=shutil.which("chromium-headless-shell") or shutil.which("chromium")
+        )
+        page = browser.new_page(viewport={"width": 1280, "height": 820}, locale="en-US")
         page.goto(running.address)
         page.get_by_role("link", name="Settings").click()
         page.get_by_role("link", name="checkout").click()

@@ -1,4 +1,4 @@
-"""A console that runs in a thread, for tests that ask it as a browser does."""
+"""A console served from a thread, for tests that send it HTTP requests."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.support.real_etcds import ETCD
 
 
 def new_cluster(make, *flags, **options):
-    """Return a cluster of ``ours`` or of ``etcd``; ``options`` are those of LocalCluster."""
+    """Return a cluster of bundled servers or etcds. ``options`` go to ``LocalCluster``."""
     binary = ETCD if make == "etcd" else None
     return LocalCluster("--unsafe-no-fsync", *flags, binary=binary, **options)
 
@@ -37,7 +37,7 @@ class ServedConsole:
     """A context manager that serves the console of a cluster on a free port."""
 
     def __init__(self, endpoints, *, port=0, client=None, **options):
-        """``port``: 0: a free one. ``client``: its settings. ``options``: those of ``console``."""
+        """Store the client's settings, and ``options`` for ``console``. Port 0 picks a free one."""
         self._endpoints = endpoints
         self._client = client or {}
         self._options = options
@@ -52,16 +52,16 @@ class ServedConsole:
         return f"http://127.0.0.1:{self.port}/"
 
     def application(self, etcd):
-        """Return what is served."""
+        """Return the ASGI application to serve."""
         return console(etcd, **self._options)
 
-    def beside(self, etcd):
-        """Return what runs while it is served."""
+    def background(self, etcd):
+        """Return a context manager that is active while the console is served."""
         return nullcontext()
 
     async def _serve(self):
         try:
-            async with AsyncClient(self._endpoints, **self._client) as etcd, self.beside(etcd):
+            async with AsyncClient(self._endpoints, **self._client) as etcd, self.background(etcd):
                 options = {"log_level": "critical", "timeout_graceful_shutdown": 1}
                 self._server = uvicorn.Server(uvicorn.Config(self.application(etcd), **options))
                 self._made.set()
@@ -81,16 +81,16 @@ class ServedConsole:
         self._thread.join()
 
     def ask(self, path, body=None, headers=None):
-        """Send a request; return its status and its JSON."""
+        """Send a request, and return the response's status and JSON."""
         connection = HTTPConnection("127.0.0.1", self.port, timeout=30)
         try:
             if body is None:
                 connection.request("GET", f"/{path}", headers=headers or {})
             else:
                 connection.request("POST", f"/{path}", json.dumps(body), headers or {})
-            answer = connection.getresponse()
-            text = answer.read()
+            response = connection.getresponse()
+            text = response.read()
         finally:
             connection.close()
-        is_json = "json" in (answer.getheader("content-type") or "")
-        return answer.status, json.loads(text) if is_json else text
+        is_json = "json" in (response.getheader("content-type") or "")
+        return response.status, json.loads(text) if is_json else text
