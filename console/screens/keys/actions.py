@@ -19,7 +19,7 @@ from . import copying, editing, exchange, restoring
 from .outcome import Outcome, about, undo_of
 from .plan import Change, Origin, Plan, Planner
 from .review import Review, review_of
-from .safeguards import Choices, Inspector, is_destructive
+from .safeguards import Choices, Inspector, requires_word
 from .ttl import new_lease_id, revoke_unused
 
 PART_KEYS: Final = 5_000
@@ -62,7 +62,7 @@ async def _run(planner: Planner, writer: Writer, fields: Fields) -> ActionResult
     """Apply the next part of an action.
 
     In addition to the planner's fields, every action takes those of :class:`.Choices`, and
-    ``word``, the cluster's name. Production requires it for destructive and risky changes.
+    ``word``, the cluster's name. Production requires it for deletions, TTL changes and risks.
     """
     plan = await planner(writer.context, fields)
     choices = Choices.of(fields, plan.defaults)
@@ -97,7 +97,7 @@ async def _next_part(plan: Plan, inspector: Inspector, choices: Choices) -> _Par
             verdict = await inspector.assess(change)
             if allowed := choices.resolve(change, verdict):
                 part.changes.append(allowed)
-                part.needs_word |= verdict.risk is not None or is_destructive(change, plan.origin)
+                part.needs_word |= verdict.risk is not None or requires_word(change, plan.origin)
             else:
                 part.withheld += 1
     return part

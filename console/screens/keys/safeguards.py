@@ -125,14 +125,21 @@ def _reject_kubernetes(change: Change) -> None:
             raise ActionRejected(say("keys.kubernetes", name_of(key)))
 
 
-def is_destructive(change: Change, origin: Origin) -> bool:
-    """Check whether a change needs the cluster's name in production, even if it has no risk.
+def requires_word(change: Change, origin: Origin) -> bool:
+    """Check whether production rejects a change without the cluster's name, even if it is safe.
 
-    Creating a key never does. Neither does saving an edit, whose diff the user has just seen.
+    The ``restore`` and ``import`` routes have always overwritten keys without it.
     """
-    if change.current is None:
-        return change.deletes_source
-    return change.value is None or change.changes_lease or origin != "user"
+    is_ttl_change = change.changes_lease and origin == "user"
+    return change.value is None or change.deletes_source or is_ttl_change
+
+
+def is_destructive(change: Change, origin: Origin) -> bool:
+    """Check whether the page asks for the cluster's name in production, even for a safe change.
+
+    It also asks before overwriting a key, except for an edit, whose diff the user has just seen.
+    """
+    return requires_word(change, origin) or (change.current is not None and origin != "user")
 
 
 @dataclass(frozen=True, slots=True)

@@ -94,8 +94,6 @@ async def test_production_requires_the_cluster_name_for_every_destructive_action
     known = edited.revision
     for action, fields in [
         ("restore", {**created.undo[1], "known": known}),
-        edited.undo,
-        ("import", {"file": as_file({"prod/a": "3"}), "known": known}),
         ("set-ttl", {"name": "prod/a", "known": known, "ttl": 60}),
         ("rename", {"name": "prod/a", "to": "prod/b"}),
     ]:
@@ -103,6 +101,18 @@ async def test_production_requires_the_cluster_name_for_every_destructive_action
         with pytest.raises(ActionRejected, match=r"keys\.word"):
             await user.do(action, **fields)
     assert (await user.etcd.get("prod/a")).mod_revision == known
+
+
+async def test_only_the_page_asks_for_the_cluster_name_before_overwriting(user):
+    user.word = "shop"
+    first = await user.etcd.put("overwritten/a", "1")
+    for action, fields, value in [
+        ("import", {"file": as_file({"overwritten/a": "2"})}, "2"),
+        ("restore", {"names": ["overwritten/a"], "at": first.revision}, "1"),
+    ]:
+        assert (await user.review(action, **fields, known=2**62)).is_destructive
+        await user.do(action, **fields, known=2**62)
+        assert await user.values("overwritten/") == {"overwritten/a": value}
 
 
 async def test_production_allows_creating_keys_without_the_cluster_name(user):
