@@ -30,6 +30,10 @@ class Group:
     """The first few keys."""
     deleted: int = 0
     overwritten: int = 0
+    made_permanent: int = 0
+    """The existing keys that lose their lease."""
+    leased: int = 0
+    """The existing keys that move to another lease."""
 
 
 @dataclass(slots=True)
@@ -51,6 +55,10 @@ class Review:
         group.count += 1
         group.deleted += change.value is None
         group.overwritten += change.value is not None and change.current is not None
+        if change.changes_lease and not verdict.risk:
+            is_leased = bool(change.lease or change.new_ttl_seconds)
+            group.leased += is_leased
+            group.made_permanent += not is_leased
         if len(group.names) < MAX_NAMED:
             group.names.append(name_of(change.key))
         if verdict.overwrites_release:

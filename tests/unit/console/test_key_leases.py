@@ -65,6 +65,15 @@ async def test_restoring_a_value_keeps_the_current_lease(user):
     assert (restored.text, restored.lease) == ("1", lease.id)
 
 
+async def test_the_review_reports_a_restore_that_changes_a_lease(user):
+    lease = await user.etcd.leases.grant(600)
+    for before, now, expected in [(0, lease.id, (1, 0)), (lease.id, 0, (0, 1)), (0, 0, (0, 0))]:
+        at = (await user.etcd.put("relinked/a", "1", lease=before)).revision
+        known = (await user.etcd.put("relinked/a", "1", lease=now)).revision
+        (group,) = (await user.review("restore", names=["relinked/a"], at=at, known=known)).groups
+        assert (group.made_permanent, group.leased) == expected
+
+
 async def test_a_lease_that_expires_during_a_write_skips_only_its_key(user):
     writes = [guarded.Write(b"race/a", b"1", 0, lease=404), guarded.Write(b"race/b", b"1", 0)]
     assert (await guarded.write(user.etcd, writes)).skipped == ["race/a"]

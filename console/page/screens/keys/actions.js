@@ -3,7 +3,7 @@ import { html, render } from '../../ui.js';
 import { act } from '../../connection.js';
 import { notify, notifyError, perform } from '../../parts.js';
 import { t } from '../../text/text.js';
-import { ReviewDialog, isRisky } from './review.js';
+import { ReviewDialog, changesLeases, isRisky } from './review.js';
 
 const SLOW_MS = 1500;
 
@@ -45,8 +45,8 @@ export const apply = (place, action, fields) =>
 
 /** Resolve to the fields with the user's choices, or to null if the user cancels. */
 async function confirm(word, action, review) {
-  const isNeeded = isRisky(review) || review.is_partial || (review.is_destructive && (word || action === 'delete'));
-  if (!isNeeded) return {};
+  const mayBeUnexpected = isRisky(review) || review.is_partial || (action === 'restore' && changesLeases(review));
+  if (!mayBeUnexpected && !(review.is_destructive && (word || action === 'delete'))) return {};
   // A notice's Undo button outlives the Keys screen, so the dialog has its own root.
   const root = document.body.appendChild(document.createElement('div'));
   root.className = 'dialog-root';

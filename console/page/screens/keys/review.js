@@ -10,6 +10,9 @@ const total = (groups, field = 'count') => groups.reduce((sum, group) => sum + g
 /** Return whether an action involves protected keys or expired leases. */
 export const isRisky = (review) => review.groups.some((group) => group.risk);
 
+/** Return whether an action changes when an existing key expires. */
+export const changesLeases = (review) => review.groups.some((group) => group.leased || group.made_permanent);
+
 /** Calls `resolve` with the request fields for the user's choices, or with null if the user cancels. */
 export function ReviewDialog({ action, review, word, resolve }) {
   const [isOverriding, setOverriding] = useState(false);
@@ -47,6 +50,7 @@ export function ReviewDialog({ action, review, word, resolve }) {
       ${leaseOption('permanent')}</fieldset>`,
     )}
     ${count > 0 && html`<p>${verb === 'delete' ? t('keys.delete-effect') : t('keys.effects', overwritten, deleted)}</p>`}
+    ${changesLeases(review) && html`<p class="is-warn">${t('keys.lease-effects', total(safe, 'made_permanent'), total(safe, 'leased'))}</p>`}
     ${review.is_partial && html`<p class="is-warn">${t('keys.review-partial', total(review.groups))}</p>`}
   <//>`;
 }

@@ -214,6 +214,13 @@ export default {
     [overwritten && `This overwrites ${keys(overwritten)}.`, deleted && `This deletes ${keys(deleted)}.`]
       .filter(Boolean)
       .join(' '),
+  'keys.lease-effects': (permanent, leased) =>
+    [
+      permanent && `${keys(permanent)} will have no lease and never expire.`,
+      leased && `${keys(leased)} will be attached to a different lease, and be deleted when it expires.`,
+    ]
+      .filter(Boolean)
+      .join(' '),
   'keys.group.safe': (n) => many(n, 'ordinary key'),
   'keys.group.protected': (n, kind) => `${many(n, 'protected key')}: ${OWNERS[kind]}`,
   'keys.group.forbidden': (n, kind) => `${keys(n)} cannot be written: ${OWNERS[kind]}`,
