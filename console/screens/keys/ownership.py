@@ -37,7 +37,7 @@ EPHEMERAL: Final[frozenset[Kind]] = frozenset(
 """Keys that are only meaningful with the lease that their owner gave them."""
 
 _SETTINGS: Final = re.compile(
-    rb"(%s/[^/]+/[^/]+/)(?:(current)|(releases/\d{10})|instances/([0-9a-f]{1,16}))\Z"
+    rb"(%s/[^/]+/[^/]+/)(?:(current)|releases/(\d{10})|instances/([0-9a-f]{1,16}))\Z"
     % ROOT.encode()
 )
 _JOB_ID: Final = rb"[0-9a-f]{4}-[0-9a-f]{16}-[0-9a-f]{8}"
@@ -60,6 +60,8 @@ class Owner:
     kind: Kind
     layer: bytes = b""
     """For settings keys, the prefix of their application and environment, with any namespace."""
+    release: int = 0
+    """For a release, its number."""
 
 
 def owner_of(key: bytes, value: bytes, lease: int) -> Owner | None:
@@ -83,7 +85,7 @@ def _settings_owner(key: bytes, value: bytes, lease: int) -> Owner | None:
         return None
     layer, (_, pointer, release, instance) = key[: found.end(1)], found.groups()
     if release:
-        return Owner("release", layer)
+        return Owner("release", layer, int(release))
     # The value is not parsed, so that a damaged pointer is still recognized.
     if pointer and b'"release"' in value and b'"latest"' in value:
         return Owner("pointer", layer)

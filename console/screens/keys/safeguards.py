@@ -11,9 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from math import inf
 from typing import Literal, TypeAlias
 
-from ....client.errors import InvalidArgument
+from ....client.errors import InvalidArgument, SettingsError
+from ....client.recipes.configuration.release import Pointer
 from ...fields import Fields
 from ...key_range import KeyRange
 from ...names import name_of
@@ -49,6 +51,7 @@ class Inspector:
         self._origin: Origin = origin
         self._revision = revision
         self._published: dict[bytes, bool] = {}
+        self._latest_releases: dict[bytes, float] = {}
         self.leases = LeaseCache(etcd)
 
     async def assess(self, change: Change) -> Verdict:
@@ -80,20 +83,35 @@ class Inspector:
             # releases it.
             return "forbidden"
         if owner.kind in EPHEMERAL:
+            # Its owner may have deleted it on purpose while keeping the lease for other keys.
             is_undeleted = self._origin == "history" and not await self._has_expired(change)
-            return None if is_undeleted else "forbidden"
+            return "protected" if is_undeleted else "forbidden"
         if await self._has_expired(change):
             return "forbidden"
         if not owner.layer or self._origin == "user":
             return "protected"
         # Restoring deleted settings or a backup is safe. Mixing two release histories is not.
-        is_safe = self._origin == "history" or not await self._is_published(owner.layer)
-        return None if is_safe else "protected"
+        if self._origin == "history":
+            return "protected" if owner.release > await self._latest(owner.layer) else None
+        return "protected" if await self._is_published(owner.layer) else None
 
     async def _has_expired(self, change: Change) -> bool:
         if not change.lease or change.source:  # The lease of an existing key is alive.
             return False
         return await self.leases.get(change.lease) is None
+
+    async def _latest(self, layer: bytes) -> float:
+        """Return the highest release that an environment's pointer knew before the action.
+
+        A higher one is from a history that was deleted. Without a pointer, there is no limit.
+        """
+        if layer not in self._latest_releases:
+            kv = await self._etcd.get(layer + b"current", revision=self._revision)
+            try:
+                self._latest_releases[layer] = Pointer.from_json(kv.value).latest if kv else inf
+            except SettingsError:
+                self._latest_releases[layer] = 0
+        return self._latest_releases[layer]
 
     async def _is_published(self, layer: bytes) -> bool:
         """Check whether an environment had a pointer or releases before the action."""

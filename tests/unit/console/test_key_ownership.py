@@ -120,6 +120,15 @@ async def test_deleted_settings_are_restored_without_an_override(user):
     assert await history_of(releases) == [(1, 1), (2, 2)]
 
 
+async def test_deleted_releases_are_not_restored_into_a_new_history(user):
+    await publish(user, "/reset/", 1, 2, 3)
+    deleted = await user.etcd.delete_prefix("/reset/")
+    releases = await publish(user, "/reset/", 10, 20)
+    await user.etcd.delete("/reset/settings/shop/live/releases/0000000001")
+    await user.do("bring-back", folder="/reset/", since=deleted.revision)
+    assert await history_of(releases) == [(1, 10), (2, 20)]
+
+
 async def test_no_action_overwrites_a_release(user):
     await publish(user, "/fixed/", 1)
     name = "/fixed/settings/shop/live/releases/0000000001"
@@ -198,6 +207,17 @@ async def test_an_orphaned_claim_is_deleted_but_not_restored_by_default(user):
     deleted = await user.do("delete", name=name, known=(await user.etcd.put(name, "")).revision)
     with pytest.raises(ActionRejected, match="protected"):
         await user.undo(deleted)
+
+
+async def test_a_participant_that_left_is_restored_only_with_an_override(user):
+    lease = await user.etcd.leases.grant(600)
+    name = f"left/crew.party/{lease.id:x}"
+    fields = {"folder": "left/", "at": (await user.etcd.put(name, "", lease=lease)).revision}
+    await user.etcd.delete(name)
+    with pytest.raises(ActionRejected, match="all-withheld"):
+        await user.do("bring-back", **fields)
+    await user.do("bring-back", **fields, protected="override")
+    assert (await user.etcd.get(name)).lease == lease.id
 
 
 async def test_a_finished_job_is_not_restored_by_default(user):
