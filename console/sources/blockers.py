@@ -30,7 +30,7 @@ from .queues import (
 MIN_GENERATED_LEASE_ID: Final = 1 << 44
 """IDs that etcd or a client generates have at least 12 hex digits, unlike most sequence numbers."""
 
-_LOCK_WORD: Final = re.compile(
+LOCK_WORD: Final = re.compile(
     rb"(?i)(?:(?<![bc])lock|mutex|semaphore|(?<!s)election|leader)s?(?![a-z])"
 )
 """Matches ``locks/`` and ``mylock/``, but not ``blocks/``, ``selections/`` or ``leaderboard/``."""
@@ -111,7 +111,7 @@ class KeyScan:
         # Only the name is left as evidence. A leased key may be a healthy single-key lock, such as
         # python-etcd3's, and a decimal suffix is a timestamp or a row ID.
         is_decimal = f"{name.lease:x}".isdecimal()
-        return not kv.lease and not is_decimal and _LOCK_WORD.search(name.prefix) is not None
+        return not kv.lease and not is_decimal and LOCK_WORD.search(name.prefix) is not None
 
 
 def blocks(kv: KeyValue, queue: Sequence[Claim]) -> bool:

@@ -13,6 +13,7 @@ from typing import Final, Literal, TypeAlias
 from ....client.config import EXACTLY_ONCE_PREFIX
 from ....client.recipes.configuration.release import ROOT
 from ....client.recipes.mirroring.progress import MIRRORS
+from ...sources.blockers import LOCK_WORD
 
 Kind: TypeAlias = Literal[
     "release",
@@ -73,7 +74,9 @@ def owner_of(key: bytes, value: bytes, lease: int) -> Owner | None:
             return Owner(kind)
     if not lease:
         # etcdctl's claims are empty. Without a lease, such a key blocks its lock forever.
-        return Owner("orphan") if not value and _LEASE_ID.search(key) else None
+        # Ordinary keys end with hex IDs too, so the name must also suggest a lock.
+        is_orphan = not value and _LEASE_ID.search(key) and LOCK_WORD.search(key)
+        return Owner("orphan") if is_orphan else None
     if _is_registration(key, value, lease):
         return Owner("registration")
     return Owner("claim") if key.endswith(b"/%x" % lease) else None

@@ -53,6 +53,7 @@ def kind_of(key, value="", lease=0):
         ("services/web/static", '{"Op":0,"Addr":"10.0.0.1:80"}', 0, None),
         ("print.queue/jobs/limit", "5", 0, None),
         ("events/1798222900000000", "", 0, None),
+        ("traces/1f86d081884c7d65", "", 0, None),
         ("sessions/abc123", "", LEASE, None),
         (f"users/{LEASE:x}", "Ada", 0, None),
     ],
