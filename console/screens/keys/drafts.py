@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from typing import Final
 
-from ...comparison import Line, compare
+from ...comparison import GAP, Line, compare
 from ...fields import Fields
 from ...names import key_of, name_of
 from ...screen import View
@@ -17,9 +18,10 @@ MAX_LINES: Final = 200
 
 
 async def difference(context: ViewContext, fields: Fields) -> Sequence[Line]:
-    """Return the lines that differ between the texts ``before`` and ``after``."""
-    lines = compare(fields.text("before"), fields.text("after"))
-    return [(sign, line) for sign, line in lines if sign != " "][:MAX_LINES]
+    """Return the lines that differ between ``before`` and ``after``, then a gap if truncated."""
+    lines = await asyncio.to_thread(compare, fields.text("before"), fields.text("after"))
+    changed = [(sign, line) for sign, line in lines if sign != " "]
+    return changed if len(changed) <= MAX_LINES else [*changed[:MAX_LINES], (" ", GAP)]
 
 
 async def language(context: ViewContext, fields: Fields) -> View:
@@ -28,8 +30,10 @@ async def language(context: ViewContext, fields: Fields) -> View:
     The text ``before`` takes precedence, because a mistake can make ``after`` unrecognizable.
     """
     name = fields.text("name")
-    found = language_of(name, fields.text("before"))
-    return {"language": language_of(name, fields.text("after")) if found == "text" else found}
+    found = await asyncio.to_thread(language_of, name, fields.text("before"))
+    if found == "text":
+        found = await asyncio.to_thread(language_of, name, fields.text("after"))
+    return {"language": found}
 
 
 async def new_name(context: ViewContext, fields: Fields) -> View:

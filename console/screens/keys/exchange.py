@@ -15,6 +15,7 @@ permanent. If the user leaves them out, the file has their number in ``leased_om
 
 from __future__ import annotations
 
+import asyncio
 import json
 import re
 from base64 import b64decode, b64encode
@@ -190,7 +191,7 @@ def _entry(fields: Any, *, is_leased: bool) -> Entry:
 
 async def preview_import(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
     """Compare a ``file`` with the current keys."""
-    file = parse_file(fields.text("file"))
+    file = await asyncio.to_thread(parse_file, fields.text("file"))
     known = await _revision(context.etcd, file)
     new = changed = 0
     rows: list[tuple[str, str | None, str]] = []
@@ -212,7 +213,7 @@ async def preview_import(context: ViewContext, fields: Fields) -> Mapping[str, A
 
 async def import_file(context: ViewContext, fields: Fields) -> Plan:
     """Plan to write the keys of a ``file``, except those that changed after ``known``."""
-    file, known = parse_file(fields.text("file")), fields.number("known")
+    file, known = await asyncio.to_thread(parse_file, fields.text("file")), fields.number("known")
     revision = await _revision(context.etcd, file)
     return Plan(_changes(context.etcd, file), "copy", revision, "keys.did-import", known=known)
 

@@ -121,3 +121,9 @@ async def test_a_user_sees_only_readable_prefixes(etcd_cluster):
     assert (await user.view("team/"))["count"] == 2
     assert (await user.view("team/a/1"))["value"].text == "1"
     await user.close()
+
+
+@pytest.mark.parametrize(("count", "last"), [(200, ("+", "a")), (201, (" ", "⋯"))])
+async def test_a_truncated_draft_diff_ends_with_a_gap(user, count, last):
+    lines = await user.preview("difference", before="", after="\n".join("a" * count))
+    assert (len(lines), lines[-1]) == (count, last)

@@ -98,6 +98,7 @@ export function Editor({ view, draft, setDraft, canWrite, place }) {
               : html`<p class="value-text quiet">${t('keys.no-changes')}</p>`
           }</div>`
     }
+    ${!isNew && isChanged && diff?.at(-1)?.[0] === ' ' && html`<p class="quiet">${t('keys.diff-truncated', diff.length - 1)}</p>`}
     ${
       hasConflict &&
       !isSaving &&

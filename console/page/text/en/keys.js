@@ -118,6 +118,7 @@ export default {
   'keys.name-hint': 'Use slashes to group keys by prefix.',
   'keys.continue': 'Continue',
   'keys.no-changes': 'No changes yet.',
+  'keys.diff-truncated': (n) => `Showing the first ${number(n)} changed lines.`,
   'keys.conflict': 'Another client changed this key. Your draft is kept.',
   'keys.conflict-deleted': 'This key was deleted or has expired. Your draft is kept.',
   'keys.rebase': 'Compare with the current value',

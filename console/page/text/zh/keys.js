@@ -114,6 +114,7 @@ export default {
   'keys.name-hint': '用斜杠按前缀对键分组。',
   'keys.continue': '继续',
   'keys.no-changes': '尚无改动。',
+  'keys.diff-truncated': (n) => `仅显示前 ${number(n)} 行改动。`,
   'keys.conflict': '其他客户端修改了该键。您的草稿已保留。',
   'keys.conflict-deleted': '该键已被删除或已过期。您的草稿已保留。',
   'keys.rebase': '与当前值对比',
