@@ -69,6 +69,8 @@ class Claims(HistorySource):
         """Whether the first scan is complete."""
         self.is_truncated = False
         """Whether there were too many possible blockers to check them all."""
+        self.unverified = 0
+        """The number of claims that are assumed to be attached to their leases."""
         self.recipe_leases: Collection[int] = frozenset()
         """The leases that keys are named after: those of locks, services and other recipes."""
         self.former = FormerClaims()
@@ -131,19 +133,24 @@ class Claims(HistorySource):
         orphans = scan.possible_orphans()
         wanted = [*_keys_to_verify(scan), *scan.known_blockers, *orphans[:MAX_ORPHANS]]
         read = await self._read(wanted)
-        # The remaining claims are assumed to be attached to their leases
         unread = scan.claims.keys() - {kv.key for kv in wanted}
         attached = (kv for kv in read if is_named_after(kv.key, kv.lease))
         claims = _claims_of([*attached, *(scan.claims[key] for key in unread)])
         mixed = [each for each in by_lock(claims).values() if each[0].prefix in scan.mixed_prefixes]
         blockers = await self._find_blockers(scan, read, mixed[:MAX_LOCKS])
-        before = self._claims, self.blockers, self.recipe_leases, self.has_scanned
+        before = self._snapshot()
         self._claims = {each.key: each for each in claims if not self._was_deleted(each)}
         self.blockers = [each for each in blockers if not self._was_deleted(each)]
         self.is_truncated = len(orphans) > MAX_ORPHANS or len(mixed) > MAX_LOCKS
+        self.unverified = len(unread)
         self.recipe_leases, self.has_scanned = scan.named_leases, True
-        if before != (self._claims, self.blockers, self.recipe_leases, True):
+        if before != self._snapshot():
             self.changed()
+
+    def _snapshot(self) -> object:
+        """Return everything that a scan updates, for comparison."""
+        bounds = self.is_truncated, self.unverified
+        return self._claims, self.blockers, self.recipe_leases, self.has_scanned, bounds
 
     async def _scan(self) -> KeyScan:
         known = [*self._claims.values(), *self.blockers, *self.former]

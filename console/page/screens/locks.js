@@ -22,8 +22,10 @@ export function Screen({ view, thing, at, isPast, canWrite, place }) {
   const tools = { timeLeft, thing, at, isPast, revoke: canWrite && revoke, unblock: canWrite && setUnblocking };
   const word = place.production ? place.name : '';
   return html`<div class="stage full ${view.blocked ? 'has-blocked-locks' : ''}"><${Title} title=${view.title} />
+    ${view.is_truncated && html`<p class="is-warn">${t('locks.truncated')}</p>`}
+    ${view.unverified > 0 && html`<p class="is-warn">${t('locks.unverified', view.unverified)}</p>`}
+    ${view.unscanned_ranges > 0 && html`<p class="is-warn">${t('locks.unscanned', view.unscanned_ranges)}</p>`}
     ${view.locks.length > 0 && html`<${Locks} locks=${view.locks} count=${view.count} tools=${tools} />`}
-    ${view.is_truncated && html`<p class="quiet">${t('locks.truncated')}</p>`}
     ${view.leases?.rows.length > 0 && html`<${Leases} ...${view.leases} ...${tools} />`}
     ${revoking && html`<${ConfirmRevoke} ...${revoking} word=${word} close=${() => setRevoking(null)} />`}
     ${unblocking && html`<${ConfirmUnblock} ...${unblocking} word=${word} close=${() => setUnblocking(null)} />`}

@@ -41,6 +41,8 @@ async def view(context: ViewContext, thing: str) -> View:
         "count": len(queues),
         "blocked": len(blocked),
         "is_truncated": any(each.is_truncated for each in sources),
+        "unverified": sum(each.unverified for each in sources),
+        "unscanned_ranges": max(len((await context.present()).readable) - len(sources), 0),
         "timeline": timeline(
             {thing: history[thing]} if thing in history else history, listed, sources
         ),

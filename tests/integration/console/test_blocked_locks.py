@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcd_pinwheel.console.sources.claims import MAX_VERIFIED_CLAIMS
 from etcd_pinwheel.console.sources.queues import MAX_LOCKS
 from tests.support.contract import eventually
 
@@ -39,3 +40,15 @@ def test_a_release_is_not_deleted_to_unblock_a_lock(served, etcd):
     status, response = served.ask("api/locks/unblock", {"key": release, "known": known})
     assert (status, response["cannot"]) == (409, ["locks.blocker-protected", release])
     assert etcd.delete(release).deleted == 1
+
+
+def test_claims_beyond_the_bound_are_counted_as_unverified(served, etcd):
+    def unverified():
+        return served.ask("api/locks")[1]["view"]["unverified"]
+
+    lease = etcd.leases.grant(600).id
+    for hundred in range(MAX_VERIFIED_CLAIMS // 100 + 1):
+        etcd.put_many({f"many/{hundred}-{n}/{lease:x}": "" for n in range(100)}, lease=lease)
+    eventually(lambda: unverified() > 0)
+    etcd.leases.revoke(lease)
+    eventually(lambda: unverified() == 0)

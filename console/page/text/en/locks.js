@@ -23,6 +23,10 @@ export default {
   'locks.once': 'Run-once task',
   'locks.listed': (n, all) => `Showing ${n} of ${all} locks: blocked locks first, then those with the most waiters.`,
   'locks.truncated': 'There are too many possible blocking keys to check them all. More locks may be blocked.',
+  'locks.unverified': (n) =>
+    `There are too many lock keys to check them all, so ${many(n, 'key')} ${n === 1 ? 'is' : 'are'} assumed to have a lease. More locks may be blocked.`,
+  'locks.unscanned': (n) =>
+    `Your roles grant too many key ranges to scan them all. Locks in ${many(n, 'range')} are not shown.`,
   'locks.about':
     'An election is listed as a lock whose holder is the leader. etcd does not store the limit of a semaphore, so its other holders are listed as waiters, and a blocking key takes only one of its slots.',
   'locks.lanes': (n, all) =>
