@@ -1,5 +1,5 @@
 // Remaining TTLs of leases. Each costs a request, so only the visible rows are polled.
-import { html, useEffect, useState } from './ui.js';
+import { html, useEffect, useRef, useState } from './ui.js';
 import { address, read } from './connection.js';
 import { Ring } from './parts.js';
 import { t } from './text/text.js';
@@ -19,42 +19,37 @@ function visibleLeases() {
   return [...new Set(visible.map((row) => row.dataset.lease))].filter(Boolean).slice(0, MAX_LEASES);
 }
 
+/** Return the end time and the granted TTL of each lease that exists. The screen's own view reports errors. */
+async function readTimes(screen, leases) {
+  const found = await read(address(screen, 'left', '', null, { leases: leases.join() })).catch(() => ({}));
+  return Object.fromEntries(
+    Object.entries(found).map(([lease, [left, of]]) => [lease, { end: Date.now() + left * 1000, of }]),
+  );
+}
+
 /** Poll the visible leases. Returns a function from a lease ID to `{ left, of }` in seconds, or undefined if unknown. */
 export function useTimesLeft(screen, isEnabled) {
   const [times, setTimes] = useState({});
   const [, redraw] = useState(0);
+  const poll = useRef({ leases: [], at: 0, isPending: false });
   useEffect(() => {
     if (!isEnabled) return undefined;
-    let isStopped = false;
-    let polled = {}; // the result of the last poll, with null for a lease that was not found
-    let polledAt = 0;
-    const poll = async (leases) => {
-      polledAt = Date.now();
-      polled = Object.fromEntries(leases.map((lease) => [lease, null]));
-      try {
-        const found = leases.length ? await read(address(screen, 'left', '', null, { leases: leases.join() })) : {};
-        polled = { ...polled, ...found };
-      } catch {
-        // the screen's own view reports the error
-      }
-      const known = Object.entries(polled).filter(([, time]) => time);
-      if (!isStopped)
-        setTimes(
-          Object.fromEntries(known.map(([lease, [left, of]]) => [lease, { end: Date.now() + left * 1000, of }])),
-        );
-    };
-    const tick = () => {
-      redraw((n) => n + 1);
-      const leases = document.hidden ? [] : visibleLeases();
-      if (Date.now() - polledAt > POLL_MS || leases.some((lease) => !(lease in polled))) poll(leases);
-    };
-    tick();
-    const timer = setInterval(tick, TICK_MS);
-    return () => {
-      isStopped = true;
-      clearInterval(timer);
-    };
-  }, [screen, isEnabled]);
+    const timer = setInterval(() => redraw((n) => n + 1), TICK_MS);
+    return () => clearInterval(timer);
+  }, [isEnabled]);
+  // This runs after every render, so that a new lease does not wait for the next tick.
+  useEffect(() => {
+    const last = poll.current;
+    if (!isEnabled || document.hidden || last.isPending) return;
+    const leases = visibleLeases();
+    const isFresh = Date.now() - last.at < POLL_MS;
+    if (leases.every((lease) => isFresh && last.leases.includes(lease))) return;
+    poll.current = { leases, at: Date.now(), isPending: true };
+    readTimes(screen, leases).then((found) => {
+      poll.current.isPending = false;
+      setTimes(found);
+    });
+  });
   return (lease) => times[lease] && { left: Math.max(0, (times[lease].end - Date.now()) / 1000), of: times[lease].of };
 }
 

@@ -46,6 +46,7 @@ def test_releasing_a_lock_revokes_its_holders_lease(open_page, etcd, axe):
         dialog.get_by_role("button", name="Revoke lease").click()
     expect(page.get_by_text("Revoked the lease and deleted 1 key.")).to_be_visible()
     expect(row.get_by_role("cell").nth(1)).to_have_text("backup-2")
+    expect(row.get_by_role("img")).to_be_visible()
     expect(lock_rows(page, "other")).to_have_count(0)
     assert holder not in etcd.leases.list()
 
