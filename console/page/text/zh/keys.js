@@ -205,7 +205,10 @@ export default {
   'keys.effects': (overwritten, deleted) =>
     [overwritten && `将覆盖 ${keys(overwritten)}。`, deleted && `将删除 ${keys(deleted)}。`].filter(Boolean).join(''),
   'keys.lease-effects': (permanent, leased) =>
-    [permanent && `${keys(permanent)}将不再绑定租约，永不过期。`, leased && `${keys(leased)}将改绑租约，并在租约过期时被删除。`]
+    [
+      permanent && `${keys(permanent)}将不再绑定租约，永不过期。`,
+      leased && `${keys(leased)}将改绑租约，并在租约过期时被删除。`,
+    ]
       .filter(Boolean)
       .join(''),
   'keys.group.safe': (n) => `${number(n)} 个普通键`,

@@ -18,8 +18,8 @@ export default {
   'locks.once': '单次执行任务',
   'locks.listed': (n, all) => `共 ${all} 个锁，显示其中 ${n} 个：被阻塞的优先，其次是等待者最多的。`,
   'locks.truncated': '疑似阻塞锁的键过多，未能全部检查，可能还有其他锁被阻塞。',
-  'locks.unverified': (n) => `锁的键过多，有 ${number(n)} 个未检查，暂按已绑定租约处理。可能还有其他锁被阻塞。`,
-  'locks.unscanned': (n) => `您的角色授权的键范围过多，有 ${number(n)} 个范围未扫描，其中的锁不会显示。`,
+  'locks.unverified': (n) => `锁的键过多，有 ${n} 个未检查，暂按已绑定租约处理。可能还有其他锁被阻塞。`,
+  'locks.unscanned': (n) => `您的角色授权的键范围过多，有 ${n} 个范围未扫描，其中的锁不会显示。`,
   'locks.about':
     '选举也显示为锁，持有者即 leader。etcd 不保存信号量的上限，因此其余持有者会显示为等待者，一个阻塞键也只占用一个名额。',
   'locks.lanes': (n, all) =>
