@@ -79,7 +79,10 @@ export const isTimed = (moment) => timeOf(moment) !== null || gapOf(moment) !== 
 /** Format a moment as "4 minutes ago", as a range of times, or as a revision, depending on what is known. */
 export function ago(moment) {
   const gap = gapOf(moment);
-  if (gap) return t('between', ...gap.map((time) => clock({ time })));
+  if (gap) {
+    const [start, end] = gap.map((time) => clock({ time }));
+    return start === end ? t('at-time', start) : t('between', start, end);
+  }
   const time = timeOf(moment);
   if (time === null) return t('at-revision', number(moment.revision ?? moment));
   const seconds = Math.max(0, (now() - time) / 1000);

@@ -37,6 +37,7 @@ export default {
   revision: 'revision',
   'at-revision': (revision) => `at revision ${revision}`,
   'with-revision': (when, revision) => `${when}, revision ${revision}`,
+  'at-time': (time) => `at ${time}`,
   between: (start, end) => `between ${start} and ${end}`,
 
   // Timeline

@@ -37,6 +37,7 @@ export default {
   revision: '修订版本',
   'at-revision': (revision) => `修订版本 ${revision} 时`,
   'with-revision': (when, revision) => `${when}（修订版本 ${revision}）`,
+  'at-time': (time) => `${time} `,
   between: (start, end) => `${start} 至 ${end} 之间`,
 
   // Timeline

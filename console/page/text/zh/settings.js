@@ -67,7 +67,7 @@ export default {
   'settings.instance-count': (n) => `${n} 个实例`,
   'settings.instances-of': (count, n) => `版本 ${n} 的 ${count} 个实例`,
   'settings.roll-back': '回滚…',
-  'settings.roll-back-to': (n) => `回滚到版本 ${n}`,
+  'settings.roll-back-to': (n) => `回滚：版本 ${n}`,
   'settings.republish': '重新发布…',
   'settings.republish-to': (n) => `重新发布版本 ${n}`,
 
