@@ -17,18 +17,28 @@ _WORD: Final = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|密[码钥]")
 _SECRET_WORD: Final = re.compile(
     r"(?:passwords?|passwd|passphrase|secrets?|token|credentials?|密[码钥]"
     r"|\b(?:pass|pwd|authorization)"
-    r"|(?:access|api|app|auth|client|encryption|license|master|private|secret|signing|ssh|tls)"
-    r" ?keys?)\b"
+    r"|(?:access|api|auth|bearer) ?tokens"  # other plurals are counts, as in max_tokens
+    r"|(?:access|account|aes|api|app|auth|client|encryption|hmac|jwt|license|master|private|secret"
+    r"|signing|ssh|tls) ?keys?)\b"
 )
 _ATTRIBUTE: Final = re.compile(
-    r"age|count|days|enabled|endpoint|expiry|file|header|hours|id|length|lifetime|limit|minutes|ms"
-    r"|name|path|policy|rate|seconds|size|timeout|ttl|type|uri|url"
+    r"age|algorithm|attempts|audience|count|days|enabled|endpoint|expiration|expiry|file|header"
+    r"|hours|id|interval|issuer|len|length|lifetime|limit|minutes|ms|name|path|policy|prefix|rate"
+    r"|seconds|size|threshold|timeout|ttl|type|uri|url|version"
 )
 """A last word with which a name describes a secret instead of holding it, as in ``token_ttl``."""
+_COMPONENT: Final = re.compile(r"bucket|cache|manager|policy|reset|server|service")
+"""A last word with which a section or prefix names a component, as in ``token-service/port``."""
+_SEPARATOR: Final = re.compile(r"[./](?!(?i:key))")
+"""The end of a section or prefix. ``api.key`` is one name."""
 
 _SECRET_FORMAT: Final = re.compile(
     r"-----BEGIN [A-Z ]{0,20}PRIVATE KEY[A-Z ]{0,10}-----(?s:(.*?))(?:-----END|\Z)"
     r"|://[^\s:/@\"']{0,200}:([^\s/\"']{1,500})@"  # the password in a URL
+    r"|://([0-9a-f]{32,64})@"  # a key as the user of a URL, as in a Sentry DSN
+    r"|:([^\s:/\"']{1,500})@(?:tcp|unix)\("  # the password in a Go MySQL DSN
+    r"|(?:hooks\.slack\.com/services|discord\.com/api/webhooks|/open-apis/bot/v2/hook)/([\w/-]+)"
+    r"|\bBearer ([\w.~+/=-]{20,})"
     r"|(?<![\w-])("
     r"eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*"  # a JWT
     r"|(?:gh[oprsu]_|github_pat_|glpat-|xox[abprs]-|[rs]k_live_|sk-)[\w-]{20,}"
@@ -86,8 +96,15 @@ def mask(name: str, text: str) -> str:
 
 
 def _is_secret_name(name: str) -> bool:
-    words = [word.lower() for word in _WORD.findall(name)]
-    return bool(_SECRET_WORD.search(" ".join(words))) and not _ATTRIBUTE.fullmatch(words[-1])
+    parts = [words for part in _SEPARATOR.split(name) if (words := _words(part))]
+    if not parts or _ATTRIBUTE.fullmatch(parts[-1][-1]):
+        return False
+    sections = [words for words in parts[:-1] if not _COMPONENT.fullmatch(words[-1])]
+    return any(_SECRET_WORD.search(" ".join(words)) for words in (*sections, parts[-1]))
+
+
+def _words(name: str) -> list[str]:
+    return [word.lower() for word in _WORD.findall(name)]
 
 
 def _assigned_secrets(text: str) -> Iterator[tuple[int, int]]:

@@ -24,6 +24,12 @@ from etcd_pinwheel.console.masking import DOTS, looks_secret, mask
         "oauth.client_secret",
         "certs/tls.key",
         "数据库密码",
+        "jwt_key",
+        "api_tokens",
+        "stripe.api.key",
+        "secrets/payment-service",
+        "token-service/db/password",
+        "token_prod.txt",
     ],
 )
 def test_the_name_marks_a_secret(name):
@@ -34,7 +40,11 @@ def test_the_name_marks_a_secret(name):
 
 @pytest.mark.parametrize(
     "name",
-    ["token_ttl", "password.min_length", "max_tokens", "cache.key", "bypass", "token_url", "", "/"],
+    [
+        *("token_ttl", "password.min_length", "token_url", "token_issuer", "max_password_attempts"),
+        *("token_bucket.capacity", "password_policy.digits", "settings/token-service/prod/current"),
+        *("max_tokens", "cache.key", "bypass", "", "/"),
+    ],
 )
 def test_other_names_do_not(name):
     assert not looks_secret(name, "hunter2")
@@ -67,6 +77,11 @@ def test_a_nested_secret_is_found():
         ("export API_KEY=%\r\nPORT=1", "abc"),
         ("postgres://ann:%@db:5432/shop", "p@ss"),
         ("redis://:%@cache", "abc"),
+        ("ann:%@tcp(db:3306)/shop", "p@ss"),
+        ("https://%@sentry.example.com/1", "0a" * 16),
+        ("https://hooks.slack.com/services/%", "T0/B0/abc"),
+        ("AccountName=shop;AccountKey=%", "abc=="),
+        ("-H 'X-Auth: Bearer %'", "x" * 20),
         ("https://example.com/?token=%", "abc"),
         ("-----BEGIN EC PRIVATE KEY-----%-----END EC PRIVATE KEY-----", "\nabc\n"),
         ("Bearer %", "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0."),
