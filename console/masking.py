@@ -7,8 +7,11 @@ read a key in etcd can reveal its value.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
-from typing import Final
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final, TypeAlias
+
+Masker: TypeAlias = Callable[[str, str], str]
+"""A function with the signature of :func:`mask`."""
 
 DOTS: Final = "••••••••"
 """The replacement for a secret. Its length does not depend on the secret's."""

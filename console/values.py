@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias
 
 from ..nesting import parse_json
-from .masking import mask
+from .masking import Masker
 
 SHOWN_BYTES: Final = 64 << 10
 """The most bytes of a value that are shown. The complete value can be downloaded."""
@@ -100,7 +100,7 @@ def short(value: bytes, max_length: int = 200) -> str:
     return text if len(text) <= max_length else f"{text[:max_length]}…"
 
 
-def masked_short(key: bytes, value: bytes) -> str:
+def masked_short(key: bytes, value: bytes, mask: Masker) -> str:
     """Summarize a key's value like :func:`short`, with its secrets masked."""
     name, start = key.decode(errors="replace"), value[:_SUMMARIZED_BYTES]
     text = text_in(start, is_cut=True)

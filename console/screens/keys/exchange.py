@@ -39,6 +39,7 @@ from ...screen import ActionRejected
 from ...sentences import say
 from ...values import is_kubernetes, masked_short, text_in
 from ...view_context import ViewContext
+from ..settings.redaction import key_masker
 from .plan import Change, Plan
 from .review import MAX_BYTES, MAX_KEYS
 from .ttl import LeaseCache
@@ -193,14 +194,15 @@ async def preview_import(context: ViewContext, fields: Fields) -> Mapping[str, A
     """Compare a ``file`` with the current keys."""
     file = await asyncio.to_thread(parse_file, fields.text("file"))
     known = await _revision(context.etcd, file)
+    mask = key_masker(context.models)
     new = changed = 0
     rows: list[tuple[str, str | None, str]] = []
     async for change in _changes(context.etcd, file):
         key, current = change.key, change.current
         new, changed = new + (current is None), changed + (current is not None)
         if len(rows) < MAX_ROWS:
-            before = masked_short(key, current.value) if current else None
-            rows.append((name_of(key), before, masked_short(key, change.value or b"")))
+            before = masked_short(key, current.value, mask) if current else None
+            rows.append((name_of(key), before, masked_short(key, change.value or b"", mask)))
     return {
         "new": new,
         "changed": changed,

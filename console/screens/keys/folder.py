@@ -9,6 +9,7 @@ from typing import Any, Final, TypeAlias
 
 from ...key_range import KeyRange
 from ...leases import lease_name
+from ...masking import Masker
 from ...names import folder_name, name_of
 from ...reading import PAGE_BYTES, pages
 from ...screen import View
@@ -20,6 +21,7 @@ from ...sources.versions import Version, Versions
 from ...timeline import Lane, Mark, Timeline
 from ...values import masked_short
 from ...view_context import ViewContext
+from ..settings.redaction import key_masker
 from .lanes import change, segments
 
 MAX_LISTED: Final = 200
@@ -49,19 +51,21 @@ async def prefix_view(context: ViewContext, prefix: bytes) -> View:
     if part.is_within(present.writable):
         view["may"] = ["write"]
     count, listed = await _first_keys(context, part, history)
+    mask = key_masker(context.models)
     view |= {
         "count": count,
-        "keys": [_row(key, version) for key, version in listed.items()],
+        "keys": [_row(key, version, mask) for key, version in listed.items()],
         "leases": [lease_name(version.lease) for version in listed.values()],
         "lead": say("keys.large" if history.is_too_large else "keys.count", count),
-        "timeline": _timeline(history, prefix),
+        "timeline": _timeline(history, prefix, mask),
     }
     if history.is_too_large and history.count > MAX_NAMES:
         return view
     deletions = await context.use(Deletions, part)
     if context.moment.is_now:
         missing = await _still_missing(context, deletions.within(part), part, history)
-        return view | _recently_deleted(missing, history.versions, count, context.notes.time_of)
+        time_of = context.notes.time_of
+        return view | _recently_deleted(missing, history.versions, count, time_of, mask)
     missing = await _still_missing(context, deletions.after(context.revision, part), part, history)
     return view | _deleted_since(missing, context.revision, count)
 
@@ -93,8 +97,8 @@ async def _first_keys(
     return count, listed
 
 
-def _row(key: bytes, version: Version | None) -> tuple[str, str]:
-    return name_of(key), masked_short(key, version.value or b"") if version else ""
+def _row(key: bytes, version: Version | None, mask: Masker) -> tuple[str, str]:
+    return name_of(key), masked_short(key, version.value or b"", mask) if version else ""
 
 
 async def _still_missing(
@@ -112,7 +116,7 @@ async def _still_missing(
 
 
 def _recently_deleted(
-    missing: Mapping[bytes, int], versions: Versions, count: int, time_of: TimeOf
+    missing: Mapping[bytes, int], versions: Versions, count: int, time_of: TimeOf, mask: Masker
 ) -> dict[str, Any]:
     """Describe the latest wave of deletions. ``count`` is the number of remaining keys."""
     wave = latest_wave(missing, time_of)
@@ -124,7 +128,9 @@ def _recently_deleted(
         "missing": len(wave),
         "back": {"since": since},
         "before": since - 1,
-        "lost": [_row(key, versions.at(key, wave[key] - 1)) for key in sorted(wave)[:MAX_LISTED]],
+        "lost": [
+            _row(key, versions.at(key, wave[key] - 1), mask) for key in sorted(wave)[:MAX_LISTED]
+        ],
         "lead": say(sentence, at(until, exactly=True), len(wave), count),
     }
 
@@ -162,7 +168,7 @@ def _are_close(earlier: int, later: int, time_of: TimeOf) -> bool:
     return start is None or end is None or end - start <= WAVE_SECONDS
 
 
-def _timeline(history: History, prefix: bytes) -> Timeline:
+def _timeline(history: History, prefix: bytes, mask: Masker) -> Timeline:
     """Return a lane per key, and one mark for all changes of a kind in the same revision."""
     if history.is_too_large:
         return Timeline(empty=say("keys.choose-one"))
@@ -170,7 +176,7 @@ def _timeline(history: History, prefix: bytes) -> Timeline:
     changes = Counter((version.revision, change(version)[0]) for _, version in versions.changes())
     return Timeline(
         lanes=[
-            Lane(segments=segments(key, versions.of(key), f"{name_of(key[len(prefix) :])}  "))
+            Lane(segments=segments(key, versions.of(key), mask, f"{name_of(key[len(prefix) :])}  "))
             for key in islice(versions, MAX_LANES)
         ],
         marks=[

@@ -10,7 +10,7 @@ from ....client.recipes.configuration.release import ROOT
 from ...comparison import Line, around_changes, compare
 from ...key_range import KeyRange
 from ...leases import lease_name
-from ...masking import mask
+from ...masking import Masker
 from ...names import folder_name, name_of
 from ...screen import View
 from ...sentences import Sentence, at, say
@@ -20,6 +20,7 @@ from ...sources.whole_value import WholeValue
 from ...timeline import Lane, Mark, Timeline
 from ...values import is_kubernetes, shown_value
 from ...view_context import ViewContext
+from ..settings.redaction import key_masker
 from .lanes import MAX_SEGMENTS, change, segments
 from .ownership import CLAIMS, Owner, owner_of
 
@@ -47,8 +48,8 @@ async def key_view(context: ViewContext, key: bytes) -> View:
     versions = history.versions.of(key)
     present = await context.present()
     is_writable, is_now = any(key in each for each in present.writable), context.moment.is_now
-    name = name_of(key)
-    view: dict[str, Any] = {"kind": "key", "name": name, "timeline": _timeline(key, history)}
+    name, mask = name_of(key), key_masker(context.models)
+    view: dict[str, Any] = {"kind": "key", "name": name, "timeline": _timeline(key, history, mask)}
     shown = await _version_at_revision(context, key, history.versions)
     if shown is None:
         may = ["create"] if is_writable and is_now else []
@@ -61,7 +62,7 @@ async def key_view(context: ViewContext, key: bytes) -> View:
         "lead": _lead(around, len(versions) if is_complete else 0),
         "revision": shown.revision,
         "value": None if value is None else shown_value(value),
-        "masked": _masked(name, _text(value)),
+        "masked": _masked(name, _text(value), mask),
         "lease": lease_name(shown.lease),
         "owner": owner and _owner_json(owner),
         "compare": {"before": around.before is not None, "now": around.newer > 0},
@@ -72,7 +73,7 @@ async def key_view(context: ViewContext, key: bytes) -> View:
         other_value = await _whole_value(context, key, other) if other else None
         is_later = other is not None and other.revision > shown.revision
         old, new = (value, other_value) if is_later else (other_value, value)
-        view |= _diff(name, _text(old), _text(new))
+        view |= _diff(name, _text(old), _text(new), mask)
     return view
 
 
@@ -162,7 +163,7 @@ def _version_to_compare(
     return around.newest
 
 
-def _diff(name: str, old: str, new: str) -> dict[str, Sequence[Line] | None]:
+def _diff(name: str, old: str, new: str, mask: Masker) -> dict[str, Sequence[Line] | None]:
     """Return a diff, and a masked one if either text has secrets."""
     masked_old, masked_new = mask(name, old), mask(name, new)
     masked = None
@@ -173,7 +174,7 @@ def _diff(name: str, old: str, new: str) -> dict[str, Sequence[Line] | None]:
     return {"lines": around_changes(compare(old, new)), "masked_lines": masked}
 
 
-def _masked(name: str, text: str) -> str | None:
+def _masked(name: str, text: str, mask: Masker) -> str | None:
     """Return a text with its secrets masked, or None if it has none."""
     masked = mask(name, text)
     return None if masked == text else masked
@@ -183,10 +184,10 @@ def _text(value: bytes | None) -> str:
     return "" if value is None else shown_value(value).text
 
 
-def _timeline(key: bytes, history: History) -> Timeline:
+def _timeline(key: bytes, history: History, mask: Masker) -> Timeline:
     versions = history.versions.of(key)
     return Timeline(
-        lanes=[Lane(segments=segments(key, versions))],
+        lanes=[Lane(segments=segments(key, versions, mask))],
         marks=[Mark(each.revision, change(each)) for each in versions[-MAX_SEGMENTS:]],
         label=say("keys.each-value"),
         since=history.versions.since,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from ...masking import Masker
 from ...sentences import Sentence, say
 from ...sources.versions import Version
 from ...timeline import Segment
@@ -14,12 +15,14 @@ MAX_SEGMENTS: Final = 300
 """The most versions per key. More would be too narrow to tell apart, so the latest are shown."""
 
 
-def segments(key: bytes, versions: Sequence[Version], label: str = "") -> list[Segment]:
+def segments(
+    key: bytes, versions: Sequence[Version], mask: Masker, label: str = ""
+) -> list[Segment]:
     """Return a segment for each value of a key. ``label`` precedes the value in its text."""
     latest = versions[-MAX_SEGMENTS:]
     ends = [*(each.revision for each in latest[1:]), None]
     return [
-        Segment(each.revision, end, f"{label}{masked_short(key, each.value)}")
+        Segment(each.revision, end, f"{label}{masked_short(key, each.value, mask)}")
         for each, end in zip(latest, ends, strict=False)
         if each.value is not None
     ]

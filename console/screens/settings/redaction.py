@@ -5,15 +5,20 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from functools import partial
 from typing import Any, Final
 
+from ....client.recipes.configuration.release import ROOT
 from ....client.recipes.configuration.values import all_values, is_reference
-from ...masking import DOTS, looks_secret, mask
-from .described import Description
+from ...masking import DOTS, Masker, looks_secret, mask
+from ...values import json_in
+from .described import Description, description_of
 from .typed import ABSENT, leaves
 
 MIN_DISTINCTIVE_LENGTH: Final = 6
 """A shorter secret is only replaced as a whole word, because it also occurs by coincidence."""
+_RELEASE_KEY: Final = re.compile(rf"{ROOT}/([^/]+)/[^/]+/releases/\d+\Z")
+"""Matches the end of a key, because a namespace may precede it."""
 
 
 def is_secret(path: str, description: Description | None, *values: object) -> bool:
@@ -48,6 +53,32 @@ def masked_messages(
     return {message: text for message, text in masked.items() if text != message}
 
 
+def key_masker(models: Mapping[str, type[Any]]) -> Masker:
+    """Return a masker for raw keys, which masks a stored release as the Settings screen would.
+
+    A release may have secrets that only its model declares, and its comment may quote them.
+    """
+    return partial(_mask_key, models)
+
+
+def _mask_key(models: Mapping[str, type[Any]], name: str, text: str) -> str:
+    if (found := _RELEASE_KEY.search(name)) is None:
+        return mask(name, text)
+    description = description_of(models.get(found[1]))
+    release = json_in(text)
+    if isinstance(release, dict) and isinstance(values := release.get("values"), dict):
+        secrets = {
+            spelling
+            for path, value in leaves(values).items()
+            if is_secret(path, description, value)
+            for spelling in _spellings(value)
+        }
+        return mask(name, _replace(text, secrets))
+    if text and description and any(map(description.is_secret, description.settings)):
+        return DOTS  # a truncated release, in which the secrets cannot be located
+    return mask(name, text)
+
+
 def _quoted_secrets(
     text: str, releases: Iterable[Mapping[str, Any]], description: Description | None
 ) -> set[str]:
@@ -65,7 +96,8 @@ def _spellings(value: object) -> Iterator[str]:
     for _, each in all_values(value):
         is_literal = type(each) in (str, int, float) and not is_reference(each)
         if is_literal and (text := str(each).strip()):
-            yield from (text, repr(text)[1:-1], json.dumps(text)[1:-1])
+            escaped = repr(text), json.dumps(text), json.dumps(text, ensure_ascii=False)
+            yield from (text, *(quoted[1:-1] for quoted in escaped))
 
 
 def _replace(message: str, secrets: Collection[str]) -> str:

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from etcd_pinwheel.console.comparison import compare
 from etcd_pinwheel.console.fields import Fields
 from etcd_pinwheel.console.json_text import as_json
+from etcd_pinwheel.console.masking import mask
 from etcd_pinwheel.console.names import BadName, key_of, name_of
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.notes_file import NewRoles, Note, NotesFile
@@ -48,7 +49,7 @@ def folder(tmp_path_factory):
 def preview(value):
     shown = shown_value(value)
     is_kubernetes(b"/registry/a", value)
-    summaries = short(value), masked_short(b"a", value)
+    summaries = short(value), masked_short(b"a", value, mask)
     as_json([shown, summaries, compare(json.dumps(VALUE), shown.text)]).encode()
     if shown.is_editable:
         assert shown.text.encode() == value

@@ -5,10 +5,16 @@ from __future__ import annotations
 import pytest
 from pydantic import BaseModel, Field, SecretStr, field_validator
 
+from etcd_pinwheel.client.recipes.configuration.release import Release
 from etcd_pinwheel.console.masking import DOTS
 from etcd_pinwheel.console.screens.settings.checks import all_remarks
 from etcd_pinwheel.console.screens.settings.described import description_of
-from etcd_pinwheel.console.screens.settings.redaction import is_secret, masked_messages, redact
+from etcd_pinwheel.console.screens.settings.redaction import (
+    is_secret,
+    key_masker,
+    masked_messages,
+    redact,
+)
 from etcd_pinwheel.console.screens.settings.rows import changes, rows_of
 from etcd_pinwheel.console.sentences import say
 
@@ -94,6 +100,16 @@ def test_only_messages_with_secrets_have_a_masked_form():
         messages[1]: f"Rotate to {DOTS}",
         messages[2]: f"cannot reach postgres://app:{DOTS}@db/shop",
     }
+
+
+@pytest.mark.parametrize("namespace", ["", "team/"])
+def test_a_raw_release_hides_the_secrets_of_its_model(namespace):
+    name, mask = f"{namespace}settings/shop/prod/releases/0000000001", key_masker({"shop": Model})
+    release = Release.new(1, {"main": {"user": "ann", "pin": "swordfish"}}, "", "Use swordfish")
+    text = release.to_json()
+    assert mask(name, text) == text.replace("swordfish", DOTS)
+    assert mask(name, text[:-5]) == DOTS
+    assert mask(name.replace("shop", "mail"), text[:-5]) == text[:-5]
 
 
 def test_a_validator_cannot_quote_a_secret():

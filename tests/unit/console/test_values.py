@@ -7,7 +7,7 @@ from base64 import b64decode
 
 import pytest
 
-from etcd_pinwheel.console.masking import DOTS
+from etcd_pinwheel.console.masking import DOTS, mask
 from etcd_pinwheel.console.values import (
     SHOWN_BYTES,
     hex_dump,
@@ -123,7 +123,7 @@ def test_a_value_is_summarized(value, text):
     ],
 )
 def test_a_summary_masks_secrets(key, value, text):
-    assert masked_short(key, value) == text
+    assert masked_short(key, value, mask) == text
 
 
 OBJECT = json.dumps({"apiVersion": "v1", "kind": "Thing"}).encode()
