@@ -222,6 +222,14 @@ def test_a_read_only_console_compares_environments(open_page, read_only, etcd, a
     expect(button(page, "More")).to_be_focused()
 
 
+def test_values_that_look_alike_are_quoted(open_page, etcd):
+    etcd.releases("alike").publish({"host": "a", "size": 5})
+    dialog = open_dialog(open_page("settings/alike/default"), "Import…")
+    editor(dialog).fill('{host: "a ", size: "5"}')
+    expect(dialog.locator("del")).to_have_text(['"a"', "5"])
+    expect(dialog.locator("ins")).to_have_text(['"a "', '"5"'])
+
+
 def test_the_reviewed_staging_release_is_copied_to_production(open_page, etcd, axe):
     open_page.expects("409 (Conflict)")
     staging, prod = (etcd.releases("shop", env=env) for env in ("staging", "prod"))

@@ -5,7 +5,7 @@ import { Plain } from '../../parts.js';
 import { names, t } from '../../text/text.js';
 import { FormDialog, Problem, Select, useLiveResult } from './forms.js';
 import { PublishDialog, useReview } from './replacing.js';
-import { Value } from './value.js';
+import { Value, needQuotes } from './value.js';
 
 /** Two selects for two different environments. Choosing the other select's environment swaps them. */
 function Pair({ envs, labels, pair: [first, second], setPair }) {
@@ -55,7 +55,7 @@ const Row = ({ row: { path, label, unit, differs, cells }, sides }) => html`<tr 
   <th scope="row">${label}<span class="mono"><${Plain} text=${path} /></span>${differs && html`<span class="unseen">${t('manage.differs')}</span>`}</th>
   ${cells.map(
     ({ value, inherited, secret }, i) => html`<td>
-    <${Value} value=${value} unit=${unit} isSecret=${secret} name=${`${path} (${sides[i].env})`} />
+    <${Value} isQuoted=${needQuotes(cells[0].value, cells[1].value)} value=${value} unit=${unit} isSecret=${secret} name=${`${path} (${sides[i].env})`} />
     ${inherited && html` <small class="manage-inherited">${t('manage.inherited')}</small>`}</td>`,
   )}</tr>`;
 

@@ -12,33 +12,42 @@ export const isReference = (value) => value.kind === 'text' && /^secret:\/\/\S*$
 /** Return whether a value of a secret setting has any content to hide. */
 const isMaskable = (value) => Boolean(value?.text) && value.kind !== 'switch' && !isReference(value);
 
+/** Return whether two values could look the same unless text is quoted, as 5 and "5" or "a" and "a " do. */
+export const needQuotes = (one, other) =>
+  Boolean(one && other) &&
+  (one.kind !== other.kind ||
+    (one.text !== other.text && [one, other].some(({ text }) => /^\s|\s$|\s\s|\t/.test(text))));
+
 export const Dots = () => html`<span class="masked">${DOTS}</span>`;
 
 /** A value, or "not set" for null. */
-function Text({ value, unit, isMasked }) {
+function Text({ value, unit, isMasked, isQuoted }) {
   const [isExpanded, setExpanded] = useState(false);
   if (!value) return html`<i>${t('settings.not-set')}</i>`;
   if (isMasked && isMaskable(value)) return html`<${Dots} />`;
-  const { kind, text } = value;
+  const { kind } = value;
+  const hasQuotes = isQuoted && kind === 'text';
+  const text = hasQuotes ? `"${value.text}"` : value.text;
   if (kind === 'none') return html`<i>null</i>`;
   if (kind === 'switch') return t(text ? 'settings.yes' : 'settings.no');
   if (!text) return html`<i>${t('settings.empty')}</i>`;
-  const isCode = kind === 'json' || isReference(value);
+  const isCode = hasQuotes || kind === 'json' || isReference(value);
   const isCut = text.length > MAX_COLLAPSED_LENGTH && !isExpanded;
   return html`<span class="setting-text ${isCode ? 'mono' : ''}"><${Plain} text=${isCut ? text.slice(0, MAX_COLLAPSED_LENGTH) : text} /></span>${unit && ` ${unit}`}
     ${isCut && html`… <button class="plain" onClick=${() => setExpanded(true)}>${t('settings.show-all', text.length)}</button>`}`;
 }
 
 /** A value. With `isSecret`, it is masked and has a button that reveals the setting called `name`. */
-export function Value({ value, unit, isSecret = false, name = '' }) {
+export function Value({ value, unit, isSecret = false, isQuoted = false, name = '' }) {
   return html`<${Secret} isSecret=${isSecret && isMaskable(value)} name=${name} masked=${html`<${Dots} />`}>
-    <${Text} value=${value} unit=${unit} /><//>`;
+    <${Text} value=${value} unit=${unit} isQuoted=${isQuoted} /><//>`;
 }
 
 /** An old and a new value. One button reveals both. */
 export function BeforeAndAfter({ change: { path, label, unit, before, after, secret } }) {
+  const isQuoted = needQuotes(before, after);
   const both = (isMasked) =>
-    html`<del><${Text} value=${before} unit=${unit} isMasked=${isMasked} /></del> <ins><${Text} value=${after} unit=${unit} isMasked=${isMasked} /></ins>`;
+    html`<del><${Text} value=${before} unit=${unit} isMasked=${isMasked} isQuoted=${isQuoted} /></del> <ins><${Text} value=${after} unit=${unit} isMasked=${isMasked} isQuoted=${isQuoted} /></ins>`;
   return html`<${Secret} isSecret=${secret && [before, after].some(isMaskable)} name=${label || path} masked=${both(true)}>${both(false)}<//>`;
 }
 
