@@ -10,6 +10,7 @@ from typing import Any, Final
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.model import StoredModel, model_adapter
 from ....client.recipes.configuration.values import below, is_reference
+from ...masking import DOTS
 from ...sentences import Sentence, say
 from .described import description_of
 from .redaction import redact
@@ -36,7 +37,11 @@ def change_warnings(
 
     ``checked`` means that a model validates names and types, so they need no warnings.
     """
-    found = []
+    found = [
+        Remark(path, say("settings.has-dots"), stops=False)
+        for path, new in after.items()
+        if DOTS in str(new) and new != before.get(path)
+    ]
     for path, old in before.items():
         new = after.get(path, ABSENT)
         if is_reference(old) and new is not ABSENT and not is_reference(new):

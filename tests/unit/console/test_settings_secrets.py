@@ -112,6 +112,13 @@ def test_a_raw_release_hides_the_secrets_of_its_model(namespace):
     assert mask(name.replace("shop", "mail"), text[:-5]) == text[:-5]
 
 
+def test_pasted_dots_cause_a_warning():
+    pasted = {"url": URL.replace("hunter2", DOTS)}
+    (remark,) = all_remarks({"url": URL}, pasted, None, [])
+    assert (remark.path, remark.text) == ("url", say("settings.has-dots"))
+    assert all_remarks(pasted, pasted, None, []) == []
+
+
 def test_a_validator_cannot_quote_a_secret():
     values = {"url": "mysql://app:hunter2@db"}
     (remark,) = all_remarks({}, values, Model, [values])

@@ -164,6 +164,7 @@ export default {
   'settings.letters-at-most': (n) => `At most ${many(n, 'character')}.`,
   'settings.letters-at-least': (n) => `At least ${many(n, 'character')}.`,
   'settings.model-says': (error) => `Validation failed: ${error}.`,
+  'settings.has-dots': 'This value contains the dots of a masked secret. Reveal the secret before you copy it.',
   'settings.no-secret': 'This replaces a secret reference with plaintext, which anyone with read access can see.',
   'settings.disappears': 'Applications that require this setting may fail without it.',
   'settings.other-type': (before, after) =>

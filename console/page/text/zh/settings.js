@@ -147,6 +147,7 @@ export default {
   'settings.letters-at-most': (n) => `最多 ${n} 个字符。`,
   'settings.letters-at-least': (n) => `至少 ${n} 个字符。`,
   'settings.model-says': (error) => `校验失败：${error}。`,
+  'settings.has-dots': '此值包含脱敏后的圆点。请先显示原值，再复制。',
   'settings.no-secret': '密钥引用将被替换为明文，有读权限的用户都能看到。',
   'settings.disappears': '删除后，依赖此配置项的应用可能出错。',
   'settings.other-type': (before, after) => `类型将从${types[before]}变为${types[after]}，应用可能拒绝此值。`,
