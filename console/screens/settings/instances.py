@@ -125,7 +125,8 @@ def problems(reports: Reports) -> list[Sentence]:
         found.setdefault((kind, report.trouble), []).append(report.instance)
     largest_first = sorted(found.items(), key=lambda item: -len(item[1]))
     return [
-        say(f"settings.{kind}", names[:MAX_NAMES_PER_PROBLEM], len(names), error)
+        # Worker processes share their host's name
+        say(f"settings.{kind}", sorted(set(names))[:MAX_NAMES_PER_PROBLEM], len(names), error)
         for (kind, error), names in largest_first[:MAX_PROBLEMS]
     ]
 

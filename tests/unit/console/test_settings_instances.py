@@ -95,6 +95,11 @@ def test_without_a_release_the_title_says_what_instances_use():
     assert second == say("settings.without", 2, 1)
 
 
+def test_instances_with_the_same_name_are_named_once():
+    reports = [instance(name, 1, trouble="bad") for name in "aab"]
+    assert problems(reports) == [say("settings.kept", ["a", "b"], 3, "bad")]
+
+
 def test_instances_with_the_same_error_are_grouped():
     reports = [instance(f"{n}", 1, trouble="size: too many") for n in range(5)]
     reports += [
