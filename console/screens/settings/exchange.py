@@ -18,7 +18,7 @@ from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...view_context import ViewContext
 from .described import Description, description_of
-from .forms import in_worker, reporting_problems
+from .forms import FieldRejected, in_worker, reporting_problems
 from .merging import applications, inherited, parse_layer
 from .redaction import is_secret
 from .replacing import check_writable, publish_reviewed, read_pointer, read_values, review
@@ -85,7 +85,7 @@ def exported(
     try:
         text, warnings = encode_settings(values, file_format)
     except Unrepresentable as error:
-        raise ActionRejected(say("manage.unrepresentable", str(error))) from None
+        raise FieldRejected("format", say("manage.unrepresentable", str(error))) from None
     except ValueError as error:
         raise ActionRejected(say("manage.not-exported", str(error))) from None
     settings = leaves(values)
