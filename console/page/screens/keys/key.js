@@ -109,10 +109,12 @@ function Actions({ view, options, setAt, go, isPast, canWrite, place, children }
   const restore = async (at, known) => {
     if (await run(place, 'restore', { names: [name], at, known })) setAt(null);
   };
+  // The second click of a double click would undo the undo.
+  const undo = (event) => event.detail < 2 && restore(revision - 1, revision);
   return html`<div class="bar left wrap">
       ${isPast && place.write && may.includes('restore') && html`<button class="main" onClick=${() => restore(revision, latestRevision())}>${t('keys.restore-value')}</button>`}
       ${children}
-      ${can('undo') && html`<button class=${options.with === 'before' ? 'main' : ''} onClick=${() => restore(revision - 1, revision)}>${t('keys.undo')}</button>`}
+      ${can('undo') && html`<button class=${options.with === 'before' ? 'main' : ''} onClick=${undo}>${t('keys.undo')}</button>`}
       ${can('set-ttl') && html`<button onClick=${() => setTtlTarget(view)}>${t(view.lease ? 'keys.change-ttl' : 'keys.set-ttl')}</button>`}
       ${can('duplicate') && html`<${CopyButtons} name=${name} place=${place} go=${go} />`}
       ${can('delete') && html`<button class="apart" onClick=${() => run(place, 'delete', { name, known: revision })}>${t('keys.delete')}</button>`}
