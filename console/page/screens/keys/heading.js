@@ -3,6 +3,9 @@ import { html } from '../../ui.js';
 import { Plain } from '../../parts.js';
 import { t, tell } from '../../text/text.js';
 
+/** Return a name without its prefix. The key that equals the prefix ends with an escaped slash, and stays whole. */
+export const nameUnder = (prefix, name) => (name.startsWith(prefix) && name.slice(prefix.length)) || name;
+
 /** A name whose last segment is emphasized. */
 export function Name({ name }) {
   const cut = name.replace(/\/$/, '').lastIndexOf('/') + 1;

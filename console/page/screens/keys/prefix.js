@@ -9,7 +9,7 @@ import { run } from './actions.js';
 import { CopyButtons } from './copy.js';
 import { NewKey } from './editor.js';
 import { Export, Import } from './exchange.js';
-import { Heading } from './heading.js';
+import { Heading, nameUnder } from './heading.js';
 import { Summary } from './summary.js';
 import { duration } from './ttl.js';
 
@@ -25,7 +25,7 @@ export function Prefix({ view, ...tools }) {
   const row = ([key, value], i) => {
     const time = !isPast && timeLeft(leases[i]);
     return html`<li key=${key} data-lease=${leases[i] || undefined}><a href=${href('keys', key, at)}>
-      <span class="mono"><${Plain} text=${key.slice(name.length)} /></span><span><${Summary} text=${value} /></span>
+      <span class="mono"><${Plain} text=${nameUnder(name, key)} /></span><span><${Summary} text=${value} /></span>
       ${leases[i] && html`<small>${time ? t('keys.left', duration(time.left)) : t('keys.leased')}</small>`}</a></li>`;
   };
   return html`<${Heading} view=${view} />

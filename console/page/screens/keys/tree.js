@@ -4,6 +4,7 @@ import { address, read } from '../../connection.js';
 import { Plain, Rows } from '../../parts.js';
 import { latestRevision } from '../../time/clock.js';
 import { number, t } from '../../text/text.js';
+import { nameUnder } from './heading.js';
 
 const REFRESH_MS = 3000;
 const READING_MS = 500; // while the server is still searching for deleted keys
@@ -93,7 +94,7 @@ function rowsOf(levels, open, prefix = '', depth = 0) {
       depth,
       folder: isPrefix,
       open: isOpen,
-      label: entry.name.slice(prefix.length) || entry.name,
+      label: nameUnder(prefix, entry.name),
     };
     return isOpen ? [row, ...rowsOf(levels, open, entry.name, depth + 1)] : [row];
   });
