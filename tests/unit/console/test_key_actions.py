@@ -208,3 +208,11 @@ async def test_a_review_stops_at_its_bound_and_says_so(user, monkeypatch):
 async def test_a_draft_has_a_language(user, name, before, after, language):
     found = await user.preview("language", name=name, before=before, after=after)
     assert found == {"language": language}
+
+
+async def test_a_new_name_reports_the_lock_that_it_would_block(user):
+    lease = await user.etcd.leases.grant(600)
+    await user.etcd.put(f"near/backup/{lease.id:x}", "", lease=lease)
+    await user.etcd.put("near/users/123", "")
+    for typed, lock in {"near/backup/a": "near/backup", "near/a": "", "near/users/a": ""}.items():
+        assert (await user.preview("new-name", folder="", typed=typed))["lock"] == lock

@@ -27,7 +27,7 @@ export function NewKey({ prefix, close, go }) {
     try {
       const found = await act('keys', 'new-name', { folder: prefix, typed: name });
       if (found.exists) return setProblem(t('keys.exists', found.name));
-      if (!draftOf('keys', found.name)) keepDraft('keys', found.name, draftFor({}));
+      if (!draftOf('keys', found.name)) keepDraft('keys', found.name, { ...draftFor({}), lock: found.lock });
       close();
       go('keys', found.name);
     } catch (error) {
@@ -98,6 +98,7 @@ export function Editor({ view, draft, setDraft, canWrite, place }) {
               : html`<p class="value-text quiet">${t('keys.no-changes')}</p>`
           }</div>`
     }
+    ${isNew && draft.lock && html`<p class="is-warn">${t('keys.blocks-lock', draft.lock)}</p>`}
     ${!isNew && isChanged && diff?.at(-1)?.[0] === ' ' && html`<p class="quiet">${t('keys.diff-truncated', diff.length - 1)}</p>`}
     ${
       hasConflict &&

@@ -116,6 +116,8 @@ export default {
   'keys.new-title': 'New key',
   'keys.name': 'Key name',
   'keys.name-hint': 'Use slashes to group keys by prefix.',
+  'keys.blocks-lock': (lock) =>
+    `${lock} is a lock or an election. A key under its prefix blocks every later client until the key is deleted.`,
   'keys.continue': 'Continue',
   'keys.no-changes': 'No changes yet.',
   'keys.diff-truncated': (n) => `Showing the first ${number(n)} changed lines.`,

@@ -112,6 +112,7 @@ export default {
   'keys.new-title': '新建键',
   'keys.name': '键名',
   'keys.name-hint': '用斜杠按前缀对键分组。',
+  'keys.blocks-lock': (lock) => `${lock} 是锁或选举。其前缀下的键在被删除之前，会阻塞所有后续客户端。`,
   'keys.continue': '继续',
   'keys.no-changes': '尚无改动。',
   'keys.diff-truncated': (n) => `仅显示前 ${number(n)} 行改动。`,
