@@ -124,3 +124,16 @@ def test_a_damaged_pointer_is_repaired_with_an_override(open_page, etcd):
     confirm(page, "Save")
     expect(page.get_by_text("Saved settings/billing/prod/current.")).to_be_visible()
     assert releases.current().number == 1
+
+
+def test_a_key_that_expires_during_an_edit_is_saved_with_a_ttl(open_page, etcd):
+    lease = etcd.leases.grant(600)
+    etcd.put("edited/session", "1", lease=lease)
+    page = open_page("keys/edited/session")
+    page.get_by_role("button", name="Edit", exact=True).click()
+    page.get_by_role("textbox", name="Value").fill("2")
+    etcd.leases.revoke(lease)
+    page.get_by_role("button", name="Continue as a new key").click()
+    page.get_by_role("button", name="Save", exact=True).click()
+    expect(page.get_by_text("TTL 1 hr, ")).to_be_visible()
+    assert etcd.get("edited/session").lease

@@ -9,14 +9,14 @@ import { explain, notifyError } from '../../parts.js';
 import { t } from '../../text/text.js';
 import { run } from './actions.js';
 import { FormDialog, NameField } from './form.js';
-import { NO_TTL, TtlField, secondsOf } from './ttl.js';
+import { DEFAULT_TTL, NO_TTL, TtlField, secondsOf } from './ttl.js';
 
 const DEBOUNCE_MS = 150;
 
 /** Return a new draft. `before` is the value that it started from, and `known` that value's revision, or 0 for a new key. */
-export function draftFor({ value = null, revision = 0 }) {
+export function draftFor({ value = null, revision = 0, lease = '' }) {
   const text = value?.text ?? '';
-  return { text, before: text, known: value ? revision : 0, ttl: NO_TTL };
+  return { text, before: text, known: value ? revision : 0, ttl: NO_TTL, isLeased: Boolean(lease) };
 }
 
 /** Ask for the name of a new key, and open the editor for its value. */
@@ -87,6 +87,8 @@ export function Editor({ view, draft, setDraft, canWrite, place }) {
     }
     setSaving(false);
   };
+  // A key that expired during the edit must not become permanent by default.
+  const rebase = () => setDraft({ ...draftFor(view), text: draft.text, ttl: draft.isLeased ? DEFAULT_TTL : draft.ttl });
   const canSave = canWrite && !isSaving && !hasConflict && ttl !== null && (isNew || isChanged);
   return html`<${CodeEditor} value=${draft.text} onInput=${(text) => setDraft({ ...draft, text })} language=${language} label=${t('keys.value')} problem=${problem} focus />
     ${
@@ -104,7 +106,7 @@ export function Editor({ view, draft, setDraft, canWrite, place }) {
       hasConflict &&
       !isSaving &&
       html`<div class="bar left wrap" role="status"><p class="is-warn">${t(value ? 'keys.conflict' : 'keys.conflict-deleted')}</p>
-      <button onClick=${() => setDraft({ ...draftFor(view), text: draft.text })}>${t(value ? 'keys.rebase' : 'keys.rebase-deleted')}</button></div>`
+      <button onClick=${rebase}>${t(value ? 'keys.rebase' : 'keys.rebase-deleted')}</button></div>`
     }
     <div class="bar left"><button class="main" disabled=${!canSave} onClick=${() => save(false)}>${t('save')}</button>
       <button onClick=${() => setDraft(null)}>${t('cancel')}</button></div>
