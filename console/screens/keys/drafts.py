@@ -47,15 +47,16 @@ async def language(context: ViewContext, fields: Fields) -> View:
 async def new_name(context: ViewContext, fields: Fields) -> View:
     """Return the name of a key ``typed`` under the prefix ``folder``, and whether the key exists.
 
-    ``lock`` is the name of a held lock that the key would block, or an empty string.
+    If the key would block a held lock, ``lock`` is that lock's name.
 
     The text after the prefix is literal, because users do not expect to escape backslashes.
     """
     prefix, typed = fields.text("folder"), fields.text("typed")
     kept = prefix if typed.startswith(prefix) else ""
     key = key_of(kept + typed.removeprefix(kept).replace("\\", "\\\\"))
-    exists = await context.etcd.count(key) > 0
-    return {"name": name_of(key), "exists": exists, "lock": await _lock_above(context.etcd, key)}
+    found = {"name": name_of(key), "exists": await context.etcd.count(key) > 0}
+    lock = await _lock_above(context.etcd, key)
+    return {**found, "lock": lock} if lock else found
 
 
 async def _lock_above(etcd: Reader, key: bytes) -> str:

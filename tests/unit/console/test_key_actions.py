@@ -215,4 +215,4 @@ async def test_a_new_name_reports_the_lock_that_it_would_block(user):
     await user.etcd.put(f"near/backup/{lease.id:x}", "", lease=lease)
     await user.etcd.put("near/users/123", "")
     for typed, lock in {"near/backup/a": "near/backup", "near/a": "", "near/users/a": ""}.items():
-        assert (await user.preview("new-name", folder="", typed=typed))["lock"] == lock
+        assert (await user.preview("new-name", folder="", typed=typed)).get("lock", "") == lock

@@ -90,7 +90,8 @@ export function Editor({ view, draft, setDraft, canWrite, place }) {
   // A key that expired during the edit must not become permanent by default.
   const rebase = () => setDraft({ ...draftFor(view), text: draft.text, ttl: draft.isLeased ? DEFAULT_TTL : draft.ttl });
   const canSave = canWrite && !isSaving && !hasConflict && ttl !== null && (isNew || isChanged);
-  return html`<${CodeEditor} value=${draft.text} onInput=${(text) => setDraft({ ...draft, text })} language=${language} label=${t('keys.value')} problem=${problem} focus />
+  return html`${isNew && draft.lock && html`<p class="key-owner">${t('keys.blocks-lock', draft.lock)}</p>`}
+    <${CodeEditor} value=${draft.text} onInput=${(text) => setDraft({ ...draft, text })} language=${language} label=${t('keys.value')} problem=${problem} focus />
     ${
       isNew
         ? html`<${TtlField} label=${t('keys.ttl-optional')} ttl=${draft.ttl} onInput=${(next) => setDraft({ ...draft, ttl: next })} />`
@@ -100,7 +101,6 @@ export function Editor({ view, draft, setDraft, canWrite, place }) {
               : html`<p class="value-text quiet">${t('keys.no-changes')}</p>`
           }</div>`
     }
-    ${isNew && draft.lock && html`<p class="is-warn">${t('keys.blocks-lock', draft.lock)}</p>`}
     ${!isNew && isChanged && diff?.at(-1)?.[0] === ' ' && html`<p class="quiet">${t('keys.diff-truncated', diff.length - 1)}</p>`}
     ${
       hasConflict &&
