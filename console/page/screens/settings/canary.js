@@ -7,6 +7,9 @@ import { InlineChange } from './value.js';
 
 const PERCENT_STEPS = [10, 25, 50, 75, 100];
 
+/** The second click of a double click would repeat an action, or hit "Promote" where "Widen" just was. */
+const ignoreRepeat = (event) => event.detail > 1 && event.stopPropagation();
+
 /** The first canary starts the release bar, so the user can drag its edge across more instances. */
 export function Canary({ canary, view, isFirst, canWrite }) {
   const { release, labels, percent } = canary;
@@ -20,7 +23,7 @@ export function Canary({ canary, view, isFirst, canWrite }) {
   const isWidening = hasHandle && count > canary.count;
   const run = (name, fields = {}) => perform('settings', name, { thing: view.thing, release, ...fields });
   const promote = () => run('promote', { base: view.release });
-  return html`<div class="canary">
+  return html`<div class="canary" onClickCapture=${ignoreRepeat}>
     ${hasHandle && html`<${Handle} release=${release} from=${canary.count} to=${count} total=${total} set=${setCount} />`}
     <div class="bar wrap">
       ${
