@@ -30,7 +30,7 @@ _ATTRIBUTE: Final = re.compile(
     r"|seconds|size|threshold|timeout|ttl|type|uri|url|version"
 )
 """A last word with which a name describes a secret instead of holding it, as in ``token_ttl``."""
-_COMPONENT: Final = re.compile(r"bucket|cache|manager|policy|reset|server|service")
+_COMPONENT: Final = re.compile(r"bucket|cache|manager|reset|server|service")
 """A last word with which a section or prefix names a component, as in ``token-service/port``."""
 _SEPARATOR: Final = re.compile(r"[./](?!(?i:key))")
 """The end of a section or prefix. ``api.key`` is one name."""
@@ -102,7 +102,11 @@ def _is_secret_name(name: str) -> bool:
     parts = [words for part in _SEPARATOR.split(name) if (words := _words(part))]
     if not parts or _ATTRIBUTE.fullmatch(parts[-1][-1]):
         return False
-    sections = [words for words in parts[:-1] if not _COMPONENT.fullmatch(words[-1])]
+    sections = [
+        words
+        for words in parts[:-1]
+        if not (_ATTRIBUTE.fullmatch(words[-1]) or _COMPONENT.fullmatch(words[-1]))
+    ]
     return any(_SECRET_WORD.search(" ".join(words)) for words in (*sections, parts[-1]))
 
 
@@ -115,7 +119,8 @@ def _assigned_secrets(text: str) -> Iterator[tuple[int, int]]:
     position = 0
     while found := _ASSIGNMENT.search(text, position):
         position = found.end()
-        if _is_secret_name(found[1]):
+        is_section = text.startswith(("{", "\r", "\n"), position)
+        if _is_secret_name(f"{found[1]}.value" if is_section else found[1]):
             start, position = _value_span(text, found)
             if not _NOT_SECRET.fullmatch(text, start, position):
                 yield start, position

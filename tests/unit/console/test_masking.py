@@ -98,6 +98,8 @@ def test_only_the_secret_in_a_text_is_masked(template, secret):
         "https://example.com:8443/a@b",
         '{"password": "secret://vault/db", "token": null}',
         "password:\nuser: ann\n",
+        '{"token_bucket": {"capacity": 5}}',
+        "token_ttl:\n  admin: 60\n",
         "-----BEGIN CERTIFICATE-----\nabc\n-----END CERTIFICATE-----",
     ],
 )
