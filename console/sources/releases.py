@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Final
+from typing import Any, Final
 
 from ...client.errors import SettingsError
 from ...client.recipes.configuration.release import Layer, Pointer, Release
@@ -25,6 +25,8 @@ BATCH_BYTES: Final = 2 << 20
 FIRST_BATCH_SIZE: Final = 4
 MAX_CACHED: Final = 4
 """The number of releases that are cached with their values."""
+MIN_QUOTED_LENGTH: Final = 4
+"""Shorter values occur in comments by coincidence."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +56,17 @@ def _seconds(timestamp: str) -> float | None:
         return None
 
 
+def quoted_values(comment: str, values: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the text settings that a comment quotes, in their sections."""
+    found: dict[str, Any] = {}
+    for name, value in values.items():
+        if isinstance(value, Mapping) and (inner := quoted_values(comment, value)):
+            found[name] = inner
+        elif isinstance(value, str) and len(value) >= MIN_QUOTED_LENGTH and value in comment:
+            found[name] = value
+    return found
+
+
 class Releases(Source):
     """A live list of the latest releases, with a cache of recently viewed values."""
 
@@ -61,6 +74,8 @@ class Releases(Source):
         super().__init__(etcd, notes)
         self._layer = layer
         self._listed: dict[int, ReleaseSummary] = {}
+        self.quoted: dict[int, Mapping[str, Any]] = {}
+        """The settings that each release's comment quotes, so that secrets can be masked."""
         self._cache: dict[int, Release] = {}
         """Ordered from least to most recently used."""
 
@@ -83,7 +98,7 @@ class Releases(Source):
         return release
 
     async def follow(self) -> None:
-        self._listed, self._cache = {}, {}
+        self._listed, self.quoted, self._cache = {}, {}, {}
         found = await self.etcd.range(self._layer.pointer)
         try:
             latest = Pointer.from_json(found[0].value if found.kvs else None).latest
@@ -99,6 +114,7 @@ class Releases(Source):
                 for event in batch.events:
                     number = self._layer.release_number(event.key)
                     self._listed.pop(number, None)
+                    self.quoted.pop(number, None)
                     self._cache.pop(number, None)
                     if event.type is EventType.PUT:
                         self._add(event.kv)
@@ -126,9 +142,12 @@ class Releases(Source):
     def _add(self, kv: KeyValue) -> None:
         number = self._layer.release_number(kv.key)
         try:
-            listed = ReleaseSummary.of(kv, Release.from_json(number, kv.value))
+            release = Release.from_json(number, kv.value)
         except SettingsError as error:
             listed = ReleaseSummary(number, kv.mod_revision, trouble=str(error))
+        else:
+            listed = ReleaseSummary.of(kv, release)
+            self.quoted[number] = quoted_values(release.comment, release.values)
         self._listed[number] = listed
         if listed.seconds is not None:
             self.notes.learn(listed.revision, listed.seconds)

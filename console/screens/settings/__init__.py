@@ -82,7 +82,7 @@ async def view(context: ViewContext, thing: str) -> View:
         *(str(error) for *_, error in troubles),
         *(row.error for row in (listing.rows if listing else ())),
     ]
-    masked = masked_messages(messages, values.values(), description)
+    masked = masked_messages(messages, [*values.values(), *releases.quoted.values()], description)
     present = await context.present()
     return {
         "title": title(layer, layer.env if environments[layer.app] > 1 else "", active, instances),

@@ -144,7 +144,7 @@ def test_a_canary_is_widened_promoted_and_rolled_back(open_page, etcd):
     expect(page.get_by_role("heading", level=1)).to_have_text(
         "canary uses release 3. Canary 2 is on 4 of 12 instances."
     )
-    button(page, "Roll back canary").click()
+    button(page, "Roll back canary").dblclick()  # a second request would fail with 409
     expect(page.get_by_text("Rolled back canary 2.")).to_be_visible()
     assert releases.trials() == ()
 
@@ -228,7 +228,7 @@ def test_the_instances_of_each_release_are_listed(open_page, etcd, axe):
 def test_secrets_are_masked_until_they_are_revealed(open_page, etcd):
     releases = etcd.releases("masked", env="prod")
     values = {"api_key": "secret://vault/key", "tls_key": "hunter2\nline"}
-    releases.publish({**values, "password": "hunter2-old"})
+    releases.publish({**values, "password": "hunter2-old"}, comment="Use hunter2-old")
     releases.publish({**values, "password": "hunter2-now"}, comment="Rotate to hunter2-now")
     releases.start_trial({**values, "password": "hunter2-new"}, percent=50)
     report(etcd, "masked", [1], 2, "'hunter2-new' is too short")
