@@ -49,6 +49,8 @@ async def view(context: ViewContext, thing: str) -> View:
     if not name:
         is_read = all(each.progress is None for each in sources)
         lead = say("services.none" if is_read else "services.none-now")
+        if not sources:
+            lead = say("services.no-access")
         return result | {"title": [lead], "timeline": Timeline()}
     result |= _instances_shown(found.get(name, []), context)
     result["title"] = title(name, found.get(name, []))

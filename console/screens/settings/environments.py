@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from ....client.recipes.configuration.release import Layer, layers
+from ....client.recipes.configuration.release import Layer
 from ....client.recipes.configuration.values import differences, merged
 from ...fields import Fields
 from ...screen import ActionRejected, ActionResult, Writer
@@ -14,13 +14,12 @@ from ...sentences import say
 from ...view_context import ViewContext
 from .described import NOTHING, Description, description_of
 from .forms import in_worker, reporting_problems
-from .instances import inherits_of
 from .merging import applications, inherited, parse_layer
+from .permissions import unreadable_parents
 from .redaction import is_secret
 from .replacing import (
     canaries_of,
     check_writable,
-    keys_of,
     publish_reviewed,
     read_pointer,
     read_values,
@@ -64,7 +63,7 @@ class ComparedRow:
 async def compare(context: ViewContext, thing: str) -> Mapping[str, Any]:
     """Compare the active settings of an environment with those of the environment ``with``."""
     layer = parse_layer(thing)
-    keys, readable = await applications(context), (await context.present()).readable
+    keys = await applications(context)
     sides, environments, hidden = [], [], set[str]()
     for each in (layer, _sibling(layer, context.options.get("with", ""))):
         pointer = await read_pointer(context, each)
@@ -73,8 +72,7 @@ async def compare(context: ViewContext, thing: str) -> Mapping[str, Any]:
         sides.append(
             {"env": each.env, "release": pointer.release, "canaries": canaries_of(pointer)}
         )
-        parents = layers(each.app, each.env, inherits_of(keys.instances().get(each, ()), each.app))
-        hidden |= {str(parent) for parent in parents if not keys_of(parent).is_within(readable)}
+        hidden.update(map(str, await unreadable_parents(context, each)))
     description = description_of(context.models.get(layer.app))
     compared = await in_worker(side_by_side, environments, description)
     return {"sides": sides, "hidden": sorted(hidden), **compared}

@@ -16,6 +16,7 @@ from ...view_context import ViewContext
 from .checks import Remark, all_remarks
 from .described import description_of
 from .merging import applications, effective_values, parse_layer, values_or_empty
+from .permissions import missing_permission
 from .redaction import is_secret
 from .rows import changes
 from .typed import ABSENT, InvalidValue, apply_changes, split_path, typed
@@ -58,6 +59,8 @@ async def preview(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
     after = apply_changes(before, new)
     effective = await effective_values(context, keys, layer, after)
     remarks += all_remarks(before, after, model, effective)
+    if missing := await missing_permission(context, layer):
+        remarks.append(Remark("", missing))
     changed = changes(before, after, description)
     labels = {remark.path: description.of(remark.path).label for remark in remarks if description}
     return {

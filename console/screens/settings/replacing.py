@@ -8,7 +8,6 @@ from typing import Any
 from ....client.errors import InvalidArgument, SettingsError
 from ....client.recipes.configuration.release import Layer, Pointer, Release
 from ...fields import Fields
-from ...key_range import KeyRange
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...view_context import ViewContext
@@ -17,6 +16,7 @@ from .checks import all_remarks
 from .described import description_of
 from .forms import in_worker
 from .merging import applications, effective_values, values_of, values_or_empty
+from .permissions import keys_of, missing_permission
 from .preview import MAX_CHANGES
 from .rows import changes
 
@@ -42,13 +42,8 @@ async def read_values(context: ViewContext, layer: Layer, number: int) -> Mappin
 
 async def check_writable(context: ViewContext, layer: Layer) -> None:
     """Raise ActionRejected if the user's roles do not allow publishing to a layer."""
-    if not keys_of(layer).is_within((await context.present()).writable):
-        raise ActionRejected(say("manage.no-write", layer.prefix))
-
-
-def keys_of(layer: Layer) -> KeyRange:
-    """Return the range of a layer's keys."""
-    return KeyRange.prefix(layer.prefix.encode())
+    if missing := await missing_permission(context, layer):
+        raise ActionRejected(missing)
 
 
 async def review(

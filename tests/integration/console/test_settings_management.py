@@ -70,15 +70,26 @@ def test_etcd_permissions_apply():
         with Client(member.endpoint) as etcd:
             for env in ("default", "dev", "prod", "staging"):
                 etcd.releases("shop", env=env).publish({env: 1})
-            for name in ("root", "ann"):
+            for name in ("root", "ann", "bob"):
                 etcd.auth.add_user(name, "secret")
                 etcd.auth.add_role(name)
                 etcd.auth.grant_role(name, name)
             etcd.auth.grant_permission("ann", "settings/shop/staging/", prefix=True)
             etcd.auth.grant_permission("ann", "settings/shop/prod/", prefix=True, write=False)
             etcd.auth.grant_permission("ann", EXACTLY_ONCE_PREFIX, prefix=True)
+            etcd.auth.grant_permission("bob", "settings/shop/", prefix=True)
             etcd.auth.enable()
         login = {"config": {"username": "ann", "password": "secret"}}
+        models = {"shop": Pool}
+        draft = {"thing": "shop/staging", "base": 1, "changes": {}}
+        for user, missing in [
+            ("ann", ["manage.no-parent", "settings/shop/default/"]),
+            ("bob", ["manage.no-markers", EXACTLY_ONCE_PREFIX]),
+        ]:
+            client = {"config": {"username": user, "password": "secret"}}
+            with ServedConsole(member.endpoint, client=client, write=True, models=models) as served:
+                assert post(served, "preview", **draft)["remarks"][-1]["text"] == missing
+                assert served.ask("api/services")[1]["view"]["title"] == [["services.no-access"]]
         with ServedConsole(member.endpoint, client=login, write=True) as served:
             _, compared = served.ask("api/settings/compare?thing=shop/staging&with=prod")
             assert [row["path"] for row in compared["rows"]] == ["prod", "staging"]

@@ -17,6 +17,10 @@ export default {
   'manage.busy': 'The console is busy with other files. Try again in a moment.',
   'manage.no-read': (prefix) => `Your etcd user has no read permission for ${prefix}.`,
   'manage.no-write': (prefix) => `Your etcd user has no write permission for ${prefix}.`,
+  'manage.no-markers': (prefix) =>
+    `Your etcd user has no write permission for ${prefix}, where publishing stores its exactly-once marker keys.`,
+  'manage.no-parent': (prefix) =>
+    `Your etcd user has no read permission for ${prefix}, which is needed to validate the inherited settings.`,
   'manage.unreadable': (thing, why) => `Cannot load the settings of ${thing}: ${sentence(why)}`,
 
   'manage.new-app': 'New application',

@@ -7,6 +7,7 @@ export default {
   'services.vanished': (n, when) => (n === 1 ? `1 expired ${when}.` : `${n} expired, most recently ${when}.`),
   'services.old': (when) => `Last updated ${when}.`,
   'services.none': 'No services are registered.',
+  'services.no-access': 'Your etcd user has no read permission for service registrations.',
   'services.none-now': 'No services are registered. Reading the history…',
   'services.summary': (here, stale, expired) =>
     stale ? `${stale} stale` : expired ? `${here}, ${expired} expired` : `${here}`,

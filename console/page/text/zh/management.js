@@ -12,6 +12,8 @@ export default {
   'manage.busy': '控制台正在处理其他文件，请稍后重试。',
   'manage.no-read': (prefix) => `当前 etcd 用户没有 ${prefix} 的读权限。`,
   'manage.no-write': (prefix) => `当前 etcd 用户没有 ${prefix} 的写权限。`,
+  'manage.no-markers': (prefix) => `当前 etcd 用户没有 ${prefix} 的写权限。发布时需要在此写入防重复的标记键。`,
+  'manage.no-parent': (prefix) => `当前 etcd 用户没有 ${prefix} 的读权限。校验继承的配置时需要读取它。`,
   'manage.unreadable': (thing, why) => `无法加载 ${thing} 的配置：${why}`,
 
   'manage.new-app': '新建应用',

@@ -5,6 +5,7 @@ export default {
   'services.vanished': (n, when) => (n === 1 ? `${when}有 1 个租约过期。` : `${n} 个租约过期，最近一次在${when}。`),
   'services.old': (when) => `最后更新于${when}。`,
   'services.none': '没有注册任何服务。',
+  'services.no-access': '当前 etcd 用户没有服务注册信息的读权限。',
   'services.none-now': '没有注册任何服务。正在读取历史…',
   'services.summary': (here, stale, expired) =>
     stale ? `${stale} 个心跳超时` : expired ? `${here}，${expired} 个过期` : `${here}`,
