@@ -78,6 +78,9 @@ class Source:
             except Exception as error:
                 _log.exception("source %s failed and will be restarted", type(self).__name__)
                 self.trouble = error
+            # asyncio.gather raises a child's error instead of a cancellation that coincides with it
+            if (task := asyncio.current_task()) and task.cancelling():
+                raise asyncio.CancelledError
             self._notify()
             await asyncio.sleep(RETRY_SECONDS)
 
