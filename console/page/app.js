@@ -101,7 +101,7 @@ function App({ place, restart }) {
       ${view ? html`<${screen.Screen} key=${name} view=${view} ...${props} />` : !trouble && html`<p class="waiting">${t('waiting')}</p>`}
     </main>
     <${Notices} />
-    <${Timeline} timeline=${timeline} lost=${lost} isPolling=${isPolling} at=${at} setAt=${setAt} hasHint=${name === 'overview'} />
+    <${Timeline} timeline=${timeline} lost=${lost} isLeaderless=${trouble?.cause === 'no-leader'} isPolling=${isPolling} at=${at} setAt=${setAt} hasHint=${name === 'overview'} />
     ${isFinding && html`<${Finder} close=${() => setFinding(false)} go=${go} at=${at} />`}`;
 }
 

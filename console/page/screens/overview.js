@@ -77,15 +77,25 @@ function Findings({ findings, checked, isAuthDisabled }) {
       : 'overview.checked-all';
   return html`<section class="findings">
     ${heading}
-    ${findings.map(
-      ({ severity, what, why, advice }) => html`<article key=${what.text}>
-      <h3 class=${FINDING_CLASSES[severity]}><${Plain} text=${translated(what)} /></h3>
+    ${grouped(findings).map(
+      ({ severity, titles, why, advice }) => html`<article key=${titles[0].text}>
+      ${titles.map((title) => html`<h3 class=${FINDING_CLASSES[severity]}><${Plain} text=${translated(title)} /></h3>`)}
       ${why.length > 0 && html`<p><${Plain} text=${joinSentences(why.map(translated).map(asSentence))} /></p>`}
       ${advice.text && html`<p class="do"><${Plain} text=${translated(advice)} /></p>`}</article>`,
     )}
     <p class="quiet">${checked ? t(summary, ago(checked)) : t('overview.checking')}</p>
     ${isAuthDisabled && html`<p class="quiet"><a href=${href('users')}>${t('overview.auth-disabled')}</a></p>`}
   </section>`;
+}
+
+/** Merge the findings that differ only in their subject, so that the advice is not repeated for each member. */
+function grouped(findings) {
+  const groups = new Map();
+  for (const { what, ...rest } of findings) {
+    const key = JSON.stringify([what.template, rest]);
+    groups.set(key, { ...rest, titles: [...(groups.get(key)?.titles ?? []), what] });
+  }
+  return [...groups.values()];
 }
 
 /** Turn a raw error message into a sentence. It is not capitalized, because it may start with a name. */

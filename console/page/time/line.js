@@ -54,7 +54,7 @@ function useCollapsed() {
 }
 
 /** @param {{ timeline: Record<string, any>, [name: string]: any }} props */
-export function Timeline({ timeline, at, setAt, hasHint, lost, isPolling }) {
+export function Timeline({ timeline, at, setAt, hasHint, lost, isLeaderless, isPolling }) {
   const { isCollapsed, toggle } = useCollapsed();
   const [, rerender] = useState(0);
   useEffect(() => {
@@ -70,7 +70,7 @@ export function Timeline({ timeline, at, setAt, hasHint, lost, isPolling }) {
     <div class="dock-side">
       ${!isCollapsed && html`<${LaneNames} timeline=${timeline} />`}
       <div class="readout">
-        <${Readout} at=${at} lost=${lost} isPolling=${isPolling} />
+        <${Readout} at=${at} lost=${lost} isLeaderless=${isLeaderless} isPolling=${isPolling} />
         <div class="steps">
           <button aria-label=${t('timeline.previous')} title="${t('timeline.previous')}  ←" disabled=${!hasPrevious}
             onClick=${() => step(-1, marks, at, setAt)}>←</button>
@@ -101,9 +101,9 @@ function LaneName({ name }) {
 }
 
 /** The selected moment in words, or the time of the last update if the connection is lost. */
-function Readout({ at, lost, isPolling }) {
+function Readout({ at, lost, isLeaderless, isPolling }) {
   if (at === null && lost) {
-    return html`<div class="moment"><strong aria-live="polite" class="is-warn">${t('lost')}</strong>
+    return html`<div class="moment"><strong aria-live="polite" class="is-warn">${t(isLeaderless ? 'leaderless' : 'lost')}</strong>
       <small>${t('timeline.stale-since', clock({ time: lost }, true))}</small></div>`;
   }
   if (at === null) {

@@ -57,6 +57,7 @@ export default {
   'timeline.polling-why':
     'This tab refreshes every 2 seconds because it has no live connection, usually because many tabs are open.',
   lost: 'No connection',
+  leaderless: 'No leader',
 
   // Changes to keys, as marks on the timeline
   'change.created': 'Created',

@@ -8,7 +8,7 @@ export default {
   // The state of the cluster
   'error.no-space': '数据库超出配额（NOSPACE 告警），etcd 拒绝写入。请依次压缩、碎片整理并解除告警，详见“概览”。',
   'error.corrupt': '有成员的数据已损坏（CORRUPT 告警），etcd 拒绝请求。请替换或恢复该成员，然后解除告警。',
-  'error.no-leader': '集群没有 Leader：已失去法定人数，或正在选举。请在“概览”中检查成员。',
+  'error.no-leader': '集群没有领导者：已失去法定人数，或正在选举。请在“概览”中检查成员。',
   'error.rate-limited': 'etcd 过载，正在拒绝请求。请降低负载或稍候。',
   'error.learner': '该成员是 Learner，无法处理此请求。请在端点中加入有投票权的成员。',
   'error.stale-read': '所有可连接成员的数据都落后于已读到的数据。请在“概览”中检查落后情况。',
@@ -21,7 +21,7 @@ export default {
   'error.discovery': '控制台无法发现集群成员。请检查 DNS SRV 记录或端点。',
   'error.timeout': 'etcd 响应超时。请在“概览”中检查是否失去法定人数或有成员过慢。',
   'error.connection-lost': '请求过程中与 etcd 的连接中断。请在“概览”中检查成员。',
-  'error.aborted': 'etcd 中止了请求，例如发生了 Leader 切换。请在“概览”中检查成员。',
+  'error.aborted': 'etcd 中止了请求，例如发生了领导者切换。请在“概览”中检查成员。',
   'error.unsupported': '服务端不支持此请求：它是较旧的 etcd 版本，或者不是 etcd。',
   'error.response-lost': '变更已生效，但 etcd 的响应丢失。请勿重复操作。',
   'error.response-too-large': 'etcd 的响应超出客户端的大小限制。请减少键的数量，或调大 max_receive_bytes。',

@@ -56,6 +56,7 @@ export default {
   'timeline.polling': '轮询',
   'timeline.polling-why': '此标签页没有实时连接，每 2 秒刷新一次，通常是因为打开的标签页过多。',
   lost: '连接中断',
+  leaderless: '无领导者',
 
   // Changes to keys, as marks on the timeline
   'change.created': '已创建',
