@@ -26,7 +26,7 @@ Reason: TypeAlias = Literal[
 - ``unreachable``: the connection was rejected, or repeated requests failed.
 - ``denied``: the member reports its status only to root.
 - ``no-token``: the member is connected, but logging in failed.
-- ``unlisted``: the member is not among the client's endpoints.
+- ``unlisted``: the member is not among the client's endpoints, and its advertised URL is unusable.
 - ``not-started``: the member was added to the cluster but has never run.
 """
 
@@ -44,6 +44,8 @@ class StatusReport:
     error: str = ""
     """The message of the failed request."""
     latency_seconds: float | None = None
+    is_discovered: bool = False
+    """Whether the endpoint is an advertised URL rather than one of the client's endpoints."""
 
     @property
     def is_up(self) -> bool:
@@ -68,6 +70,8 @@ class MemberState:
     status: Status | None = None
     """The current status. None if there is a ``reason``."""
     latency_seconds: float | None = None
+    is_discovered: bool = False
+    """Whether the member is polled at its advertised URL."""
 
     @property
     def is_up(self) -> bool:
@@ -97,15 +101,25 @@ def member_states(
         return sorted(map(_endpoint_state, reports), key=_by_name)
     statuses = live_statuses(reports)
     commit_index = max((status.raft_index for status in statuses), default=0)
-    # A deposed leader may still claim to lead, so trust the highest term that has a leader
-    newest = max(statuses, key=lambda status: (status.leader != 0, status.raft_term), default=None)
-    leader_id = newest.leader if newest else 0
+    leader_id = reported_leader(reports)
     names = names_of(members)
     states = (
         _state(member, names[member.id], _report_of(member, reports), leader_id, commit_index)
         for member in members
     )
     return sorted(states, key=_by_name)
+
+
+def reported_leader(reports: Collection[StatusReport]) -> int:
+    """Return the ID of the leader according to the members, or 0 if none reports one.
+
+    A deposed leader may still claim to lead, so the highest term that has a leader wins. A learner
+    never starts an election and therefore reports a dead leader forever, so voters take precedence.
+    """
+    statuses = live_statuses(reports)
+    trusted = [each for each in statuses if not each.learner] or statuses
+    newest = max(trusted, key=lambda each: (each.leader != 0, each.raft_term), default=None)
+    return newest.leader if newest else 0
 
 
 def live_statuses(reports: Collection[StatusReport]) -> Sequence[Status]:
@@ -134,6 +148,7 @@ def _with_report(state: MemberState, report: StatusReport) -> MemberState:
         url=report.endpoint,
         status=None if report.reason else report.status,
         latency_seconds=report.latency_seconds,
+        is_discovered=report.is_discovered,
     )
 
 
@@ -157,14 +172,20 @@ def _state(
 
 
 def _report_of(member: Member, reports: Collection[StatusReport]) -> StatusReport:
-    """Return a member's report, matched by member ID or else by address."""
+    """Return a member's report, matched by member ID or else by address.
+
+    An advertised URL is preferred, because an endpoint may be a load balancer for all members.
+    """
     if not member.client_urls:
         return StatusReport("", reason="not-started")
     by_id = [each for each in reports if each.status and each.status.header.member_id == member.id]
     addresses = {address_of(url) for url in member.client_urls}
-    matches = by_id or [each for each in reports if address_of(each.endpoint) in addresses]
+    # Several members may advertise one address, such as localhost
+    by_address = [
+        each for each in reports if not each.status and address_of(each.endpoint) in addresses
+    ]
     unlisted = StatusReport(member.client_urls[0], reason="unlisted")
-    return max(matches, key=attrgetter("is_up"), default=unlisted)
+    return max(by_id or by_address, key=attrgetter("is_up", "is_discovered"), default=unlisted)
 
 
 def member_states_at(notes: Notes, seconds: float) -> Sequence[MemberState]:

@@ -9,16 +9,16 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
-from urllib.parse import urlsplit
 
 from ...client.channel.endpoint_view import EndpointView
+from ...client.doctor.observations import address_of
 from ...client.runtime.clock import monotonic
 from ..member_names import member_label
 from ..screen import Screen, View
 from ..sentences import Sentence, say, when
 from ..sources.endpoints import Endpoints, Period, State, is_ejected, state_of
 from ..sources.members import Members
-from ..standing import names_of
+from ..standing import names_of, reported_leader
 from ..timeline import Lane, Segment, Timeline, Tone
 from ..view_context import SHORT_SECONDS, ViewContext
 from .client_routing import Route, Routing
@@ -34,6 +34,7 @@ REASONS: Final = (
     (re.compile(r"(\d+) calls in a row failed: (\w+)"), "client.failed"),
     (re.compile(r"failed over: (\w+)"), "client.failed-over"),
     (re.compile(r"silent for ([\d.]+) s"), "client.silent"),
+    (re.compile(r"no linearizable read: (.+)"), "client.probe-failed"),
     (re.compile(r"no leader"), "client.no-leader"),
     (re.compile(r"a learner"), "client.learner"),
     (re.compile(r"lagging"), "client.lagging"),
@@ -59,11 +60,9 @@ class MemberDirectory:
         if source is None:
             return cls({}, {})
         ids = {url: each.id for each in source.members for url in each.client_urls}
-        statuses = {url: each.status for url, each in source.reports.items() if each.status}
-        ids |= {url: each.header.member_id for url, each in statuses.items()}
-        current = [each for url, each in statuses.items() if source.reports[url].is_up]
-        latest = max(current, key=lambda each: (each.raft_term, each.leader != 0), default=None)
-        return cls(names_of(source.members), ids, latest.leader if latest else 0)
+        reports = source.reports
+        ids |= {url: each.status.header.member_id for url, each in reports.items() if each.status}
+        return cls(names_of(source.members), ids, reported_leader(reports.values()))
 
     def label(self, member_id: int) -> str:
         return self.labels.get(member_id) or member_label("", member_id)
@@ -194,11 +193,6 @@ def segments(periods: Sequence[Period]) -> list[Segment]:
         Segment(start, end, say(f"client.is-{each.state}"), TONES.get(each.state, "quiet"))
         for each, start, end in zip(periods, starts, [*starts[1:], None], strict=True)
     ]
-
-
-def address_of(url: str) -> str:
-    """Return an endpoint's ``host:port``, or the whole URL if it has no host."""
-    return urlsplit(url).netloc or url
 
 
 SCREEN: Final = Screen(view)

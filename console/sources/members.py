@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from time import monotonic
 from typing import Final
 
+from ...client.aio.client import AsyncClient
 from ...client.channel.endpoint_view import ConnectivityState
+from ...client.config import Config
 from ...client.doctor.observations import HANGS, address_of
+from ...client.endpoints import Endpoint
 from ...client.errors import (
     CallError,
     EtcdError,
@@ -18,10 +22,11 @@ from ...client.errors import (
     Unauthenticated,
 )
 from ...client.operations.members import Member
+from ..advertised import advertised_endpoints, conclusive_reports, direct_config
 from ..notes import Notes
 from ..notes_file import Role
 from ..reader import Reader
-from ..standing import MemberState, Reason, StatusReport, member_states
+from ..standing import MemberState, Reason, StatusReport, live_statuses, member_states
 from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0
@@ -31,7 +36,7 @@ PARTIAL_RESULT_SECONDS: Final = 0.3
 
 
 class Members(Source):
-    """A poller of all endpoints. A hung member does not delay the results of the others."""
+    """A poller of all members. A hung member does not delay the results of the others."""
 
     is_of_keys = False
 
@@ -39,12 +44,29 @@ class Members(Source):
         super().__init__(etcd, notes)
         self.members: Sequence[Member] = ()
         """Empty until a member has responded."""
-        self.reports: dict[str, StatusReport] = {}
+        self.direct_config: Config | None = None
+        """The configuration of a client that also has the discovered endpoints, if any."""
+        self._direct: AsyncClient | None = None
+        self._discovered: dict[str, Endpoint] = {}
+        """The advertised endpoints of the members that the client's endpoints miss, by URL."""
+        self._reports: dict[str, StatusReport] = {}
+        self._has_stopped = False
+
+    @property
+    def reports(self) -> Mapping[str, StatusReport]:
         """The latest report of each endpoint, by URL."""
+        return conclusive_reports(self.members, self._reports)
 
     @property
     def states(self) -> Sequence[MemberState]:
         return member_states(self.members, self.reports.values())
+
+    async def run_forever(self) -> None:
+        try:
+            await super().run_forever()
+        finally:
+            self._has_stopped = True  # a maintenance step may still call refresh
+            await self._connect(None)
 
     async def follow(self) -> None:
         await self._list_members(TIMEOUT_SECONDS)  # the first call also discovers the endpoints
@@ -55,17 +77,60 @@ class Members(Source):
 
     async def refresh(self, timeout_seconds: float) -> None:
         """Poll every endpoint now. Actions call this so that they never act on cached state."""
-        self.reports = {
-            url: self.reports.get(url, StatusReport(url)) for url in self.etcd.endpoints
-        }
-        polls = [self._poll(report, timeout_seconds) for report in self.reports.values()]
+        self._update_reports()
+        polled = set(self._reports)
         partial = asyncio.get_running_loop().call_later(PARTIAL_RESULT_SECONDS, self.changed)
         try:
-            await asyncio.gather(self._list_members(timeout_seconds), *polls)
+            await asyncio.gather(
+                self._list_members(timeout_seconds), self._poll_all(polled, timeout_seconds)
+            )
+            await self._discover()
+            await self._poll_all(self._reports.keys() - polled, timeout_seconds)
         finally:
             partial.cancel()
         self._record_roles()
         self.changed()
+
+    def _update_reports(self) -> None:
+        """Keep one report for each endpoint. That of a new endpoint is pending."""
+        given = self.etcd.endpoints
+        self._reports = {
+            url: replace(self._reports.get(url, StatusReport(url)), is_discovered=url not in given)
+            for url in (*given, *self._discovered)
+        }
+
+    async def _discover(self) -> None:
+        """Add the advertised endpoints of the members that no endpoint leads to."""
+        statuses = live_statuses(self._reports.values())
+        cluster_id = statuses[0].header.cluster_id if statuses else self.notes.cluster_id
+        if not cluster_id or self._has_stopped:
+            return
+        config = self.etcd.config
+        configured = {each.url: each for each in config.endpoints}
+        given = [configured.get(url) or Endpoint(url) for url in self.etcd.endpoints]
+        has_credentials = bool(config.username or config.token)
+        usable = advertised_endpoints(self.members, given, has_credentials=has_credentials)
+        missing = {each.id for each in self.states if each.reason == "unlisted"}
+        self._discovered = {
+            endpoint.url: endpoint
+            for member_id, endpoint in usable.items()
+            if member_id in missing or endpoint.url in self._discovered
+        }
+        self._update_reports()
+        # The given endpoints are included because a learner cannot handle a login
+        direct = direct_config(config, [*given, *self._discovered.values()], cluster_id)
+        await self._connect(direct if self._discovered else None)
+
+    async def _connect(self, config: Config | None) -> None:
+        """Replace the client for the discovered endpoints if its destination has changed."""
+        if _destination(config) != _destination(self.direct_config):
+            previous, self._direct = self._direct, AsyncClient(config=config) if config else None
+            self.direct_config = config
+            if previous is not None:
+                await previous.close()
+
+    def _reader_of(self, report: StatusReport) -> Reader:
+        return Reader(self._direct) if report.is_discovered and self._direct else self.etcd
 
     async def _list_members(self, timeout_seconds: float) -> None:
         try:
@@ -75,20 +140,25 @@ class Members(Source):
         except CallError:
             pass  # the status requests report the cause for each endpoint
 
+    async def _poll_all(self, urls: Collection[str], timeout_seconds: float) -> None:
+        reports = [each for url, each in self._reports.items() if url in urls]
+        await asyncio.gather(*(self._poll(each, timeout_seconds) for each in reports))
+
     async def _poll(self, previous: StatusReport, timeout_seconds: float) -> None:
         url, started = previous.endpoint, monotonic()
         try:
-            status = await self.etcd.status(url, timeout=timeout_seconds)
+            status = await self._reader_of(previous).status(url, timeout=timeout_seconds)
         except EtcdError as error:
-            self.reports[url] = self._failure_report(previous, error)
+            report = self._failure_report(previous, error)
         else:
-            self.reports[url] = StatusReport(url, status, "", latency_seconds=monotonic() - started)
+            report = StatusReport(url, status, "", latency_seconds=monotonic() - started)
+        self._reports[url] = replace(report, is_discovered=previous.is_discovered)
 
     def _failure_report(self, previous: StatusReport, error: EtcdError) -> StatusReport:
         url = previous.endpoint
         if isinstance(error, PermissionDenied):
             return StatusReport(url, reason="denied")
-        if self._lacks_token(url, error):
+        if self._lacks_token(previous, error):
             # Password hashing is slow, so a single failed login is not conclusive
             is_repeated = previous.is_up and previous.status is None
             return StatusReport(url, reason="no-token" if is_repeated else "slow")
@@ -97,9 +167,9 @@ class Members(Source):
         reason: Reason = "slow" if is_first else "unreachable"
         return StatusReport(url, previous.status, reason, _describe(error, url))
 
-    def _lacks_token(self, url: str, error: EtcdError) -> bool:
+    def _lacks_token(self, report: StatusReport, error: EtcdError) -> bool:
         """Return whether a member is connected but the login failed, as it does without quorum."""
-        view = self.etcd.endpoints.get(url)
+        view = self._reader_of(report).endpoints.get(report.endpoint)
         is_connected = view is not None and view.state is ConnectivityState.READY
         return is_connected and isinstance(error, NotSent) and "no token" in error.text
 
@@ -114,6 +184,10 @@ class Members(Source):
         for each in self.states:
             roles[each.name] = each.role or "unseen"
         self.notes.note_roles(roles)
+
+
+def _destination(config: Config | None) -> object:
+    return config and (config.endpoints, config.cluster_id)
 
 
 def _describe(error: EtcdError, url: str) -> str:

@@ -6,11 +6,14 @@ The console does not remove members, because that cannot be undone.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import AbstractAsyncContextManager, nullcontext
 
+from ....client.aio.client import AsyncClient
 from ....client.operations.members import Member
 from ...fields import Fields
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
+from ...sources.members import Members
 from ...standing import MemberState, names_of
 
 
@@ -29,7 +32,8 @@ async def move_leader(writer: Writer, fields: Fields) -> ActionResult:
     members = await writer.etcd.members.list()
     target = _find(members, name)
     leader = (await writer.etcd.maintenance.status()).leader
-    await writer.etcd.maintenance.move_leader(target)
+    async with client_for_members(writer, await writer.context.use(Members)) as etcd:
+        await etcd.maintenance.move_leader(target)
     names = names_of(members)
     undo = ("lead", {"member": names[leader]}) if leader in names and leader != target.id else None
     return ActionResult(say("overview.did-lead", name), f"member {name}", undo)
@@ -40,6 +44,12 @@ async def promote(writer: Writer, fields: Fields) -> ActionResult:
     name = fields.text("member")
     await writer.etcd.members.promote(_find(await writer.etcd.members.list(), name))
     return ActionResult(say("overview.did-promote", name), f"member {name}")
+
+
+def client_for_members(writer: Writer, source: Members) -> AbstractAsyncContextManager[AsyncClient]:
+    """Return a client that can address every monitored member, even one that is no endpoint."""
+    config = source.direct_config
+    return AsyncClient(config=config) if config else nullcontext(writer.etcd)
 
 
 def _find(members: Sequence[Member], name: str) -> Member:

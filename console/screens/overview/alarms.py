@@ -16,10 +16,10 @@ _ALARM: Final = re.compile(r"memberID:(\d+)\s+alarm:(\w+)")
 def alarms_of(statuses: Collection[Status]) -> Sequence[Alarm]:
     """Return the alarms listed in status responses. Unlike the Alarm RPC, these need no quorum."""
     errors = [error for status in statuses for error in status.errors]
-    pairs = dict.fromkeys(match.groups() for error in errors for match in _ALARM.finditer(error))
+    pairs = {match.groups() for error in errors for match in _ALARM.finditer(error)}
     return [
         Alarm(int(member_id), AlarmType[name])
-        for member_id, name in pairs
+        for member_id, name in sorted(pairs)  # etcd's order changes with every response
         if name in AlarmType.__members__
     ]
 

@@ -11,7 +11,7 @@ from ....client.doctor.observations import EndpointFacts, Observations, address_
 from ....client.doctor.observe import UNKNOWN
 from ....client.doctor.text import Text, Value
 from ....client.operations.members import Member
-from ...standing import MemberState, StatusReport, live_statuses
+from ...standing import MemberState, StatusReport, live_statuses, member_states
 from .alarms import alarms_of
 
 _UNREACHABLE: Final = "{name} cannot be reached."
@@ -35,16 +35,27 @@ def updated(
     """
     facts = {each.url: each for each in observations.endpoints}
     statuses = live_statuses(reports)
+    # The doctor takes a member for down if its advertised URL fails, which a proxy also explains
+    unlisted = {each.id for each in member_states(members, reports) if each.reason == "unlisted"}
+    ignored = {url for each in members if each.id in unlisted for url in each.client_urls}
+    ignored |= {each.endpoint for each in reports if each.is_up}
     return replace(
         observations,
-        endpoints=[_facts(each, facts.get(each.endpoint)) for each in reports],
+        endpoints=[
+            _facts(each, facts.get(each.endpoint), has_leader=has_leader) for each in reports
+        ],
         members=sorted(members, key=lambda member: member.name),
+        unreachable={
+            url: why for url, why in observations.unreachable.items() if url not in ignored
+        },
         alarms=alarms_of(statuses) if statuses else observations.alarms,
         read_trouble="" if has_leader else observations.read_trouble,
     )
 
 
-def _facts(report: StatusReport, observed: EndpointFacts | None) -> EndpointFacts:
+def _facts(
+    report: StatusReport, observed: EndpointFacts | None, *, has_leader: bool
+) -> EndpointFacts:
     facts = observed or EndpointFacts(report.endpoint)
     if report.reason == "pending":
         return facts
@@ -52,6 +63,9 @@ def _facts(report: StatusReport, observed: EndpointFacts | None) -> EndpointFact
         return replace(facts, status=None, seconds=None, trouble=facts.trouble or report.error)
     if report.status is None:
         return replace(facts, is_for_root=True, trouble="")
+    if report.status.learner and not has_leader:
+        # A learner keeps reporting a dead leader, which the doctor would take for a partition
+        return replace(facts, status=replace(report.status, leader=0), trouble="")
     return replace(facts, status=report.status, trouble="")
 
 

@@ -82,7 +82,8 @@ def _outages(
     if defragmenting and not without(members, [defragmenting]).has_quorum:
         cause = say("overview.defragmenting", defragmenting)
         yield unavailable(cause, "overview.impact-blocked")
-    if not cluster.running:
+    observed = [each for each in cluster.running if each.reason != "unlisted"]
+    if not observed and len(cluster.running) < len(members):
         yield unavailable(say("overview.silent-more"), "overview.impact-silent")
     if not cluster.has_quorum:
         down = [each.name for each in members if not each.is_up and not each.is_learner]
@@ -90,7 +91,7 @@ def _outages(
         yield unavailable(cause, "overview.impact-no-quorum")
     if not cluster.leaders and any(each.role for each in cluster.running):
         yield unavailable(say("overview.no-leader"), "overview.impact-no-leader")
-    if all(each.reason == "no-token" for each in cluster.running):
+    if {each.reason for each in observed} == {"no-token"}:
         yield unavailable(say("overview.no-token"), "overview.impact-no-token")
     if corrupt := raised_by(members, alarms, AlarmType.CORRUPT):
         yield unavailable(say("overview.corrupt", corrupt), "overview.impact-corrupt")
@@ -144,13 +145,14 @@ def _remarks(
     def healthy(cause: Sentence, impact: Sentence) -> Headline:
         return Headline("healthy", cause, impact)
 
-    if any(each.reason == "denied" for each in members):
-        yield healthy(say("overview.kept-from"), say("overview.impact-denied"))
-    unobserved = [each for each in members if each.role is None]
-    if pending := [each.name for each in unobserved if each.reason != "unlisted"]:
+    unobserved = [each for each in members if each.role is None or each.reason == "pending"]
+    if pending := [each.name for each in unobserved if each.reason not in ("unlisted", "denied")]:
         yield Headline("unknown", say("overview.asked", pending), say("overview.impact-pending"))
     if unlisted := [each.name for each in members if each.reason == "unlisted"]:
-        yield healthy(say("overview.unlisted", unlisted), say("overview.impact-unlisted"))
+        cause = say("overview.unlisted", unlisted)
+        yield Headline("unknown", cause, say("overview.impact-unlisted"))
+    if any(each.reason == "denied" for each in members):
+        yield healthy(say("overview.kept-from"), say("overview.impact-denied"))
     if warnings := severities.count("warning"):
         yield healthy(say("overview.look", warnings), _tolerance(cluster))
     if catching_up := [each.name for each in members if each.is_lagging]:

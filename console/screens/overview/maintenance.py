@@ -24,6 +24,7 @@ from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import Sentence, say
 from ...sources.members import Members
 from ...standing import MemberState, live_statuses
+from .actions import client_for_members
 from .alarms import alarms_of
 from .maintenance_plan import (
     STEP_TIMEOUT_SECONDS,
@@ -150,12 +151,13 @@ async def defragment(writer: Writer, fields: Fields) -> ActionResult:
     before = member.status.db_size_bytes
 
     async def execute() -> Sentence:
-        await writer.etcd.maintenance.defragment(member.url, timeout=STEP_TIMEOUT_SECONDS)
-        progress.sizes[name] = before, None
-        with suppress(*EXPECTED):  # the step succeeded even if the new size cannot be read
-            status = await writer.etcd.maintenance.status(member.url)
-            progress.sizes[name] = before, status.db_size_bytes
-            await source.refresh(STATUS_TIMEOUT_SECONDS)
+        async with client_for_members(writer, source) as etcd:
+            await etcd.maintenance.defragment(member.url, timeout=STEP_TIMEOUT_SECONDS)
+            progress.sizes[name] = before, None
+            with suppress(*EXPECTED):  # the step succeeded even if the new size cannot be read
+                status = await etcd.maintenance.status(member.url)
+                progress.sizes[name] = before, status.db_size_bytes
+                await source.refresh(STATUS_TIMEOUT_SECONDS)
         return say("overview.did-defragment", name)
 
     result = await maintenance.run(Step("defragment", name), execute)

@@ -43,6 +43,8 @@ class MemberRow:
     lag: int | None
     latency_seconds: float | None
     database: Database | None
+    is_discovered: bool
+    """Whether the member is polled at its advertised URL, because it is not an endpoint."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +74,9 @@ def quorum_of(members: Sequence[MemberState]) -> Quorum:
     cluster = without(members)
     running = cluster.running_voters
     unchecked = sum(
-        each.role is None and each.reason not in ("denied", "no-token") for each in running
+        each.reason == "unlisted"
+        or (each.role is None and each.reason not in ("denied", "no-token"))
+        for each in running
     )
     return Quorum(cluster.voters, cluster.quorum, len(running) - unchecked, unchecked)
 
@@ -91,6 +95,7 @@ def _row(member: MemberState, severity: Severity, condition: Sentence) -> Member
         lag=member.lag if status else None,
         latency_seconds=member.latency_seconds,
         database=_database(member),
+        is_discovered=member.is_discovered,
     )
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local.cluster import LocalCluster
-from tests.support.console.served_console import ServedConsole, new_cluster
+from tests.support.console.served_console import ServedConsole, new_cluster, steady_cluster
 from tests.support.secured.newer_status import guarded_status
 
 pytestmark = pytest.mark.process
@@ -82,6 +82,29 @@ def test_a_failing_cluster():
 
 
 @pytest.mark.usefixtures("long_status_timeout")
+def test_one_endpoint_is_enough_to_monitor_and_maintain_all_members():
+    with steady_cluster("etcd") as cluster:
+        leader = cluster.wait_for_leader()
+        given, other = (each for each in cluster if each is not leader)
+        with ServedConsole([given.endpoint], write=True) as console:
+            view = until(console, lambda view: view["title"][1] == ["overview.all-data", 3])
+            discovered = {each["name"] for each in view["members"] if each["is_discovered"]}
+            assert discovered == {leader.name, other.name}
+
+            assert console.ask("api/overview/lead", {"member": other.name})[0] == 200
+            until(console, lambda view: view["picture"]["leader"] == other.name)
+            assert console.ask("api/overview/skip-compaction", {})[0] == 200
+            for name in (*sorted([given.name, leader.name]), other.name):
+                assert console.ask("api/overview/defragment", {"member": name})[0] == 200
+                until(console, lambda view: not view["maintenance"]["running"])
+
+            leader.kill()
+            until(console, lambda view: view["title"][1] == ["overview.down", [leader.name], 0])
+            other.kill()
+            until(console, lambda view: view["title"][1][0] == "overview.no-quorum")
+
+
+@pytest.mark.usefixtures("long_status_timeout")
 def test_a_learner_is_promoted_and_becomes_the_leader():
     with LocalCluster(size=1) as cluster:
         with ServedConsole(cluster.endpoints, write=True) as console:
@@ -105,7 +128,11 @@ def test_a_learner_is_promoted_and_becomes_the_leader():
 
 
 @pytest.mark.usefixtures("long_status_timeout")
-def test_a_user_without_permission_to_read_the_status():
+def test_a_user_without_permission_to_read_the_status(monkeypatch):
+    """Only the proxies restrict Status, so the advertised URLs must stay unused."""
+    monkeypatch.setattr(
+        "etcd_pinwheel.console.sources.members.advertised_endpoints", lambda *_, **__: {}
+    )
     with LocalCluster(size=3) as cluster, ExitStack() as fronts:
         with Client(cluster.endpoints) as etcd:
             for name in ("root", "ann"):
@@ -120,7 +147,7 @@ def test_a_user_without_permission_to_read_the_status():
             assert console.ask("api/overview")[1]["trouble"]["kind"] == "login"
         with ServedConsole(guarded, client={"username": "ann", "password": "secret"}) as console:
             view = until(console, lambda view: view["checked"])
-            assert (view["title"][0], roles(view)) == (["overview.fine"], ["is-unknown"] * 3)
+            assert (view["health"], roles(view)) == ("unknown", ["is-unknown"] * 3)
             assert any("User 'ann' lacks the root role" in text for text in texts(view))
             assert not any("down" in text or "reached" in text for text in texts(view))
 

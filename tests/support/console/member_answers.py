@@ -35,7 +35,7 @@ def member(member_id, name, *, learner=False, urls=None):
     return Member(member_id, name, (f"http://10.0.0.{member_id}:2380",), client_urls, learner)
 
 
-def status(member_id, applied=100, *, leader=1, term=4, errors=(), size=1, quota=0):
+def status(member_id, applied=100, *, leader=1, term=4, errors=(), size=1, quota=0, learner=False):
     return Status(
         header=Header(0xC1, member_id, 7, term),
         version="3.7.0",
@@ -46,7 +46,7 @@ def status(member_id, applied=100, *, leader=1, term=4, errors=(), size=1, quota
         raft_term=term,
         raft_index=applied,
         raft_applied_index=applied,
-        learner=False,
+        learner=learner,
         errors=errors,
         storage_version="",
     )
@@ -54,7 +54,9 @@ def status(member_id, applied=100, *, leader=1, term=4, errors=(), size=1, quota
 
 def report(of, applied=100, *, reason="", **options):
     """Return a member's status report. The ``options`` are those of ``status``."""
-    return StatusReport(of.client_urls[0], status(of.id, applied, **options), reason)
+    return StatusReport(
+        of.client_urls[0], status(of.id, applied, learner=of.learner, **options), reason
+    )
 
 
 def refused(of):

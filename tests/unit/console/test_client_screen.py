@@ -50,7 +50,8 @@ def test_the_state_combines_connectivity_and_balancer_status(view, state, why):
         ("lagging", ["client.lagging"]),
         ("corrupt", ["client.corrupt"]),
         ("unhealthy", ["client.unhealthy"]),
-        ("no linearizable read: x", ["client.because", "no linearizable read: x"]),
+        ("no linearizable read: x", ["client.probe-failed", "x"]),
+        ("too hot", ["client.because", "too hot"]),
     ],
 )
 def test_ejection_reasons_are_translated(reason, why):

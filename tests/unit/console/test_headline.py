@@ -27,6 +27,7 @@ def summary(found):
     [
         ("ddd", [NOSPACE], ["silent-more"], "silent"),
         ("d", [], ["silent-more"], "silent"),
+        ("duu", [], ["silent-more"], "silent"),
         ("Ldd", [NOSPACE], ["no-quorum", ["birch", "cedar"], 2, 3], "no-quorum"),
         ("fddx", [], ["no-quorum", ["birch", "cedar"], 2, 3], "no-quorum"),
         ("dl", [], ["no-quorum", ["alder"], 1, 1], "no-quorum"),
@@ -34,6 +35,7 @@ def summary(found):
         ("fff", [NOSPACE], ["no-leader"], "no-leader"),
         ("fuu", [], ["no-leader"], "no-leader"),
         ("ttt", [], ["no-token"], "no-token"),
+        ("tuu", [], ["no-token"], "no-token"),
         ("ttd", [], ["no-token"], "no-token"),
         ("Lff", [NOSPACE, CORRUPT], ["corrupt", ["birch"]], "corrupt"),
         ("Lfd", [NOSPACE], ["no-space", ["cedar"]], "no-space"),
@@ -71,7 +73,6 @@ def test_degraded(members, severities, cause, impact):
         ("Lff", ["warning", "note"], ["look", 1], ["tolerance", 1]),
         ("L", ["note"], ["alone"], ["tolerance", 0]),
         ("Lffc", [], ["learning", ["dogwood"]], ["learner"]),
-        ("Luu", ["warning"], ["unlisted", ["birch", "cedar"]], ["unlisted"]),
         ("rrr", ["warning"], ["kept-from"], ["denied"]),
     ],
 )
@@ -81,6 +82,12 @@ def test_healthy(members, severities, cause, impact):
 
 def test_health_is_unknown_until_every_member_has_responded():
     assert summary(headline(cluster("Lf?"))) == ("unknown", ["asked", ["cedar"]], ["pending"])
+
+
+@pytest.mark.parametrize("members", ["Luu", "ruu"])
+def test_health_is_unknown_if_a_member_is_not_monitored(members):
+    found = headline(cluster(members), (), ["warning"])
+    assert summary(found) == ("unknown", ["unlisted", ["birch", "cedar"]], ["unlisted"])
 
 
 def test_the_fullest_member_is_named_near_the_quota():
@@ -111,7 +118,7 @@ def test_a_member_that_is_being_defragmented_is_not_reported_as_failed(members, 
     ("roles", "expected"),
     [
         (["leads", "follows", "down"], ("degraded", ["down", ["2"], 0], ["past"])),
-        (["leads", "follows", None], ("healthy", ["unlisted", ["2"]], ["past"])),
+        (["leads", "follows", None], ("unknown", ["unlisted", ["2"]], ["past"])),
         ([None, None, None], ("unknown", ["not-noted-more"], ["no-record"])),
     ],
 )

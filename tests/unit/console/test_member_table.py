@@ -41,6 +41,7 @@ def test_a_row_has_the_reported_values():
         lag=10,
         latency_seconds=0.002,
         database=Database(30, 30, 100),
+        is_discovered=False,
     )
 
 

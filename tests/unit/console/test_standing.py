@@ -68,6 +68,21 @@ def test_a_member_without_a_status_has_an_unknown_role(reports, reason):
     assert (cedar.role, cedar.is_up, cedar.reason) == (None, True, reason)
 
 
+def test_a_learner_that_reports_a_dead_leader_is_not_believed():
+    learner = member(4, "dogwood", learner=True)
+    reports = refused(ALDER), refused(BIRCH), report(CEDAR, leader=0), report(learner, leader=1)
+    found = roles(*reports, members=(*VOTERS, learner))
+    assert found == {"alder": "down", "birch": "down", "cedar": "follows", "dogwood": "learns"}
+
+
+def test_members_that_advertise_one_address_do_not_share_a_report():
+    members = [member(n, f"m{n}", urls=("http://localhost:2379",)) for n in (1, 2)]
+    assert [each.reason for each in member_states(members, [report(members[0])])] == [
+        "",
+        "unlisted",
+    ]
+
+
 def test_a_member_that_never_started_is_down():
     new = member(4, "", urls=())
     first = member_states((*VOTERS, new), [report(ALDER)])[0]

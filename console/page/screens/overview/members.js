@@ -37,6 +37,7 @@ const RECORDED_COLUMNS = ['status', 'role'];
 export function MemberTable({ members, quorum, isPast, children }) {
   const columns = isPast ? RECORDED_COLUMNS : Object.keys(CELLS);
   const lacksQuota = members.some(({ database }) => database?.quota_bytes === null);
+  const discovered = members.filter((each) => each.is_discovered).map(({ name }) => name);
   return html`<section class="members ${isPast ? 'recorded' : ''}">
     <div class="bar wrap">
       <div><h2 id="members-title">${t('overview.members')}</h2> <span class="quiet">${t('overview.quorum', quorum)}</span></div>
@@ -51,6 +52,7 @@ export function MemberTable({ members, quorum, isPast, children }) {
       </tr>`,
       )}</tbody>
     </table>
+    ${discovered.length > 0 && html`<p class="quiet"><${Plain} text=${t('overview.discovered', discovered)} /></p>`}
     ${lacksQuota && html`<p class="quiet">${t('overview.no-quota')}</p>`}
   </section>`;
 }

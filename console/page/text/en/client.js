@@ -83,6 +83,7 @@ export default {
   'client.failed': (n, kind) => `${n} consecutive requests ${failed(kind)}.`,
   'client.failed-over': (kind) => `A request ${failed(kind)} and failed over.`,
   'client.silent': (seconds) => `No response for ${seconds} s while other members responded.`,
+  'client.probe-failed': (reason) => `The member did not serve the probe's linearizable read (${reason}).`,
   'client.no-leader': 'The member has no leader.',
   'client.learner': 'The member is a learner, and serves only serializable reads.',
   'client.lagging': 'Its applied index lags behind the others.',

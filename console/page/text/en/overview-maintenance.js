@@ -51,7 +51,7 @@ export default {
   'overview.defragment-state-running': 'defragmenting…',
   'overview.defragment-state-done': (before, after) => (after ? `${before} → ${after}` : 'done'),
   'overview.defragment-state-learner': 'skipped: not supported on learners',
-  'overview.defragment-state-unlisted': 'skipped: not in --endpoints',
+  'overview.defragment-state-unlisted': 'skipped: not monitored',
   'overview.defragment-state-unreachable': 'skipped: unreachable',
   'overview.defragment-title': (name) => `Defragment ${name}?`,
   'overview.defragment-warning': (name) =>

@@ -62,7 +62,8 @@ export default {
   'overview.impact-slow-writes': 'Writes are slow, because quorum depends on a lagging member.',
   'overview.impact-denied': 'The members respond, but this user cannot check the leader, lag or database size.',
   'overview.impact-pending': 'The health of the cluster is known once the members respond or time out.',
-  'overview.impact-unlisted': 'The cluster has a leader, but the console checks only the members among its endpoints.',
+  'overview.impact-unlisted':
+    'The console cannot use the advertised client URLs, so it may miss a failure until you add every member to its endpoints.',
   'overview.impact-past': 'This past state is based on member roles only, because alarms and sizes are not recorded.',
   'overview.impact-no-record': 'The console records member roles only while it is running.',
 
@@ -89,6 +90,8 @@ export default {
   'overview.size-no-quota': (size) => `${size} / not reported`,
   'overview.no-quota':
     'etcd reports its quota only from version 3.6. Check --quota-backend-bytes; the default is 2 GiB.',
+  'overview.discovered': (names) =>
+    `${subject(names, 'is', 'are')} monitored at the advertised client URL. The other screens use only the console's endpoints, so list every member there for failover.`,
   'overview.member-ok': 'OK',
   'overview.member-defragmenting': 'Defragmenting',
   'overview.member-not-started': 'Never started',

@@ -46,7 +46,7 @@ export default {
   'overview.defragment-state-running': '正在整理…',
   'overview.defragment-state-done': (before, after) => (after ? `${before} → ${after}` : '已完成'),
   'overview.defragment-state-learner': '已跳过：学习者不支持',
-  'overview.defragment-state-unlisted': '已跳过：不在 --endpoints 中',
+  'overview.defragment-state-unlisted': '已跳过：未监控',
   'overview.defragment-state-unreachable': '已跳过：不可达',
   'overview.defragment-title': (name) => `要对 ${name} 进行碎片整理吗？`,
   'overview.defragment-warning': (name) => `完成之前 ${name} 不会处理任何读写请求。数据库较大时可能需要几分钟。`,

@@ -55,7 +55,7 @@ export default {
   'overview.impact-slow-writes': '法定人数依赖于落后的成员，因此写入会变慢。',
   'overview.impact-denied': '成员有响应，但当前用户无法查看领导者、日志落后量和数据库大小。',
   'overview.impact-pending': '成员响应或超时后才能确定集群的健康状况。',
-  'overview.impact-unlisted': '集群有领导者，但控制台只检查其端点列表中的成员。',
+  'overview.impact-unlisted': '控制台无法使用成员通告的客户端 URL，可能发现不了故障；请将所有成员加入端点列表。',
   'overview.impact-past': '历史状态仅依据成员角色判断，告警和数据库大小没有记录。',
   'overview.impact-no-record': '控制台只在运行期间记录成员角色。',
 
@@ -81,6 +81,8 @@ export default {
   'overview.size': (size, quota, percent) => `${size} / ${quota}（${percent}%）`,
   'overview.size-no-quota': (size) => `${size} / 未上报`,
   'overview.no-quota': 'etcd 从 3.6 起才上报配额。请查看 --quota-backend-bytes，默认值为 2 GiB。',
+  'overview.discovered': (names) =>
+    `${list(names)} 通过其通告的客户端 URL 监控。其他页面只使用控制台的端点；如需故障转移，请将所有成员加入端点列表。`,
   'overview.member-ok': '正常',
   'overview.member-defragmenting': '碎片整理中',
   'overview.member-not-started': '从未启动',
