@@ -56,7 +56,7 @@ def advertised_endpoints(
 def direct_config(config: Config, endpoints: Sequence[Endpoint], cluster_id: int) -> Config:
     """Return the configuration of the separate client.
 
-    The pinned cluster ID keeps the password and all requests from reaching another cluster.
+    The pinned cluster ID keeps the login from reaching another cluster.
     """
     return replace(
         config,

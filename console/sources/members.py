@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from time import monotonic
 from typing import Final
@@ -31,6 +32,7 @@ from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0
 TIMEOUT_SECONDS: Final = 1.0
+CONNECT_POLL_SECONDS: Final = 0.05
 PARTIAL_RESULT_SECONDS: Final = 0.3
 """The delay after which the responses so far are shown, without waiting for slower members."""
 
@@ -145,14 +147,21 @@ class Members(Source):
         await asyncio.gather(*(self._poll(each, timeout_seconds) for each in reports))
 
     async def _poll(self, previous: StatusReport, timeout_seconds: float) -> None:
-        url, started = previous.endpoint, monotonic()
+        report = await self._next_report(previous, timeout_seconds)
+        self._reports[report.endpoint] = replace(report, is_discovered=previous.is_discovered)
+
+    async def _next_report(self, previous: StatusReport, timeout_seconds: float) -> StatusReport:
+        etcd, url = self._reader_of(previous), previous.endpoint
         try:
-            status = await self._reader_of(previous).status(url, timeout=timeout_seconds)
+            if previous.is_discovered and (problem := await _admit(etcd, url, timeout_seconds)):
+                is_slow = problem == HANGS and not previous.reason
+                reason: Reason = "slow" if is_slow else "unreachable"
+                return StatusReport(url, previous.status, reason, problem)
+            started = monotonic()
+            status = await etcd.status(url, timeout=timeout_seconds)
         except EtcdError as error:
-            report = self._failure_report(previous, error)
-        else:
-            report = StatusReport(url, status, "", latency_seconds=monotonic() - started)
-        self._reports[url] = replace(report, is_discovered=previous.is_discovered)
+            return self._failure_report(previous, error)
+        return StatusReport(url, status, "", latency_seconds=monotonic() - started)
 
     def _failure_report(self, previous: StatusReport, error: EtcdError) -> StatusReport:
         url = previous.endpoint
@@ -184,6 +193,28 @@ class Members(Source):
         for each in self.states:
             roles[each.name] = each.role or "unseen"
         self.notes.note_roles(roles)
+
+
+async def _admit(etcd: Reader, url: str, timeout_seconds: float) -> str:
+    """Wait until a connection has passed the cluster ID check. Return why it has not, if so.
+
+    A request to a specific endpoint bypasses that check, and would take the token along.
+    """
+
+    def state() -> ConnectivityState | None:
+        return view.state if (view := etcd.endpoints.get(url)) else None
+
+    deadline = monotonic() + timeout_seconds
+    if state() in (None, ConnectivityState.CLOSED):
+        with suppress(CallError):  # the client connects on its first call
+            await etcd.members(serializable=True, timeout=timeout_seconds)
+    while state() is not ConnectivityState.READY:
+        if state() is ConnectivityState.FAILING:
+            return etcd.endpoints[url].reason.removeprefix(f"{address_of(url)}: ") or HANGS
+        if monotonic() >= deadline:
+            return HANGS
+        await asyncio.sleep(CONNECT_POLL_SECONDS)
+    return ""
 
 
 def _destination(config: Config | None) -> object:

@@ -82,8 +82,7 @@ def _outages(
     if defragmenting and not without(members, [defragmenting]).has_quorum:
         cause = say("overview.defragmenting", defragmenting)
         yield unavailable(cause, "overview.impact-blocked")
-    observed = [each for each in cluster.running if each.reason != "unlisted"]
-    if not observed and len(cluster.running) < len(members):
+    if {each.role for each in members if each.reason != "unlisted"} == {"down"}:
         yield unavailable(say("overview.silent-more"), "overview.impact-silent")
     if not cluster.has_quorum:
         down = [each.name for each in members if not each.is_up and not each.is_learner]
@@ -91,7 +90,7 @@ def _outages(
         yield unavailable(cause, "overview.impact-no-quorum")
     if not cluster.leaders and any(each.role for each in cluster.running):
         yield unavailable(say("overview.no-leader"), "overview.impact-no-leader")
-    if {each.reason for each in observed} == {"no-token"}:
+    if {each.reason for each in cluster.running} - {"unlisted"} == {"no-token"}:
         yield unavailable(say("overview.no-token"), "overview.impact-no-token")
     if corrupt := raised_by(members, alarms, AlarmType.CORRUPT):
         yield unavailable(say("overview.corrupt", corrupt), "overview.impact-corrupt")

@@ -8,7 +8,7 @@ from http.client import HTTPConnection
 
 import pytest
 
-from etcd_pinwheel import Client
+from etcd_pinwheel import Client, Endpoint
 from etcd_pinwheel.server_stub.local.cluster import LocalCluster
 from tests.support.console.served_console import ServedConsole, new_cluster, steady_cluster
 from tests.support.secured.newer_status import guarded_status
@@ -102,6 +102,22 @@ def test_one_endpoint_is_enough_to_monitor_and_maintain_all_members():
             until(console, lambda view: view["title"][1] == ["overview.down", [leader.name], 0])
             other.kill()
             until(console, lambda view: view["title"][1][0] == "overview.no-quorum")
+
+
+@pytest.mark.usefixtures("long_status_timeout")
+def test_an_advertised_url_that_leads_to_another_cluster_is_not_polled(monkeypatch):
+    with LocalCluster(size=2) as cluster, LocalCluster(size=1) as stranger:
+        monkeypatch.setattr(
+            "etcd_pinwheel.console.sources.members.advertised_endpoints",
+            lambda members, *_, **__: {
+                each.id: Endpoint(stranger.endpoints[0])
+                for each in members
+                if each.name == cluster[1].name
+            },
+        )
+        with ServedConsole(cluster.endpoints[:1]) as console:
+            view = until(console, lambda view: "belongs to cluster" in json.dumps(view["findings"]))
+            assert not any("different clusters" in text for text in texts(view))
 
 
 @pytest.mark.usefixtures("long_status_timeout")
