@@ -113,7 +113,9 @@ export function Editor({ view, draft, setDraft, canWrite, place }) {
     ${warning && html`<${SyntaxWarning} ...${warning} close=${() => setWarning(null)} yes=${() => save(true)} />`}`;
 }
 
+const UNCHECKED = ['too-large', 'too-deep'];
+
 const SyntaxWarning = ({ language, problem, close, yes }) =>
-  html`<${Confirm} title=${t('keys.invalid-title', language.toUpperCase())} action=${t('keys.save-anyway')} close=${close} yes=${yes}>
+  html`<${Confirm} title=${t(UNCHECKED.includes(problem.cause) ? 'keys.unchecked-title' : 'keys.invalid-title', language.toUpperCase())} action=${t('keys.save-anyway')} close=${close} yes=${yes}>
     <p class="is-bad">${t('editor.position', problem.line, problem.column)}${t('editor.problem', problem)}</p>
     <p>${t('keys.invalid-effect')}</p><//>`;

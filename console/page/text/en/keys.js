@@ -126,6 +126,7 @@ export default {
   'keys.rebase': 'Compare with the current value',
   'keys.rebase-deleted': 'Continue as a new key',
   'keys.invalid-title': (language) => `Save invalid ${language}?`,
+  'keys.unchecked-title': (language) => `Save ${language} without a syntax check?`,
   'keys.invalid-effect': 'Applications that read this key may fail to parse it.',
   'keys.save-anyway': 'Save anyway',
 

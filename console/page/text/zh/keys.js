@@ -121,6 +121,7 @@ export default {
   'keys.rebase': '与当前值对比',
   'keys.rebase-deleted': '作为新键继续',
   'keys.invalid-title': (language) => `保存无效的 ${language}？`,
+  'keys.unchecked-title': (language) => `保存未经语法检查的 ${language}？`,
   'keys.invalid-effect': '读取该键的应用可能无法解析它。',
   'keys.save-anyway': '仍然保存',
 
