@@ -113,5 +113,13 @@ export function Dialog({ close, children, ...attributes }) {
     dialog.current.showModal();
     return () => opener?.focus?.();
   }, []);
-  return html`<dialog ref=${dialog} onClose=${close} onClick=${(event) => event.target === dialog.current && close()} ...${attributes}>${children}<${DialogError} /></dialog>`;
+  // The second click of the double click that opened the dialog must neither close nor confirm it.
+  const wasClicked = useRef(false);
+  const ignoreOpeningClick = (event) => {
+    wasClicked.current ||= event.detail < 2;
+    if (wasClicked.current) return;
+    event.preventDefault();
+    event.stopImmediatePropagation();
+  };
+  return html`<dialog ref=${dialog} onClose=${close} onClickCapture=${ignoreOpeningClick} onClick=${(event) => event.target === dialog.current && close()} ...${attributes}>${children}<${DialogError} /></dialog>`;
 }

@@ -264,6 +264,9 @@ def test_production_requires_its_name_before_a_deletion(open_page, console_clust
         page.get_by_role("button", name="Delete all 2").click()
         delete = page.get_by_role("dialog").get_by_role("button", name="Delete")
         expect(delete).to_be_disabled()
+        page.mouse.move(2, 2)  # the second click of a double click lands on the backdrop
+        page.mouse.down(click_count=2)
+        page.mouse.up(click_count=2)
         page.get_by_label("Type shop to confirm.").fill("shop")
         delete.click()
         expect(page.get_by_text("Deleted 2 keys.")).to_be_visible()
