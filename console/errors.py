@@ -14,7 +14,6 @@ from ..client import errors
 from ..client.channel.failure_reason import is_tls_failure
 from ..client.error_handler.decision import READ_ONLY
 from ..protos import errors as etcd_errors
-from ..protos import rpcs
 from ..protos.errors import Code
 from .names import BadName
 from .visitor import NotAuthenticated
@@ -88,7 +87,7 @@ _ADMIN_PATHS: Final = (
     "/etcdserverpb.Auth/",
     "/etcdserverpb.Cluster/",
     "/etcdserverpb.Maintenance/",
-    rpcs.KV_COMPACT.path,
+    "/etcdserverpb.KV/Compact",
 )
 
 
