@@ -18,7 +18,7 @@ if __name__ == "__main__":
         browser = playwright.chromium.launch(
             executable_path=shutil.which("chromium-headless-shell") or shutil.which("chromium")
         )
-        page = browser.new_page(viewport={"width": 1280, "height": 820}, locale="en-US")
+        page = browser.new_page(viewport={"width": 1280, "height": 900}, locale="en-US")
         page.goto(running.address)
         page.get_by_role("link", name="Settings").click()
         page.get_by_role("link", name="checkout").click()
