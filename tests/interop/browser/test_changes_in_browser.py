@@ -21,7 +21,7 @@ def test_new_changes_wait_while_the_pointer_is_in_the_list(open_page, etcd):
     news.click()
     expect(changes).to_have_count(2)
     changes.first.get_by_role("link").click()
-    expect(page.get_by_text("The only value.")).to_be_visible()
+    expect(page.get_by_text("This is the only version.")).to_be_visible()
     assert page.url.endswith(f"#/keys/autumn/sale/boots?at={revision}")
 
 
