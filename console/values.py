@@ -100,14 +100,14 @@ def short(value: bytes, max_length: int = 200) -> str:
     return text if len(text) <= max_length else f"{text[:max_length]}…"
 
 
-def masked_short(key: bytes, value: bytes, mask: Masker) -> str:
+def masked_short(key: bytes, value: bytes, mask: Masker, max_length: int = 200) -> str:
     """Summarize a key's value like :func:`short`, with its secrets masked."""
     name, start = key.decode(errors="replace"), value[:_SUMMARIZED_BYTES]
     text = text_in(start, is_cut=True)
     if text is None:
-        return mask(name, short(value))
+        return mask(name, short(value, max_length))
     # Masking comes first, because truncating or flattening a value can hide that it is a secret.
-    return short(mask(name, text).encode())
+    return short(mask(name, text).encode(), max_length)
 
 
 def _short(value: object) -> str:

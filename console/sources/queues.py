@@ -18,7 +18,7 @@ from ...client.recipes.lock_queue import SHARED
 from ...client.results import KeyValue
 from ..masking import mask
 from ..names import folder_name, key_of, name_of
-from ..values import short
+from ..values import masked_short
 
 MAX_LOCKS: Final = 50
 """The number of locks that are listed."""
@@ -86,8 +86,7 @@ class Claim:
         if not self.value:
             return f"{self.lease:x}"
         # The key's name is left out, because a lock named "token-refresh" holds no token
-        masked = mask("", self.value.decode(errors="surrogateescape"))
-        return short(masked.encode(errors="surrogateescape"), MAX_OWNER_LENGTH)
+        return masked_short(b"", self.value, mask, MAX_OWNER_LENGTH)
 
 
 @dataclass(frozen=True, slots=True)
