@@ -181,7 +181,7 @@ class HealthAware:
         if health.answered or now - record.check_sent_at < self._options.silence:
             self._leader_tracker.check_soon(now)
         else:
-            self._leader_tracker.check_timed_out(now)
+            self._leader_tracker.check_timed_out(record.check_sent_at, now)
         return actions
 
     def _timer(self, now: float) -> list[Action]:

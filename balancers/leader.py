@@ -70,6 +70,8 @@ class LeaderTracker:
         """The number of checks in the current doubt."""
         self._timeouts = 0
         """The number of checks that have timed out since a member last responded to one."""
+        self._first_timeout_at = inf
+        """When the first of those checks timed out."""
         self._share = 1.0
         """The fraction of the writes that the leader is preferred for."""
         self._slow_seconds = inf
@@ -133,11 +135,17 @@ class LeaderTracker:
             delay = min(RECHECK_SECONDS * self._checks, self._tracker.tolerated_silence())
             self.check_at = min(self.check_at, now + self._jittered(delay))
 
-    def check_timed_out(self, now: float) -> None:
-        """Back off from the second timeout on, so that held writes relieve an overload."""
+    def check_timed_out(self, sent_at: float, now: float) -> None:
+        """Back off if checks keep timing out, so that held writes relieve an overload.
+
+        The checks before the first timeout do not require a leader, so a long election makes them
+        all time out. Only a later one indicates an overload.
+        """
         if self.check_at < inf:
             self._timeouts += 1
-            if self._timeouts > 1:
+            if self._timeouts == 1:
+                self._first_timeout_at = now
+            elif sent_at + ROUNDING_SECONDS >= self._first_timeout_at:
                 delay = self._tracker.check_timeout * 2.0 ** min(self._timeouts - 2, 30)
                 self.check_at = now + self._jittered(min(delay, self._options.probe_interval))
 

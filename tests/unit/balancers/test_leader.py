@@ -156,6 +156,17 @@ def test_checks_back_off_while_nothing_responds_and_stop_without_waiting_writes(
     assert not client.times_of(CheckQuorum)
 
 
+@pytest.mark.parametrize("election_seconds", [3.6, 4.0, 4.5])
+def test_an_election_that_outlasts_the_first_checks_causes_no_backoff(election_seconds):
+    client = warm()
+    client.cluster.leader = None
+    client.cluster.silent.add(A)
+    client.report(Disconnected(A))
+    client.load(WRITE, seconds=election_seconds)
+    client.elect(C)
+    assert any(each.succeeded for each in client.load(WRITE, seconds=1.0))
+
+
 def test_a_member_that_reports_no_leader_is_checked_again_at_once():
     client = warm(B)
     client.cluster.leader = None
