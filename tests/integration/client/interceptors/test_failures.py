@@ -196,8 +196,8 @@ def test_a_member_that_stays_dead(own_server: LocalMember, connect: Connect) -> 
     wait_until_disconnected(client)
     with pytest.raises(NotSent, match=own_server.endpoint):
         client.put("k", "w")
-    with pytest.raises(NotSent):
-        client.maintenance.status(own_server.endpoint)
+    with pytest.raises(NotSent):  # it waits for the next connection attempt, which may be 2 s away
+        client.maintenance.status(own_server.endpoint, timeout=30)
 
 
 def test_a_write_to_a_member_that_hangs_has_an_unknown_outcome(
