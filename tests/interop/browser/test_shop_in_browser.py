@@ -13,7 +13,7 @@ from etcd_pinwheel.cli.tools.console.shop.models import MODELS
 from etcd_pinwheel.cli.tools.console.shop.shop import Shop
 from tests.support.console.served_console import ServedConsole, steady_cluster
 
-pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etcd"])]
+pytestmark = pytest.mark.process
 
 SCREENS = {
     "overview": ("Healthy", "健康"),
@@ -60,6 +60,7 @@ def served(console_cluster):
         yield shop
 
 
+@pytest.mark.parametrize("make", ["ours", "etcd"])
 @pytest.mark.parametrize(
     ("width", "theme", "language"),
     [
