@@ -88,7 +88,7 @@ docs: $(DOCS)/.installed  ## build the guide and the API reference in build/site
 docs-check: docs $(STAMP)  ## check that the site's tables fit the page
 	$(BIN)/python tests/project/docs/site_tables.py build/site
 
-SEEDS ?= 1000
+SEEDS ?= 2000
 FIRST ?= 0
 soak: $(STAMP)  ## simulate SEEDS clusters from seed FIRST on (0: no end)
 	$(BIN)/python -m tests.support.simulation --first $(FIRST) --seeds $(SEEDS)
