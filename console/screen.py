@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 from ..client.aio.client import AsyncClient
 from .fields import Fields
 from .key_range import KeyRange
-from .sentences import Sentence
+from .sentences import Sentence, say
 from .view_context import ViewContext
 
 View: TypeAlias = Mapping[str, Any]
@@ -54,6 +54,11 @@ class Writer:
     """The text that the user must type to confirm a destructive action. Empty for none."""
     context: ViewContext
     """The user's current sources, so that an action decides on the same data as the page."""
+
+    def require_word(self, fields: Fields, sentence: str = "keys.word") -> None:
+        """Raise ActionRejected with ``sentence`` unless the ``word`` field confirms the action."""
+        if self.word and fields.text("word", "") != self.word:
+            raise ActionRejected(say(sentence, self.word))
 
 
 Action: TypeAlias = Callable[[Writer, Fields], Awaitable[ActionResult]]

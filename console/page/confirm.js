@@ -3,6 +3,9 @@ import { html, useState } from './ui.js';
 import { Dialog } from './parts.js';
 import { t } from './text/text.js';
 
+/** Return the word that confirms a destructive action: the cluster's name in production, and otherwise nothing. */
+export const wordOf = (place) => (place.production ? place.name : '');
+
 /** Ask before calling `yes(word)`. If there is a `word`, the production cluster's name, the user must type it. */
 export function Confirm({ title, action, word = '', close, yes, children = null }) {
   const [typed, setTyped] = useState('');

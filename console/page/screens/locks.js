@@ -1,5 +1,6 @@
 // The Locks screen: holders, waiters and blockers of locks and elections, and other leases.
 import { html, useState } from '../ui.js';
+import { wordOf } from '../confirm.js';
 import { address, read } from '../connection.js';
 import { TimeLeft, useTimesLeft } from '../leases.js';
 import { Plain, Title, notifyError } from '../parts.js';
@@ -20,7 +21,7 @@ export function Screen({ view, thing, at, isPast, canWrite, place }) {
     }
   };
   const tools = { timeLeft, thing, at, isPast, revoke: canWrite && revoke, unblock: canWrite && setUnblocking };
-  const word = place.production ? place.name : '';
+  const word = wordOf(place);
   return html`<div class="stage full ${view.blocked ? 'has-blocked-locks' : ''}"><${Title} title=${view.title} />
     ${view.is_truncated && html`<p class="is-warn">${t('locks.truncated')}</p>`}
     ${view.unverified > 0 && html`<p class="is-warn">${t('locks.unverified', view.unverified)}</p>`}

@@ -12,8 +12,7 @@ from ....client.errors import InvalidArgument, Refused
 from ...fields import Fields
 from ...guarded import Write, Written, write
 from ...names import name_of
-from ...screen import Action, ActionRejected, ActionResult, Writer
-from ...sentences import say
+from ...screen import Action, ActionResult, Writer
 from ...view_context import ViewContext
 from . import copying, editing, exchange, restoring
 from .outcome import Outcome, about, undo_of
@@ -69,8 +68,8 @@ async def _run(planner: Planner, writer: Writer, fields: Fields) -> ActionResult
     inspector = Inspector(writer.context.etcd, plan.origin, fields.number("seen", plan.revision))
     part = await _next_part(plan, inspector, choices)
     word = fields.text("word", "")
-    if part.needs_word and writer.word and word != writer.word:
-        raise ActionRejected(say("keys.word", writer.word))
+    if part.needs_word:
+        writer.require_word(fields)
 
     writes, written = await _apply(writer, plan, part.changes)
     outcome = Outcome.of(written, plan.revision, part.withheld, fields)

@@ -52,8 +52,7 @@ async def delete_blocker(writer: Writer, fields: Fields) -> ActionResult:
         known: The mod revision that the user saw. The key is kept if it has changed since.
         word: The cluster's name, in production.
     """
-    if writer.word and fields.text("word", "") != writer.word:
-        raise ActionRejected(say("keys.word", writer.word))
+    writer.require_word(fields)
     name, known = fields.text("key"), fields.number("known")
     changed = ActionRejected(say("locks.blocker-changed", name))
     listed = (each for source in await claim_sources(writer.context) for each in source.blockers)

@@ -36,8 +36,7 @@ async def revoke_lease(writer: Writer, fields: Fields) -> ActionResult:
         known: The fingerprint from :func:`keys_of_lease`. The lease is kept if its keys differ.
         word: The cluster's name, in production.
     """
-    if writer.word and fields.text("word", "") != writer.word:
-        raise ActionRejected(say("keys.word", writer.word))
+    writer.require_word(fields)
     lease = lease_id(fields.text("lease"))
     found = await writer.etcd.leases.time_to_live(lease, keys=True)
     if _fingerprint(found.keys) != fields.text("known"):

@@ -107,7 +107,7 @@ def maintenance_of(notes: Notes) -> Maintenance:
 
 async def compact(writer: Writer, fields: Fields) -> ActionResult:
     """Start a new run by compacting to the current revision. Production requires ``word``."""
-    _require_word(writer, fields)
+    writer.require_word(fields, "overview.word")
     maintenance, source, current = await _prepare(writer)
     revision = latest_revision(source.states)
     progress = maintenance.restart(under_alarm=current.has_alarm)
@@ -144,7 +144,7 @@ async def defragment(writer: Writer, fields: Fields) -> ActionResult:
     if due.risk:
         if accepted_risk != due.risk:
             raise ActionRejected(say("overview.defragment-unconfirmed", name))
-        _require_word(writer, fields)
+        writer.require_word(fields, "overview.word")
     member, progress = _named(source.states, name), maintenance.progress
     if member.status is None:
         raise ActionRejected(say("overview.defragment-no-response", name))
@@ -198,11 +198,6 @@ async def _prepare(writer: Writer) -> tuple[Maintenance, Members, Plan]:
     if current.blocker:
         raise ActionRejected(current.blocker)
     return maintenance, source, current
-
-
-def _require_word(writer: Writer, fields: Fields) -> None:
-    if writer.word and fields.text("word", "") != writer.word:
-        raise ActionRejected(say("overview.word", writer.word))
 
 
 def _named(members: Sequence[MemberState], name: str) -> MemberState:

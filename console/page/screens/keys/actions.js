@@ -1,5 +1,6 @@
 // Every write on the Keys screen, including Undo, goes through `run`: review, confirm if needed, apply.
 import { html, render } from '../../ui.js';
+import { wordOf } from '../../confirm.js';
 import { act } from '../../connection.js';
 import { notify, notifyError, perform } from '../../parts.js';
 import { t } from '../../text/text.js';
@@ -8,9 +9,6 @@ import { ReviewDialog, changesLeases, isRisky } from './review.js';
 const SLOW_MS = 1500;
 
 let isConfirming = false;
-
-/** Return the word that confirms a destructive action: the cluster's name in production, and otherwise nothing. */
-export const wordOf = (place) => (place.production ? place.name : '');
 
 /** Ask the server what an action would do. Throws `RequestError`. */
 export async function reviewOf(action, fields) {

@@ -1,7 +1,8 @@
 // The dialog that sets, changes or removes the TTL of an existing key.
 import { html, useState } from '../../ui.js';
+import { wordOf } from '../../confirm.js';
 import { t } from '../../text/text.js';
-import { apply, wordOf } from './actions.js';
+import { apply } from './actions.js';
 import { FormDialog, Option } from './form.js';
 import { DEFAULT_TTL, TtlField, secondsOf } from './ttl.js';
 

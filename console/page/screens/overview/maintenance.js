@@ -1,6 +1,6 @@
 // The guided procedure that reclaims space. Python decides which step may run; see maintenance_plan.py.
 import { html, useState } from '../../ui.js';
-import { Confirm } from '../../confirm.js';
+import { Confirm, wordOf } from '../../confirm.js';
 import { explain, perform } from '../../parts.js';
 import { number, size, t, tell } from '../../text/text.js';
 
@@ -14,7 +14,7 @@ export function Maintenance({ plan, place, canWrite, keepOpen }) {
     setSending(false);
   };
   const controls = { plan, send, ask: setDialog, isIdle: canWrite && !isSending && !plan.running };
-  const word = place.production ? place.name : '';
+  const word = wordOf(place);
   return html`<section class="maintenance" aria-labelledby="maintenance-title">
     <h2 id="maintenance-title">${t(plan.has_alarm ? 'overview.maintenance-alarm' : 'overview.maintenance')}</h2>
     ${plan.blocker.length > 0 && html`<p class="is-warn">${tell(plan.blocker)}</p>`}
