@@ -6,7 +6,8 @@ import uuid
 import pytest
 
 from etcd_pinwheel import Refused
-from tests.support.contract import DEADLINE, TRANSIENT, contents, eventually
+from tests.support.contract import DEADLINE, TRANSIENT, contents
+from tests.support.waiting import eventually
 
 POLICIES = ["pinned_multi", "pinned_single", "round_robin", "health_aware"]
 

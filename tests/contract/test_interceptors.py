@@ -10,7 +10,8 @@ from etcd_pinwheel.client.balancing import ROUND_ROBIN_TABLE, QuorumBackoff
 from etcd_pinwheel.client.interceptors import AttemptFailed, Code, Delivery
 from etcd_pinwheel.client.metadata import MAX_METADATA_BYTES
 from tests.support.client.interceptors import interceptor, raising
-from tests.support.contract import BRIEF, DEADLINE, TTL, eventually
+from tests.support.contract import BRIEF, DEADLINE, TTL
+from tests.support.waiting import eventually
 
 
 @pytest.fixture

@@ -5,7 +5,8 @@ from contextlib import contextmanager, suppress
 import pytest
 
 from etcd_pinwheel import LearnerCannotServe, Refused
-from tests.support.contract import TRANSIENT, eventually
+from tests.support.contract import TRANSIENT
+from tests.support.waiting import eventually
 
 
 @pytest.fixture

@@ -6,7 +6,8 @@ from contextlib import suppress
 import pytest
 
 from etcd_pinwheel import LeaseExists, LeaseLost, LeaseNotFound, LossReason
-from tests.support.contract import BRIEF, DEADLINE, TTL, eventually
+from tests.support.contract import BRIEF, DEADLINE, TTL
+from tests.support.waiting import eventually
 
 
 @pytest.fixture
@@ -71,7 +72,9 @@ def test_renewal_and_expiry(etcd):
         return ttl > lowest[lease.id]
 
     # On a busy machine, the lease can expire before the key is attached.
-    eventually(lambda: etcd.put("expiring", "v", lease=etcd.leases.grant(2)), LeaseNotFound)
+    eventually(
+        lambda: etcd.put("expiring", "v", lease=etcd.leases.grant(2)), ignoring=LeaseNotFound
+    )
     manual = etcd.leases.grant(TTL)
     with etcd.lease(9) as owned, etcd.leases.keep_alive(etcd.leases.grant(9)) as adopted:
         eventually(lambda: all([was_renewed(owned), was_renewed(adopted)]))

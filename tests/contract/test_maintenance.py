@@ -6,8 +6,9 @@ import pytest
 
 from etcd_pinwheel import Alarm, AlarmType, NoSpace, Refused
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.contract import eventually, fill
+from tests.support.contract import fill
 from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.waiting import eventually
 
 
 def test_status(etcd):
@@ -85,7 +86,10 @@ def test_downgrade(connect, own_server):
     major, minor = etcd.maintenance.status().version.split(".")[:2]
     current, previous = f"{major}.{minor}", f"{major}.{int(minor) - 1}"
     # A new cluster rejects the request until it has determined its own version.
-    assert eventually(lambda: etcd.maintenance.validate_downgrade(previous), Refused) == current
+    assert (
+        eventually(lambda: etcd.maintenance.validate_downgrade(previous), ignoring=Refused)
+        == current
+    )
     for call in (etcd.maintenance.validate_downgrade, etcd.maintenance.enable_downgrade):
         with pytest.raises(Refused):
             call("3.1")

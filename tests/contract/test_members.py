@@ -3,7 +3,8 @@
 import pytest
 
 from etcd_pinwheel import MemberNotFound, get
-from tests.support.contract import TRANSIENT, eventually, keys
+from tests.support.contract import TRANSIENT, keys
+from tests.support.waiting import eventually
 
 
 def test_list(etcd, server):

@@ -3,7 +3,8 @@
 import pytest
 
 from etcd_pinwheel import WaitTimedOut
-from tests.support.contract import BRIEF, DEADLINE, TTL, eventually, granted_ttls
+from tests.support.contract import BRIEF, DEADLINE, TTL, granted_ttls
+from tests.support.waiting import eventually
 
 
 def test_barrier(etcd, background):

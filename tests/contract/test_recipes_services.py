@@ -6,7 +6,8 @@ import grpc
 import pytest
 
 from etcd_pinwheel import AsyncClient, GoZeroLayout, Instance, InvalidArgument, NoInstances
-from tests.support.contract import DEADLINE, TTL, contents, eventually, granted_ttls
+from tests.support.contract import DEADLINE, TTL, contents, granted_ttls
+from tests.support.waiting import eventually
 
 A, B = "127.0.0.1:1", "127.0.0.1:2"  # Only stored, never dialed.
 

@@ -7,7 +7,8 @@ from datetime import date
 import pytest
 
 from etcd_pinwheel import Difference, InvalidArgument, SettingsError, WaitTimedOut
-from tests.support.contract import BRIEF, DEADLINE, eventually
+from tests.support.contract import BRIEF, DEADLINE
+from tests.support.waiting import eventually
 
 
 @dataclass

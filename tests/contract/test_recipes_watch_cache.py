@@ -3,7 +3,8 @@
 import pytest
 
 from etcd_pinwheel import WaitTimedOut
-from tests.support.contract import BRIEF, DEADLINE, eventually
+from tests.support.contract import BRIEF, DEADLINE
+from tests.support.waiting import eventually
 
 
 def test_follows_a_prefix(etcd):

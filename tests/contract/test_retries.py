@@ -6,8 +6,9 @@ from contextlib import closing, suppress
 import pytest
 
 from etcd_pinwheel import OutcomeUnknown, Txn, put
-from tests.support.contract import DEADLINE, contents, eventually
+from tests.support.contract import DEADLINE, contents
 from tests.support.tcp_server import TcpServer
+from tests.support.waiting import eventually
 
 WRITES = {
     "put": lambda etcd, retry: etcd.put("k", "v", retry=retry),

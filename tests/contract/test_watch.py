@@ -13,7 +13,8 @@ from etcd_pinwheel import (
     WatchInterrupted,
     put,
 )
-from tests.support.contract import BRIEF, DEADLINE, eventually, fill, keys
+from tests.support.contract import BRIEF, DEADLINE, fill, keys
+from tests.support.waiting import eventually
 
 
 def take(watch, count):

@@ -20,8 +20,8 @@ from tests.support.mixed_clusters import (
     assert_alike,
     client_of,
     enable_auth,
-    has_logged,
 )
+from tests.support.waiting import wait_for_output
 
 pytestmark = pytest.mark.process
 
@@ -88,7 +88,7 @@ def test_a_log_replays_to_the_same_state(old_server, new_command, store):
             path.unlink()
         upgrade(member, new_command)
         assert state_of(member) == before
-        assert has_logged(member, SWITCHED)
+        wait_for_output(member, SWITCHED)
 
 
 def test_old_and_new_members_stay_equal_during_a_rolling_upgrade(old_server, new_command):
@@ -108,7 +108,8 @@ def test_old_and_new_members_stay_equal_during_a_rolling_upgrade(old_server, new
         assert not any(SWITCHED in member.output for member in cluster)
 
         upgrade(c, new_command)
-        assert all(has_logged(member, SWITCHED) for member in (a, b, c, joined))
+        for member in (a, b, c, joined):
+            wait_for_output(member, SWITCHED)
         cluster.wait_for_leader()
         cluster.add_member(binary=None)
         assert_alike(cluster, **ROOT)

@@ -6,13 +6,19 @@ shortest stored lease expires 120 seconds after a cluster starts.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, Client, Compacted, PermissionDenied, Unauthenticated
+from etcd_pinwheel import (
+    AsyncClient,
+    Client,
+    Compacted,
+    EtcdError,
+    PermissionDenied,
+    Unauthenticated,
+)
 from etcd_pinwheel.console import console
 from etcd_pinwheel.server_stub.__main__ import main
 from tests.support.console.asgi_browser import Browser
@@ -24,13 +30,13 @@ from tests.support.promises.stored_68782b6 import (
     TIMEOUT_SECONDS,
     all_keys,
     describe,
-    eventually,
     extract,
     root_client,
     running_alone,
     running_cluster,
     voters,
 )
+from tests.support.waiting import eventually, eventually_async
 
 REVISION = EXPECTED["revision"]
 BEFORE_KILL = EXPECTED["before_kill"]
@@ -74,7 +80,7 @@ def test_hash(etcd: Client, endpoints: list[str]) -> None:
     def hashes() -> set[int]:
         return {etcd.maintenance.hash_kv(each, revision=REVISION).hash for each in endpoints}
 
-    assert eventually(hashes) == {EXPECTED["hash"]}
+    assert eventually(hashes, ignoring=EtcdError) == {EXPECTED["hash"]}
 
 
 def test_earlier_revisions(etcd: Client) -> None:
@@ -137,7 +143,9 @@ def test_membership(cluster: dict[str, str]) -> None:
 
 def local_keys(member: Client) -> list[list[object]]:
     """Read a member's own copy of the keys, once it has caught up."""
-    return eventually(lambda: all_keys(member, serializable=True, revision=REVISION))
+    return eventually(
+        lambda: all_keys(member, serializable=True, revision=REVISION), ignoring=EtcdError
+    )
 
 
 @pytest.mark.parametrize("name", ["a", "b", "c"])
@@ -158,7 +166,7 @@ def test_the_learner_has_all_keys(cluster: dict[str, str]) -> None:
             etcd.auth.enable()
         for endpoint in voters(cluster):  # the next test may log in at any voter
             with root_client(endpoint) as voter:
-                assert eventually(voter.auth.status).enabled
+                assert eventually(voter.auth.status, ignoring=EtcdError).enabled
 
 
 def test_the_killed_member_recovers_alone(tmp_path: Path) -> None:
@@ -206,9 +214,9 @@ async def test_the_console_reads_its_notes(
     timestamps = [str(each).encode() for each in EXPECTED["note_times"].values()]
     async with AsyncClient(list(cluster.values()), timeout=TIMEOUT_SECONDS, **ROOT_USER) as etcd:
         browser = Browser(console(etcd))
-        for _ in range(100):
+
+        async def shows_timestamps():
             response = await browser.ask("GET", "/api/overview")
-            if not (missing := [each for each in timestamps if each not in response.body]):
-                break
-            await asyncio.sleep(0.1)
-    assert (response.status, missing) == (200, [])
+            return response.status == 200 and all(each in response.body for each in timestamps)
+
+        await eventually_async(shows_timestamps, interval_seconds=0.1)

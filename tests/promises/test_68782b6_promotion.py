@@ -6,14 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from etcd_pinwheel import EtcdError
 from tests.support.promises.stored_68782b6 import (
     all_keys,
-    eventually,
     extract,
     root_client,
     running_cluster,
     voters,
 )
+from tests.support.waiting import eventually
 
 
 @pytest.mark.process
@@ -21,7 +22,7 @@ def test_a_promotion_and_a_write_survive_sigkill(tmp_path: Path) -> None:
     data = extract(tmp_path)
     with running_cluster(data, processes=True) as cluster, root_client(voters(cluster)) as etcd:
         (learner,) = [member for member in etcd.members.list() if member.learner]
-        eventually(lambda: etcd.members.promote(learner.id))
+        eventually(lambda: etcd.members.promote(learner.id), ignoring=EtcdError)
         revision = etcd.put("last", "write", retry="at_least_once").revision
         keys = all_keys(etcd, revision=revision)
     with running_cluster(data, processes=True) as cluster, root_client(voters(cluster)) as etcd:

@@ -11,8 +11,9 @@ import pytest
 from benchmarks.earlier import server_of
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
-from tests.support.mixed_clusters import QUICK, SECONDS, has_logged
+from tests.support.mixed_clusters import QUICK, SECONDS
 from tests.support.promises.stored import members_on, unpack
+from tests.support.waiting import wait_for_output
 
 PEER_URLS = {name: f"http://127.0.0.1:{port}" for port, name in enumerate("abc", 23911)}
 HASH = 957376437
@@ -50,11 +51,9 @@ def test_a_member_that_is_upgraded_alone_says_what_to_do(tmp_path):
         first.stop()
         first._command = today
         first.launch()
-        assert has_logged(first, f"{second.peer_url}: the peer runs an earlier version"), (
-            "when called"
-        )
-        assert has_logged(first, '"error":"the peer runs an earlier version'), "when it calls"
-        assert has_logged(second, "it uses version 2 of the protocol")
+        wait_for_output(first, f"{second.peer_url}: the peer runs an earlier version")
+        wait_for_output(first, '"error":"the peer runs an earlier version')
+        wait_for_output(second, "it uses version 2 of the protocol")
         for member in cluster:
             member.kill()
             member._command = today

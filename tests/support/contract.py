@@ -1,10 +1,6 @@
-"""Deadlines, polling and key listings for the contract tests."""
-
-from contextlib import suppress
+"""Deadlines and key listings for the contract tests."""
 
 from etcd_pinwheel import NoLeader, NotSent, OutcomeUnknown
-
-from .waiting import wait_until
 
 DEADLINE = 30
 """Seconds to wait for something that must happen."""
@@ -14,20 +10,6 @@ TTL = 600
 """A lease TTL that outlasts any test. No method uses it as a default."""
 TRANSIENT = (NoLeader, NotSent, OutcomeUnknown)
 """Errors that a leader election can cause at any time on a busy machine."""
-
-
-def eventually(condition, ignoring=()):
-    """Poll ``condition`` until its result is true, and return that result."""
-    results = []
-
-    def is_met():
-        with suppress(ignoring):
-            if result := condition():
-                results.append(result)
-        return bool(results)
-
-    assert wait_until(is_met, DEADLINE), f"condition not met within {DEADLINE} s"
-    return results[0]
 
 
 def keys(items):

@@ -8,8 +8,7 @@ from contextlib import suppress
 
 from etcd_pinwheel import CallError, Client
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
-
-from .waiting import wait_until
+from tests.support.waiting import eventually
 
 SECONDS = 60
 ROOT = {"username": "root", "password": "secret"}
@@ -39,7 +38,7 @@ def let_lead(cluster: LocalCluster, member: AnyMember, **login: str) -> None:
                 client.maintenance.move_leader(cluster.statuses(20)[member.name].member_id)
         return leader is member
 
-    assert wait_until(leads, SECONDS)
+    eventually(leads, SECONDS)
 
 
 def assert_alike(cluster: LocalCluster, **login: str) -> None:
@@ -53,14 +52,10 @@ def assert_alike(cluster: LocalCluster, **login: str) -> None:
                 return len({(each.header.revision, each.compact_revision) for each in found}) == 1
             return False
 
-        assert wait_until(are_level, SECONDS), found
+        eventually(are_level, SECONDS, message=found)
     assert len({each.hash for each in found}) == 1, found
 
 
 def cluster_version(member: AnyMember) -> str:
     with urllib.request.urlopen(f"{member.client_url}/version", timeout=SECONDS) as page:
         return json.load(page)["etcdcluster"]
-
-
-def has_logged(member: AnyMember, text: str) -> bool:
-    return wait_until(lambda: text in member.output, SECONDS)

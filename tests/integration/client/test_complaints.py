@@ -31,6 +31,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.failing import wait_for_reason
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -136,10 +137,7 @@ def test_complaint_18_clients_do_not_leak(server: LocalMember) -> None:
     for _ in range(5):
         with Client([server.endpoint]) as etcd:
             etcd.get("k")
-    latest = time.monotonic() + 10
-    while held() > before and time.monotonic() < latest:
-        time.sleep(0.01)
-    assert held() <= before
+    eventually(lambda: held() <= before, message=lambda: f"{held()} held, {before} before")
 
 
 def test_complaint_19_reconnecting_neither_spins_nor_floods_the_log() -> None:
@@ -204,9 +202,7 @@ def test_complaint_105_whether_it_is_connected_can_be_told(
     """Also there (microsoft/etcd3#105): how to tell whether the client is connected."""
     etcd = connect([server.endpoint, NOWHERE])
     etcd.get("k")
-    latest = time.monotonic() + 10
-    while not etcd.endpoints[f"http://{NOWHERE}"].reason and time.monotonic() < latest:
-        time.sleep(0.01)
+    eventually(lambda: etcd.endpoints[f"http://{NOWHERE}"].reason)
     up, down = etcd.endpoints.values()
     assert (up.state.value, up.standing.eligible, up.reason) == ("ready", True, "")
     assert (down.state.value, down.standing.eligible) == ("failing", False)

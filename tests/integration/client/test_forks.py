@@ -17,7 +17,7 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.client.web import answer_of
 from tests.support.plugins.skips import not_applicable
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = [
     pytest.mark.release_independent,
@@ -269,7 +269,7 @@ def test_gunicorn_preloads_a_client(server: LocalMember, free_port: int, tmp_pat
         ) as gunicorn,
     ):
         try:
-            assert wait_until(lambda: answer_of(address) is not None, SOON)
+            eventually(lambda: answer_of(address) is not None, SOON)
             answers = {answer_of(address) for _ in range(50)}
             workers = {str(answer).partition(" ")[0] for answer in answers}
             assert {str(answer).partition(" ")[2] for answer in answers} == {"b"}

@@ -22,7 +22,7 @@ from etcd_pinwheel import AsyncClient, Client, ClientClosed, NotSent, Refused, W
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.runtime.events import Throttle
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.waiting import sockets, wait_until
+from tests.support.waiting import eventually, eventually_async, sockets
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
@@ -48,8 +48,8 @@ def test_closing_leaves_no_thread_and_no_socket(server: LocalMember) -> None:
     assert opened
     for client in clients:
         client.close()
-    assert wait_until(lambda: set(threading.enumerate()) <= before_threads)
-    assert wait_until(lambda: not opened & sockets())
+    eventually(lambda: set(threading.enumerate()) <= before_threads)
+    eventually(lambda: not opened & sockets())
 
 
 async def test_closing_leaves_no_task_and_no_socket(server: LocalMember) -> None:
@@ -64,8 +64,7 @@ async def test_closing_leaves_no_task_and_no_socket(server: LocalMember) -> None
     assert opened
     await client.close()
     assert asyncio.all_tasks() == before_tasks
-    closed = await asyncio.to_thread(wait_until, lambda: not opened & sockets())
-    assert closed  # by grpc, on a thread of its own
+    await eventually_async(lambda: not opened & sockets())  # grpcio closes them on its own thread
 
 
 def test_closing_twice_and_using_after(server: LocalMember) -> None:
@@ -128,7 +127,7 @@ def test_a_client_dropped_without_closing_warns_and_is_closed(server: LocalMembe
     with pytest.warns(ResourceWarning, match="unclosed <Client"):  # noqa: PT031
         del client
         gc.collect()
-    assert wait_until(lambda: set(threading.enumerate()) <= before)
+    eventually(lambda: set(threading.enumerate()) <= before)
 
 
 def test_an_async_client_belongs_to_one_loop(server: LocalMember) -> None:
@@ -262,7 +261,7 @@ def test_events_are_logged_once_configured_and_throttled() -> None:
     structlog.configure(processors=[capture])
     try:
         with Client(["127.0.0.1:1"], timeout=1.0, reconnect_backoff_max=0.05) as client:
-            assert wait_until(lambda: "endpoint_failing" in str(capture.entries))
+            eventually(lambda: "endpoint_failing" in str(capture.entries))
             with pytest.raises(NotSent):
                 client.put("k", "v")
     finally:
@@ -287,7 +286,7 @@ def test_logging_that_fails_does_not_keep_a_client_from_connecting(
     structlog.configure(processors=[fail])
     try:
         assert connect([server.endpoint]).put("k", "v")
-        assert wait_until(lambda: "endpoint_connected" in told)
+        eventually(lambda: "endpoint_connected" in told)
     finally:
         structlog.reset_defaults()
 
@@ -329,5 +328,5 @@ def test_a_kept_error_does_not_keep_the_connection(server: LocalMember, connect:
     opened = sockets() - before
     assert opened
     client.close()
-    assert wait_until(lambda: not opened & sockets())
+    eventually(lambda: not opened & sockets())
     assert caught.value.__cause__ is not None

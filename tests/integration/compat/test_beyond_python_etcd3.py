@@ -21,8 +21,8 @@ from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.compat.etcd3 import calls, exceptions
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster, LocalMember
 from tests.support.certificates import sign
-from tests.support.secured.etcds import ALICE, secured, wait_until
-from tests.support.waiting import wait_until_disconnected
+from tests.support.secured.etcds import ALICE, secured
+from tests.support.waiting import eventually, wait_until_disconnected
 
 SOON = 30.0
 process = pytest.mark.process
@@ -105,7 +105,9 @@ def test_a_program_outlives_the_leader() -> None:
         etcd.put("k", "v", lease=lease)
         assert next(events).value == responses.get(timeout=SOON).events[0].value == b"v"
         assert lease.refresh()[0].TTL == 60
-        wait_until(lambda: etcd.channel and etcd.endpoint_in_use.netloc != leader.endpoint, "moved")
+        eventually(
+            lambda: etcd.channel and etcd.endpoint_in_use.netloc != leader.endpoint, message="moved"
+        )
 
 
 @process
@@ -283,7 +285,7 @@ def test_a_callback_may_watch_and_close(etcd: Any) -> None:
 
     etcd.add_watch_callback("k", callback, start_revision=etcd.put("k", "v").header.revision)
     assert seen.get(timeout=SOON) == b"v"
-    wait_until(lambda: not callback_threads(), "the thread has ended")
+    eventually(lambda: not callback_threads(), message="the thread has ended")
 
 
 @process
@@ -293,7 +295,7 @@ def test_a_callback_gets_the_error_that_ends_its_watch(etcd: Any) -> None:
     etcd.compact(revision := etcd.put("k", "v").header.revision)
     etcd.add_watch_callback("k", outcomes.put, start_revision=1)
     assert outcomes.get(timeout=SOON).compacted_revision == revision
-    wait_until(lambda: not callback_threads(), "the thread has ended")
+    eventually(lambda: not callback_threads(), message="the thread has ended")
 
 
 @process

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcd_pinwheel.console.sources.claims import MAX_VERIFIED_CLAIMS
 from etcd_pinwheel.console.sources.queues import MAX_LOCKS
-from tests.support.contract import eventually
+from tests.support.waiting import eventually
 
 
 def blockers(served):

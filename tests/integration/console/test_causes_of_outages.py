@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.support.console.served_console import ServedConsole, new_cluster
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -21,16 +21,16 @@ def test_lost_quorum_is_not_reported_as_an_unreachable_cluster():
         new_cluster("etcd", processes=True) as cluster,
         ServedConsole(cluster.endpoints, client={"timeout": 1}, write=True) as console,
     ):
-        assert wait_until(lambda: "view" in console.ask("api/keys")[1], 60)
+        eventually(lambda: "view" in console.ask("api/keys")[1], 60)
         leader = cluster.wait_for_leader()
         for member in cluster:
             if member is not leader:
                 member.kill()
-        assert wait_until(lambda: cause_of(console, "api/keys") == "no-leader", 60)
-        assert wait_until(lambda: cause_of(console, "api/keys/save", SAVE) == "no-leader", 60)
+        eventually(lambda: cause_of(console, "api/keys") == "no-leader", 60)
+        eventually(lambda: cause_of(console, "api/keys/save", SAVE) == "no-leader", 60)
 
 
 def test_a_tls_mismatch_is_named(etcd_member):
     endpoint = f"https://{etcd_member.endpoint.removeprefix('http://')}"
     with ServedConsole([endpoint], client={"timeout": 1}) as console:
-        assert wait_until(lambda: cause_of(console, "api/keys") == "tls", 60)
+        eventually(lambda: cause_of(console, "api/keys") == "tls", 60)

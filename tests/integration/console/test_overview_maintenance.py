@@ -15,7 +15,7 @@ from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
 from tests.support.console.full_database import fill, small_cluster
 from tests.support.console.served_console import ServedConsole
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -57,7 +57,7 @@ def test_the_order_and_the_quorum_check_are_enforced():
         assert act(console, "disarm") == ["disarm-no-alarm"]
 
         first.kill()
-        assert wait_until(lambda: plan_of(console)["defragmentations"][1]["risk"] == "quorum", 60)
+        eventually(lambda: plan_of(console)["defragmentations"][1]["risk"] == "quorum", 60)
         rejected = act(console, "defragment", member=second.name)
         assert rejected == ["defragment-unconfirmed", second.name]
         assert act(console, "defragment", member=second.name, risk="quorum") == ["word", "shop"]
@@ -105,7 +105,7 @@ def test_a_long_defragmentation_outlives_its_request_and_is_not_retried(monkeypa
         for action in ("compact", "skip-compaction", "defragment", "disarm"):
             assert act(console, action, **fields) == ["step-busy"]
         may_end.set()
-        assert wait_until(lambda: plan_of(console)["failure"], 60)
+        eventually(lambda: plan_of(console)["failure"], 60)
         plan = plan_of(console)
         assert (plan["failure"]["step"], plan["failure"]["may_be_running"]) == (step, True)
         assert (plan["running"], timeouts) == (None, [3600])

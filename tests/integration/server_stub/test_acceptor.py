@@ -19,8 +19,9 @@ from etcd_pinwheel.server_stub.acceptor import (
     descriptors_for_clients,
 )
 from tests.support.certificates import sign
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, until
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS
 from tests.support.server_stub.inprocess.sockets import caller, is_over, nothing_left_open
+from tests.support.waiting import eventually_async
 
 
 class Noted(asyncio.Protocol):
@@ -67,7 +68,7 @@ async def test_closed_while_a_connection_arrives(turns: int, tls: ssl.SSLContext
             each.transport.close()
         assert await is_over(connection)
         connection.close()
-        await until(lambda: not connected)
+        await eventually_async(lambda: not connected)
         assert asyncio.all_tasks() == {asyncio.current_task()}
 
 
@@ -79,11 +80,11 @@ async def test_every_connection_gets_its_protocol() -> None:
     server.serve(listener)
     caller(listener.getsockname()).close()
     callers = [caller(listener.getsockname()) for _ in range(100)]
-    await until(lambda: len(connected) >= 100)
+    await eventually_async(lambda: len(connected) >= 100)
     await server.close()
     for each in callers:
         each.close()
-    await until(lambda: not connected)
+    await eventually_async(lambda: not connected)
 
 
 async def test_out_of_sockets(caplog: pytest.LogCaptureFixture) -> None:
@@ -97,10 +98,10 @@ async def test_out_of_sockets(caplog: pytest.LogCaptureFixture) -> None:
     with caplog.at_level(logging.WARNING):
         resource.setrlimit(resource.RLIMIT_NOFILE, (3, hard))
         try:
-            await until(lambda: bool(caplog.messages))
+            await eventually_async(lambda: bool(caplog.messages))
         finally:
             resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
-    await until(lambda: bool(received))
+    await eventually_async(lambda: bool(received))
     host, port = listener.getsockname()
     assert caplog.messages == [
         f"cannot accept connections at {host}:{port}: [Errno 24] Too many open files"
@@ -124,18 +125,18 @@ async def test_the_last_descriptors_are_not_for_connections(
         server.serve(listener)
         for each in callers[3:]:
             assert await is_over(each)
-        await until(lambda: len(connected) == 3)
+        await eventually_async(lambda: len(connected) == 3)
         assert caplog.messages == [
             f"rejected a connection at {host}:{port}: too many open connections"
         ]
         callers.pop(0).close()
-        await until(lambda: len(connected) == 2)
+        await eventually_async(lambda: len(connected) == 2)
         callers.append(caller((host, port)))
-        await until(lambda: len(connected) == 3)
+        await eventually_async(lambda: len(connected) == 3)
         await server.close()
         for each in callers:
             each.close()
-        await until(lambda: not connected)
+        await eventually_async(lambda: not connected)
 
 
 @pytest.mark.parametrize(
@@ -167,7 +168,7 @@ async def test_callers_with_and_without_tls_on_one_port(tmp_path: Path) -> None:
             writer.write(b"GET")
             writers.append(writer)
         _, silent = await asyncio.open_connection(host, port)
-        await until(lambda: len(connected) == 2)
+        await eventually_async(lambda: len(connected) == 2)
         found = {each.transport.get_extra_info("ssl_object") is None for each in connected}
         assert found == {True, False}
         async with asyncio.timeout(PATIENCE_SECONDS):
@@ -176,4 +177,4 @@ async def test_callers_with_and_without_tls_on_one_port(tmp_path: Path) -> None:
             each.transport.abort()
         for writer in (*writers, silent):
             writer.transport.abort()
-        await until(lambda: not connected)
+        await eventually_async(lambda: not connected)

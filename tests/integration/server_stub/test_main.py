@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -27,6 +26,7 @@ from etcd_pinwheel.protos.rpcs import KV_PUT, KV_RANGE, WATCH_WATCH
 from etcd_pinwheel.server_stub.local import LocalMember, LocalMemberError, ReservedPorts
 from etcd_pinwheel.server_stub.storage.data_dir import DataDir
 from etcd_pinwheel.server_stub.storage.segment import segments_of
+from tests.support.waiting import wait_for_output
 
 pytestmark = pytest.mark.process
 
@@ -171,9 +171,7 @@ def test_the_second_signal_stops_at_once(open_watch: OpenWatch) -> None:
     with LocalMember() as member, grpc.insecure_channel(member.endpoint) as channel:
         open_watch(channel)
         member.signal(signal.SIGTERM)
-        while "received signal; shutting down" not in member.output:
-            assert member.is_alive
-            time.sleep(0.005)
+        wait_for_output(member, "received signal; shutting down")
         member.signal(signal.SIGTERM)
         assert member.wait() == 1
         assert "second signal" in member.output
@@ -227,9 +225,7 @@ def test_a_signal_ends_a_start_that_waits_for_a_quorum(
     )
     member = LocalMember(*flags, data_dir=tmp_path, ports=(client_port, peer_port))
     member.launch()
-    while "cannot connect to member" not in member.output:
-        assert member.is_alive
-        time.sleep(0.02)
+    wait_for_output(member, "cannot connect to member")
     member.signal(number)
     assert member.wait() == 0
     assert "closed etcd server" in member.output.splitlines()[-1]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-import time
 from contextlib import ExitStack
 
 import grpc
@@ -13,6 +12,7 @@ import pytest
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.waiting import wait_for_output
 
 pytestmark = pytest.mark.process
 
@@ -48,8 +48,4 @@ def test_idle_connections_do_not_use_up_descriptors() -> None:
         assert not all(answered)
         for _ in range(40):
             put(PutRequest(key=b"k"), timeout=PATIENCE_SECONDS)
-        give_up_at = time.monotonic() + PATIENCE_SECONDS
-        while "saved snapshot" not in member.output:
-            assert member.is_alive
-            assert time.monotonic() < give_up_at
-            time.sleep(0.01)
+        wait_for_output(member, "saved snapshot")

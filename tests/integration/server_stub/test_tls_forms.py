@@ -10,7 +10,7 @@ from etcd_pinwheel import Client, NotSent
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember, LocalMemberError
 from tests.support.certificates import Signed, sign
 from tests.support.server_stub.inprocess.revocations import revocation_list
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -67,7 +67,7 @@ def test_a_client_is_revoked_while_the_server_runs(tmp_path: Path, authority: Si
         with connect(client) as etcd:
             with pytest.raises(NotSent):
                 etcd.put("k", "v", timeout=2)
-            assert wait_until(lambda: "the certificate is revoked" in member.output, 30)
+            eventually(lambda: "the certificate is revoked" in member.output)
         put(other)
 
 
@@ -118,7 +118,7 @@ def test_a_caller_without_a_certificate_is_logged(tmp_path: Path, authority: Sig
     ):
         with pytest.raises(NotSent):
             etcd.get("k")
-        assert wait_until(lambda: "rejected connection on client endpoint" in member.output, 30)
+        eventually(lambda: "rejected connection on client endpoint" in member.output)
 
 
 def test_no_certificate_is_created_in_a_rejected_directory(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from etcd_pinwheel import Client, NotSent
 from etcd_pinwheel.server_stub.local import LocalMember, ReservedPorts
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -44,7 +44,7 @@ def status(url, path, method="GET", alpn=("h2", "http/1.1")):
 
 def assert_alive_but_not_ready(member, metrics_url, **tls):
     for url in (metrics_url, member.client_url):
-        assert wait_until(lambda url=url: status(url, "/livez") == 200, 30)
+        eventually(lambda url=url: status(url, "/livez") == 200)
         assert {path: status(url, path) for path in EXPECTED} == EXPECTED
     assert status(member.client_url, "/v3/kv/put", "POST") == 503
     for transport in ("http2", "grpcio"):

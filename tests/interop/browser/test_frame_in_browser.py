@@ -7,7 +7,6 @@ import re
 import shutil
 import signal
 import subprocess
-import time
 from contextlib import contextmanager
 from urllib.parse import urlsplit
 
@@ -22,6 +21,7 @@ from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.cli import running_console
 from tests.support.console.served_console import ServedConsole
 from tests.support.paths import ROOT
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -151,9 +151,9 @@ def nginx_proxy(console_port, folder):
     settings.write_text(NGINX.format(folder=folder, port=port, console=console_port))
     running = subprocess.Popen([program, "-c", settings, "-p", folder])
     try:
-        while not (folder / "pid").exists():  # nginx writes it once it listens
-            assert running.poll() is None
-            time.sleep(0.01)
+        # nginx writes the file once it listens
+        eventually(lambda: (folder / "pid").exists() or running.poll() is not None, 120)
+        assert running.poll() is None
         yield port
     finally:
         running.terminate()

@@ -7,7 +7,7 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -64,7 +64,7 @@ def test_the_dots_move_while_writes_arrive(open_page, etcd):
         seen.add(str(dots.evaluate_all("all => all.map((each) => each.getAttribute('cx'))")))
         return len(seen) > 10
 
-    assert wait_until(has_moved, 45), seen
+    eventually(has_moved, 45, message=seen)
 
 
 def test_leadership_transfer_and_the_past(open_page, console_cluster):

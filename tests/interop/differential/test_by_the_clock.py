@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import Any
 
@@ -12,6 +11,7 @@ from tests.support.lockstep.comparison import plain
 from tests.support.lockstep.pair import Pair
 from tests.support.lockstep.servers import PROGRESS_BY_THE_CLOCK, Servers
 from tests.support.lockstep.watches import by_watcher
+from tests.support.waiting import eventually
 
 StartServers = Callable[..., Servers]
 PATIENCE_SECONDS = 30.0
@@ -43,18 +43,17 @@ def is_compacted(side: Any, revision: int) -> bool:
     return "compacted" in side.call(rpcs.KV_RANGE, asked).status
 
 
-def await_compaction(pair: Pair, revision: int) -> bool:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while time.monotonic() < deadline:
-        if all(pair.on_each(lambda side: is_compacted(side, revision))):
-            return True
-        time.sleep(0.1)
-    return False
+def await_compaction(pair: Pair, revision: int) -> None:
+    eventually(
+        lambda: all(pair.on_each(lambda side: is_compacted(side, revision))),
+        PATIENCE_SECONDS,
+        interval_seconds=0.1,
+    )
 
 
 def test_periodic_compaction(start_servers: StartServers) -> None:
     pair = start_servers("--auto-compaction-mode=periodic", "--auto-compaction-retention=1s").pair
     for number in range(20):
         pair.call(rpcs.KV_PUT, key=b"a", value=b"%d" % number)
-    assert await_compaction(pair, pair.revision - 1)
+    await_compaction(pair, pair.revision - 1)
     pair.call(rpcs.KV_RANGE, key=b"a", revision=pair.revision)

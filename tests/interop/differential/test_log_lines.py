@@ -15,7 +15,7 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign
 from tests.support.lockstep.servers import ETCD
 from tests.support.real_etcds import CURRENT, since
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 LINES = (
     "starting an etcd server",
@@ -101,7 +101,7 @@ def test_lines(binary: Path | None, tmp_path: Path) -> None:
             etcd.auth.disable()
         with Client(member.endpoint) as etcd:
             etcd.auth.remove_user("root")
-        assert wait_until(lambda: not missing(wanted), 30), missing(wanted)
+        eventually(lambda: not missing(wanted), message=lambda: missing(wanted))
         member.stop()
         assert missing(LINES_OF_THE_END) == []
 

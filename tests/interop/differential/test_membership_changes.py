@@ -6,12 +6,14 @@ import re
 import subprocess
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 
 import pytest
 
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from tests.support.lockstep.etcdctl import COMMAND_SECONDS, ENVIRONMENT, ETCDCTL, timeout_flags
 from tests.support.lockstep.servers import ETCD
+from tests.support.waiting import eventually
 
 HEALTHY_SECONDS = 5.5
 """Members count a connection as healthy after this time."""
@@ -65,10 +67,8 @@ class Side:
         """
         probe = ("member", "add", "probe", "--learner", f"--peer-urls={self.cluster[0].peer_url}")
         wanted = "already exists" if healthy else "unhealthy cluster"
-        deadline = time.monotonic() + COMMAND_SECONDS
-        while wanted not in (said := self.run(*probe, at=at)):
-            assert time.monotonic() < deadline, said
-            time.sleep(0.2)
+        run = partial(self.run, *probe, at=at)
+        eventually(lambda: wanted in run(), COMMAND_SECONDS, message=run, interval_seconds=0.2)
 
     def _rows(self) -> dict[str, list[str]]:
         """Return the rows of ``member list`` by peer URL."""
@@ -111,11 +111,16 @@ class Sides:
 
     def until_equal(self, *words: str, has: str) -> None:
         """Wait until both outputs have `has`, then compare them."""
-        deadline = time.monotonic() + COMMAND_SECONDS
-        for side in (self.etcd, self.ours):
-            while has not in side.masked(side.run(*words)):
-                assert time.monotonic() < deadline, f"no {has} in {side.run(*words)}"
-                time.sleep(0.1)
+
+        def outputs():
+            return [side.masked(side.run(*words)) for side in (self.etcd, self.ours)]
+
+        eventually(
+            lambda: all(has in output for output in outputs()),
+            COMMAND_SECONDS,
+            message=outputs,
+            interval_seconds=0.1,
+        )
         self(*words)
 
 

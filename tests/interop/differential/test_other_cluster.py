@@ -9,7 +9,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember, ReservedPorts
 from tests.support.real_etcds import ETCD
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 
 @pytest.mark.parametrize("binary", [ETCD, None], ids=["etcd", "ours"])
@@ -25,7 +25,7 @@ def test_a_founder_waits_for_its_own_cluster(binary: Path | None) -> None:
         closing.callback(founder.close)
         with LocalMember(name="b", ports=others, binary=binary):
             founder.launch()
-            assert wait_until(lambda: "cluster ID mismatch" in founder.output, 30)
+            eventually(lambda: "cluster ID mismatch" in founder.output)
             assert founder.is_alive
         successor = LocalMember(token, name="b", ports=others, cluster=both, binary=binary)
         closing.callback(successor.close)

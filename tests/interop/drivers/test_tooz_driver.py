@@ -17,7 +17,7 @@ from tests.support.drivers import pages
 from tests.support.drivers.lost_answers import AnswerLoser
 from tests.support.drivers.secured import Secured
 from tests.support.real_etcds import ETCD
-from tests.support.waiting import sockets, wait_until, wait_until_disconnected
+from tests.support.waiting import eventually, sockets, wait_until_disconnected
 
 # tooz imports eventlet where it is installed, and that changes the process which all tests share
 with pytest.MonkeyPatch.context() as patch:
@@ -178,7 +178,7 @@ def test_breaking_ends_all_shared_holds_and_lets_the_waiter_in(etcd: Client, sta
     assert all(reader.acquire(shared=True) for reader in readers)
     with ThreadPoolExecutor(1) as pool:
         waiting = pool.submit(writer.acquire, 30)
-        assert wait_until(lambda: etcd.count("tooz/locks/", prefix=True) == 3)
+        eventually(lambda: etcd.count("tooz/locks/", prefix=True) == 3)
         assert readers[0].break_()
         assert waiting.result()
     assert [lock.is_still_owner() for lock in (*readers, writer)] == [False, False, True]
@@ -190,7 +190,7 @@ def test_a_lock_whose_lease_has_expired_is_lost(etcd: Client, start: Start) -> N
     assert lock.heartbeat()
     expire(etcd, "tooz/locks/")
     assert not lock.is_still_owner()
-    assert wait_until(lambda: not lock.heartbeat())
+    eventually(lambda: not lock.heartbeat(), 10)
     assert not lock.release()
 
 
@@ -204,9 +204,9 @@ def test_a_waiter_whose_lease_has_expired_queues_again(etcd: Client, start: Star
     with ThreadPoolExecutor(1) as pool:
         with coordinator.get_lock(b"door"):
             waiting = pool.submit(coordinator.get_lock(b"door").acquire, 30)
-            assert wait_until(lambda: len(queue()) == 2)
+            eventually(lambda: len(queue()) == 2)
             etcd.leases.revoke(queue()[1])
-            assert wait_until(lambda: len(queue()) == 2)
+            eventually(lambda: len(queue()) == 2)
         assert waiting.result()
 
 
@@ -366,7 +366,7 @@ def test_the_locks_of_both_drivers_exclude_each_other(
         with their_lock:
             assert not our_lock.acquire(blocking=False)
             waiting = pool.submit(our_lock.acquire, 30)
-            assert wait_until(lambda: etcd.count("tooz/locks/", prefix=True) == 1)
+            eventually(lambda: etcd.count("tooz/locks/", prefix=True) == 1, 10)  # before the TTL
             assert not waiting.done()
         assert waiting.result()
     assert not their_lock.acquire(blocking=False)

@@ -17,7 +17,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 from tests.support.drivers import pages, torch_environment
 from tests.support.real_etcds import ETCD, release
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = [
     pytest.mark.process,
@@ -103,7 +103,7 @@ def next_round(*agents: Agent, after: list[Worker] | None = None) -> list[Worker
         assert all(agent.process.poll() is None for agent in agents)
         return all(agent.workers and agent.workers[-1] not in (after or []) for agent in agents)
 
-    assert wait_until(are_new, PATIENCE_SECONDS)
+    eventually(are_new, PATIENCE_SECONDS)
     workers = [agent.workers[-1] for agent in agents]
     assert sorted(worker.rank for worker in workers) == [0, 1]
     return workers
@@ -123,7 +123,7 @@ def test_a_job_outlives_a_member_a_worker_and_an_agent(launch: Launch, tmp_path:
 
         cluster.wait_for_leader().kill()  # and it stays dead
         revision = state_revision()
-        assert wait_until(lambda: state_revision() > revision, PATIENCE_SECONDS), "no heartbeat"
+        eventually(lambda: state_revision() > revision, PATIENCE_SECONDS, message="no heartbeat")
         assert [agent.workers for agent in agents] == [[worker] for worker in workers]
 
         psutil.Process(workers[0].pid).kill()

@@ -17,7 +17,7 @@ from etcd_pinwheel.client.integrations.torchrun.options import SETTINGS, Options
 from tests.support.drivers import pages
 from tests.support.drivers.lost_answers import AnswerLoser
 from tests.support.drivers.secured import Secured
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 STATE = "torchrun/jobs/job/state"
 
@@ -178,7 +178,7 @@ def test_a_wait_names_the_key_that_is_missing(agent: Agents) -> None:
 def outlast(etcd: Client, seconds: int) -> None:
     """Wait until a lease that nothing renews has expired."""
     etcd.put("clock", "", lease=etcd.leases.grant(seconds).id)
-    assert wait_until(lambda: etcd.get("clock") is None, 30)
+    eventually(lambda: etcd.get("clock") is None)
 
 
 def test_keys_live_as_long_as_any_agent_that_has_written(etcd: Client, agent: Agents) -> None:
@@ -189,7 +189,7 @@ def test_keys_live_as_long_as_any_agent_that_has_written(etcd: Client, agent: Ag
     outlast(etcd, 7)
     assert etcd.count("torchrun/jobs/", prefix=True) == 2
     agent.clients[1].close()
-    assert wait_until(lambda: reader.get_state() is None, 30)
+    eventually(lambda: reader.get_state() is None)
     assert reader.count() == 0
 
 

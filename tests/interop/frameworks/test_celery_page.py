@@ -12,7 +12,7 @@ from celery import Celery
 from etcd_pinwheel import Client
 from tests.support.frameworks.pages import Page
 from tests.support.frameworks.programs import SOON, Shell
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -62,7 +62,7 @@ def worker(shell: Shell, export: Callable[[str], object]) -> Iterator[subprocess
     shell.run("mkfifo ann && echo 'for Bob' > bob")
     export("ann")
     with shell.start(PAGE.command("celery --app")) as process:
-        assert wait_until(lambda: "exporting ann" in shell.log, SOON)
+        eventually(lambda: "exporting ann" in shell.log, SOON)
         yield process
 
 
@@ -70,11 +70,11 @@ def test_a_task_runs_once_at_a_time_and_to_its_end(
     shell: Shell, etcd: Client, worker: subprocess.Popen[bytes], export: Callable[[str], object]
 ) -> None:
     export("ann")
-    assert wait_until(lambda: "'already running'" in shell.log, SOON)
+    eventually(lambda: "'already running'" in shell.log, SOON)
     export("bob")
-    assert wait_until(lambda: "for Bob" in shell.log, SOON)
+    eventually(lambda: "for Bob" in shell.log, SOON)
     worker.terminate()
-    assert wait_until(lambda: "Warm shutdown" in shell.log, SOON)
+    eventually(lambda: "Warm shutdown" in shell.log, SOON)
     assert etcd.count("exports/ann/", prefix=True) == 1
     shell.run("echo 'for Ann' > ann")
     assert worker.wait(SOON) == 0
@@ -89,4 +89,4 @@ def test_a_cold_shutdown_releases_the_lock(etcd: Client, worker: subprocess.Pope
     worker.send_signal(signal.SIGQUIT)
     # Its end is not awaited: the pool hangs if it has killed a process that held its queue's lock.
     # The task's other lease lives longer than this waits, so it is not gone by expiring
-    assert wait_until(lambda: etcd.count("", prefix=True) == 0, SOON / 2)
+    eventually(lambda: etcd.count("", prefix=True) == 0, SOON / 2)

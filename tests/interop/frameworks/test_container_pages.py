@@ -26,7 +26,7 @@ from tests.support.frameworks.containers import (
 )
 from tests.support.frameworks.pages import Page
 from tests.support.frameworks.programs import SOON, get
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -112,11 +112,11 @@ def test_compose_up_and_stop(node: Node, image: Image) -> None:
     kind, *check = SERVICES["etcd"]["healthcheck"]["test"]
     assert kind == "CMD"
     member = up(node, image, "etcd")
-    assert wait_until(lambda: member.run(check).returncode == 0, SOON)
+    eventually(lambda: member.run(check).returncode == 0, SOON)
     member.assert_confined()
     with client_of(member) as etcd, etcd.services("shop") as shops:
         app = up(node, image, "app")
-        assert wait_until(lambda: app.run(image.health_check).returncode == 0, SOON)
+        eventually(lambda: app.run(image.health_check).returncode == 0, SOON)
         app.assert_confined()
         assert shops.wait_for(len, timeout=SOON)
         assert [each.address for each in shops.instances] == [f"{app.host}:8000"]
@@ -125,14 +125,14 @@ def test_compose_up_and_stop(node: Node, image: Image) -> None:
 
         without = DOCKER.files["app.py"].replace("etcd.close_on_signal()", "")
         deaf = up(node, image, "app", command=["python", "-c", without])
-        assert wait_until(lambda: deaf.run(image.health_check).returncode == 0, SOON)
+        eventually(lambda: deaf.run(image.health_check).returncode == 0, SOON)
         deaf.process.terminate()
         assert deaf.run(image.health_check).returncode == 0
         deaf.stop(signal.SIGKILL)
         assert etcd.count("services/", prefix=True) > 0
 
     app = up(node, image, "app")
-    assert wait_until(lambda: app.run(image.health_check).returncode == 0, SOON)
+    eventually(lambda: app.run(image.health_check).returncode == 0, SOON)
     assert member.run(image.health_check).returncode == 1  # it can fail: no program is there
     assert member.stop() == 0
     assert app.run(image.health_check).returncode == 0
@@ -176,7 +176,7 @@ class Pod:
         return 200 <= status < 400
 
     def comes_to_pass(self, kind: str) -> bool:
-        return wait_until(lambda: self.passes(kind), SOON)
+        return eventually(lambda: self.passes(kind), SOON)
 
 
 def publish(node: Node, *pods: Pod) -> None:
@@ -224,7 +224,7 @@ def test_the_pods_start_in_any_order_and_survive_a_lost_one(
     # Without its volume it is refused
     assert pods.pop("etcd-2").container.stop() == 0
     empty = Pod(node, image, "StatefulSet", "etcd-2", disk="empty")
-    assert wait_until(lambda: not empty.container.is_running(), SOON)
+    eventually(lambda: not empty.container.is_running(), SOON)
     assert empty.container.stop() == 1
     assert "has already been bootstrapped" in capfd.readouterr().err
 

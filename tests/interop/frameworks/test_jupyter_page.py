@@ -16,7 +16,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.frameworks.pages import Page
 from tests.support.frameworks.programs import SOON, Shell
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -127,12 +127,12 @@ def test_the_cells_in_their_order(notebook: Notebook, etcd: Client, shell: Shell
             printed += notebook.next_output() or ""
         return "\n" in printed
 
-    assert wait_until(prints_a_change, SOON)
+    eventually(prints_a_change, SOON)
     assert printed.startswith("b'losses/1' b'0.5'\n")
     assert "KeyboardInterrupt" in notebook.interrupt()
 
     etcd.put("losses/1", "0.25")
-    assert wait_until(lambda: notebook.run(SHOW) == ["{'losses/1': 0.25}"], SOON)
+    eventually(lambda: notebook.run(SHOW) == ["{'losses/1': 0.25}"], SOON)
     assert notebook.run(AWAIT) == ["1"]
     assert notebook.run("import asyncio; asyncio.run(None)") == ["RuntimeError"]
     assert notebook.run(OPEN) == ["WaitTimedOut"]
@@ -153,5 +153,5 @@ def test_only_the_blocking_client_renews_while_a_cell_computes(
     assert notebook.run("lost = await AsyncClient().lock('loop', ttl=7).open()") == []
     assert etcd.count("loop/", prefix=True) == 1
     notebook.begin("import threading; threading.Event().wait()")
-    assert wait_until(lambda: etcd.count("loop/", prefix=True) == 0, SOON)
+    eventually(lambda: etcd.count("loop/", prefix=True) == 0, SOON)
     assert etcd.count("threads/", prefix=True) == 1

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import urllib.error
 import urllib.request
-from contextlib import suppress
 
 import grpc
 import pytest
@@ -18,9 +17,8 @@ from tests.support.mixed_clusters import (
     SECONDS,
     client_of,
     enable_auth,
-    has_logged,
 )
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually, wait_for_output
 
 pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
 
@@ -38,11 +36,10 @@ def http_status(member, path):
 
 def put_succeeds(member, **login):
     def put():
-        with suppress(CallError), client_of(member, **login) as client:
+        with client_of(member, **login) as client:
             return client.put("probe")
-        return None
 
-    return wait_until(put, SECONDS)
+    return eventually(put, SECONDS, ignoring=CallError)
 
 
 def stop_up_to_date(member, **login):
@@ -56,7 +53,7 @@ def start_checking(member):
 
 
 def assert_fenced(member, **login):
-    assert has_logged(member, FENCED), member.output
+    wait_for_output(member, FENCED)
     with client_of(member, **login) as client, pytest.raises(Corrupt):
         client.put("k")
     statuses = [http_status(member, path) for path in ("/health", "/readyz", "/livez")]
@@ -89,7 +86,7 @@ def test_a_member_with_an_altered_value_stays_fenced_and_keeps_voting(newest, pe
             assert gauge in page.read().decode()
         other.stop()
         assert put_succeeds(healthy)
-        assert wait_until(lambda: cluster.leader() is healthy, SECONDS)
+        eventually(lambda: cluster.leader() is healthy, SECONDS)
 
 
 def test_an_entry_from_an_etcd_exposes_a_lagging_auth_revision(newest):

@@ -23,7 +23,7 @@ from tests.support.mixed_clusters import (
     enable_auth,
 )
 from tests.support.real_etcds import release
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
 
@@ -59,9 +59,9 @@ def test_an_inverted_range_is_rejected_during_a_downgrade_from_etcd_3_7(newest):
             perm = Permission(permType=Permission.READWRITE, key=key, range_end=end)
             send(rpcs.AUTH_ROLE_GRANT_PERMISSION, name=role, perm=perm)
             send(rpcs.AUTH_USER_GRANT_ROLE, user="app", role=role)
-        assert wait_until(lambda: cluster_version(bundled) == "3.7.0", SECONDS)
+        eventually(lambda: cluster_version(bundled) == "3.7.0", SECONDS)
         send(rpcs.MAINTENANCE_DOWNGRADE, action=DowngradeRequest.ENABLE, version="3.6")
-        assert wait_until(lambda: cluster_version(bundled) == "3.6.0", SECONDS)
+        eventually(lambda: cluster_version(bundled) == "3.6.0", SECONDS)
         enable_auth(bundled)
         txn = {"compare": [{"key": b"g", "range_end": b"a"}]}
         txn["success"] = txn["failure"] = [{"request_put": {"key": b"b"}}]

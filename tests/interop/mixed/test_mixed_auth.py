@@ -21,10 +21,9 @@ from tests.support.mixed_clusters import (
     client_of,
     cluster_version,
     enable_auth,
-    has_logged,
 )
 from tests.support.real_etcds import release
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually, wait_for_output
 
 pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
 
@@ -88,7 +87,7 @@ def test_names_passwords_and_permissions(etcd, connect):
     print("seed", SEED)
     chance = random.Random(SEED)
     with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[etcd, None]) as cluster:
-        assert wait_until(lambda: cluster_version(cluster[1]) not in UNDECIDED, SECONDS)
+        eventually(lambda: cluster_version(cluster[1]) not in UNDECIDED, SECONDS)
         theirs, ours = map(connect, cluster)
         names = [b"ann", LONG, *([] if cluster_version(cluster[1]) == "3.7.0" else [LATIN_1])]
         for name in names:
@@ -135,7 +134,7 @@ def test_names_travel_in_snapshots_in_both_directions(connect):
             with client_of(cluster.wait_for_leader()) as client:
                 for _ in range(15):
                     client.put("k")
-        assert has_logged(cluster[0], "applied snapshot")
+        wait_for_output(cluster[0], "applied snapshot")
 
 
 def test_a_snapshot_before_any_auth_change_has_the_first_auth_revision(newest, connect):
@@ -143,5 +142,5 @@ def test_a_snapshot_before_any_auth_change_has_the_first_auth_revision(newest, c
         with client_of(cluster[0]) as client:
             for _ in range(15):
                 client.put("k")
-        assert has_logged(cluster.add_member(binary=newest), "applied snapshot")
+        wait_for_output(cluster.add_member(binary=newest), "applied snapshot")
         assert [connect(each)(rpcs.AUTH_AUTH_STATUS).authRevision for each in cluster] == [1, 1]

@@ -20,11 +20,10 @@ from tests.support.mixed_clusters import (
     client_of,
     cluster_version,
     enable_auth,
-    has_logged,
     let_lead,
 )
 from tests.support.real_etcds import release
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually, wait_for_output
 
 pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
 
@@ -61,7 +60,7 @@ def test_a_bundled_member_joins_etcd(etcd, by):
     with LocalCluster(*STEADY, binaries=[etcd]) as cluster:
         cluster[0].flags += short_log(etcd) if by == "snapshot" else ()
         cluster[0].restart()
-        assert wait_until(lambda: cluster_version(cluster[0])[:3] == etcd.parent.name[:3], SECONDS)
+        eventually(lambda: cluster_version(cluster[0])[:3] == etcd.parent.name[:3], SECONDS)
         stir(cluster, 150 if by == "snapshot" else 60)  # etcd drops the first after 100
         ours = cluster.add_learner(binary=None)
         assert ("installed a snapshot from another member" in ours.output) == (by == "snapshot")
@@ -86,7 +85,7 @@ def test_an_etcd_joins_under_a_bundled_leader(etcd):
         let_lead(cluster, ours)
         stir(cluster, 100)
         second = cluster.add_learner(*short_log(etcd), binary=etcd)
-        assert has_logged(ours, "sending a snapshot to a member")
+        wait_for_output(ours, "sending a snapshot to a member")
         cluster.promote(second)
         cluster.remove(first)
         second.kill()
@@ -133,7 +132,7 @@ def test_a_founder_of_3_4_that_starts_later_gets_no_entry():
         for member in ours:
             member.wait_until_ready()
         old.launch()
-        assert wait_until(lambda: "failed version compatibility check" in ours[0].output, SECONDS)
+        eventually(lambda: "failed version compatibility check" in ours[0].output, SECONDS)
         assert cluster_version(ours[0]) == "3.0.0"
         assert old.is_alive
     finally:
@@ -200,6 +199,6 @@ def test_a_learner_on_the_leaders_side_of_a_partition_costs_no_quorum(newest, is
 def test_a_second_voter_of_the_other_kind_brings_the_quorum_back(newest):
     with LocalCluster(*QUICK, binaries=[None]) as cluster:
         second = cluster.add_member(binary=newest, start=False)
-        assert wait_until(lambda: cluster.leader() is None, SECONDS)
+        eventually(lambda: cluster.leader() is None, SECONDS)
         second.start()
         assert "failed to get downgrade enabled status" not in second.output

@@ -37,11 +37,10 @@ from tests.support.mixed_clusters import (
     client_of,
     cluster_version,
     enable_auth,
-    has_logged,
     let_lead,
 )
 from tests.support.real_etcds import release
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually, wait_for_output
 
 pytestmark = [pytest.mark.process, pytest.mark.real_etcd]
 
@@ -67,7 +66,7 @@ def test_leases_are_renewed_through_a_follower_and_expire(etcd):
                     client.leases.keep_alive_once(12345)
                 with pytest.raises(LeaseNotFound):
                     client.leases.time_to_live(12345)
-                assert wait_until(lambda client=client: client.get("short") is None, SECONDS)
+                eventually(lambda client=client: client.get("short") is None, SECONDS)
         assert_alike(cluster)
 
 
@@ -119,7 +118,7 @@ def test_users_are_the_same_everywhere(etcd):
                     user.compact(written.revision)
             with Client(cluster.endpoints, timeout=20, **ROOT) as root:
                 for at in cluster.endpoints:  # the leader compacts and revokes, without a user
-                    assert wait_until(lambda at=at: is_past(root, at, written.revision), SECONDS)  # noqa: B023
+                    eventually(lambda at=at: is_past(root, at, written.revision), SECONDS)  # noqa: B023
         assert_alike(cluster, **ROOT)
         statuses = set()
         for member in cluster:
@@ -142,9 +141,7 @@ def test_a_token_of_one_kind_is_valid_at_the_other(etcd):
             login.renew(giver.endpoint, SECONDS)
             with client_of(giver, token=login.token) as client:
                 client.put("by", giver.name)  # etcd may not wait for the entry of the login
-            assert wait_until(
-                lambda t=taker, g=giver, k=login: reads(t, k.token) == g.name, SECONDS
-            )
+            eventually(lambda t=taker, g=giver, k=login: reads(t, k.token) == g.name, SECONDS)
 
 
 def reads(member, token):
@@ -198,18 +195,18 @@ def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, chec
             client.put("balance", "100")
             client.compact(client.put("count", str(number)).revision, physical=True)
         passed = "finished peer corruption check" if check == "periodic" else '-hashes-checked":1'
-        assert has_logged(cluster[leader], passed)
+        wait_for_output(cluster[leader], passed)
         assert client.maintenance.alarms() == ()
         revision = client.put("balance", "100").revision
         wrong = cluster[2]
-        assert wait_until(lambda: wrong.status(SECONDS).revision == revision, SECONDS)
+        eventually(lambda: wrong.status(SECONDS).revision == revision, SECONDS)
         wrong.stop()
         change_a_value(wrong)
         wrong.start()
         with suppress(Refused):
             client.compact(revision)
             client.put("later")  # or etcd would compare what the compaction has found
-        assert wait_until(client.maintenance.alarms, SECONDS)
+        eventually(client.maintenance.alarms, SECONDS)
         found = {(each.type, each.member_id) for each in client.maintenance.alarms()}
         # etcd reports member 0 if it compared hashes before the third member had one
         named = (wrong.status(SECONDS).member_id, 0)
@@ -226,7 +223,7 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
         let_lead(cluster, leader)
         dead_id = dead.status(SECONDS).member_id
         dead.kill()
-        assert has_logged(leader, "--standby-failover is disabled: a member is an etcd")
+        wait_for_output(leader, "--standby-failover is disabled: a member is an etcd")
         with client_of(leader) as client:
 
             def learners():
@@ -238,7 +235,7 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
             cluster.remove(etcd)
             standby = cluster.add_learner(*flags, binary=None)
             dead.kill()
-            assert wait_until(lambda: learners() == [dead_id], SECONDS)
+            eventually(lambda: learners() == [dead_id], SECONDS)
             client.members.remove(dead_id)
         cluster.members.remove(dead)
         dead.close()
@@ -246,7 +243,7 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
         with client_of(leader) as client:
             client.members.promote(late.status(SECONDS).member_id)
         let_lead(cluster, late)
-        assert wait_until(lambda: not standby.status(SECONDS).is_learner, SECONDS)
+        eventually(lambda: not standby.status(SECONDS).is_learner, SECONDS)
         assert_alike(cluster)
 
 
@@ -257,18 +254,18 @@ def test_both_kinds_go_back_to_the_former_release(newest):
     with LocalCluster(*flags, binaries=[None, newest]) as cluster:
         ours, etcd = cluster
         let_lead(cluster, etcd)
-        assert wait_until(lambda: cluster_version(ours) == "3.7.0", SECONDS)
+        eventually(lambda: cluster_version(ours) == "3.7.0", SECONDS)
         with client_of(ours) as client:
             client.maintenance.enable_downgrade("3.6")
-        assert wait_until(lambda: {cluster_version(each) for each in cluster} == {"3.6.0"}, SECONDS)
+        eventually(lambda: {cluster_version(each) for each in cluster} == {"3.6.0"}, SECONDS)
         with urllib.request.urlopen(f"{ours.peer_url}/downgrade/enabled", timeout=SECONDS) as page:
             assert page.read() == b"true"
-        assert has_logged(etcd, "The server is ready to downgrade")
+        wait_for_output(etcd, "The server is ready to downgrade")
         etcd.stop()
         etcd._command = [str(former)]
         etcd.start()
         ours.restart()
-        assert wait_until(
+        eventually(
             lambda: any("the cluster has been downgraded" in each.output for each in cluster),
             SECONDS,
         )
@@ -300,7 +297,7 @@ def test_members_of_both_kinds_check_each_others_certificates(newest, tmp_path):
         cluster.promote(cluster.add_learner(binary=newest))
         with pytest.raises(LocalMemberError, match="cannot fetch cluster info"):
             cluster.add_learner(*flags("stranger"), binary=newest)
-        assert has_logged(cluster[0], "the certificate's common name is not allowed")
+        wait_for_output(cluster[0], "the certificate's common name is not allowed")
 
 
 def test_an_unknown_request_stops_a_member_now_and_at_every_start():

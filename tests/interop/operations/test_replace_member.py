@@ -13,7 +13,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember, ReservedPorts
 from tests.support.examples import EXAMPLES
 from tests.support.real_etcds import ETCD
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 EXAMPLE = EXAMPLES / "operations" / "replace_member.py"
 SECONDS = 60
@@ -51,7 +51,7 @@ def test_a_dead_member_is_replaced(make: str) -> None:
                 last_line = program.communicate(timeout=SECONDS)[0].splitlines()[-1]
                 assert (last_line, program.returncode) == ("m4 votes", 0)
                 # The new member may apply its promotion later than the others.
-                assert wait_until(lambda: not new.status(SECONDS).is_learner, SECONDS)
+                eventually(lambda: not new.status(SECONDS).is_learner, SECONDS)
                 with Client(new.endpoint) as etcd:
                     colour = etcd.get("colour")
                     assert colour is not None

@@ -5,7 +5,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -13,6 +12,7 @@ import psutil
 import pytest
 
 from tests.support.real_etcds import ETCD
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -55,13 +55,6 @@ def bench(place, *options, **variables):
             process.kill()
 
 
-def wait_for(condition):
-    deadline = time.monotonic() + 100
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.5)  # listing children reads every process, and a hang lasts for seconds
-
-
 def statuses(processes):
     found = set()
     for process in processes:
@@ -72,7 +65,10 @@ def statuses(processes):
 
 def children_during_a_hang(process):
     parent = psutil.Process(process.pid)
-    wait_for(lambda: psutil.STATUS_STOPPED in statuses(parent.children()))
+    # Listing children reads every process, and a hang lasts for seconds.
+    eventually(
+        lambda: psutil.STATUS_STOPPED in statuses(parent.children()), 100, interval_seconds=0.5
+    )
     return parent.children(recursive=True)
 
 
@@ -117,7 +113,7 @@ def test_no_process_survives_if_the_benchmark_is_killed(tmp_path):
     with bench(tmp_path, "--fault=hang", "--balancer=round_robin") as process:
         children = children_during_a_hang(process)
     assert len(children) >= 4
-    wait_for(lambda: not statuses(children))
+    eventually(lambda: not statuses(children), 100, interval_seconds=0.5)
 
 
 def test_a_server_that_does_not_start_is_an_error(tmp_path):

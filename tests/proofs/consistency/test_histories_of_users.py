@@ -15,7 +15,7 @@ import pytest
 from etcd_pinwheel import Client, EtcdError
 from tests.support.consistency.workload import CALL_SECONDS, PREFIX, TIMEOUT_SECONDS, Workload
 from tests.support.secured.etcds import ROOT, Secured, secured
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -78,7 +78,7 @@ def test_histories_under_changes_of_users(
             try:
                 inject(cluster, enough.wait)
                 workload.wait_for_enough_operations()
-                assert wait_until(lambda: len(changes) > 10, TIMEOUT_SECONDS)
+                eventually(lambda: len(changes) > 10, TIMEOUT_SECONDS)
             finally:
                 enough.set()
                 changing.join()

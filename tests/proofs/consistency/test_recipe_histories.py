@@ -21,7 +21,7 @@ import pytest
 
 from etcd_pinwheel import Client, EtcdError, EventType, WatchEvent
 from etcd_pinwheel.server_stub.local import LocalCluster
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -179,10 +179,7 @@ def test_no_job_is_lost_or_done_twice(cluster: LocalCluster, etcd: Client, seed:
         faults(cluster, seed, more=lambda: workers.kill_one(rng))
         workers.kill_one(rng)
         producer.join()
-        deadline = time.monotonic() + SOON
-        while queue.count():
-            assert time.monotonic() < deadline, "jobs are left"
-            time.sleep(0.1)
+        eventually(lambda: queue.count() == 0, SOON, interval_seconds=0.1)
     changes = history(etcd, "jobs.queue/")
     done = [e.key for e in changes if e.type is EventType.DELETE and b"/jobs/" in e.key]
     assert sorted(done) == [f"jobs.queue/jobs/{each}".encode() for each in ids], (
@@ -219,7 +216,7 @@ def test_transfers_keep_the_sum(cluster: LocalCluster, etcd: Client, seed: int) 
     with etcd.mirror("accounts/", int) as mirror, in_parallel(transfer, 4):
         faults(cluster, seed)
         assert sum(mirror.snapshot().values()) == 400, "at every revision"
-        assert wait_until(lambda: len(moved) > 10, SOON), "also after the last fault"
+        eventually(lambda: len(moved) > 10, SOON, message="also after the last fault")
     assert sum(int(kv.text) for kv in etcd.get_prefix("accounts/")) == 400
     assert sorted(moved) == list(range(1, len(moved) + 1)), "each was counted once"
 
@@ -238,11 +235,11 @@ def test_a_mirror_tells_every_step_in_order(cluster: LocalCluster, etcd: Client,
         mirror.add_callback(lambda change: steps.append((change.previous, change.value)))
         with in_parallel(write, 1):
             faults(cluster, seed)
-            assert wait_until(lambda: len(steps) > 10, SOON), "also after the last fault"
+            eventually(lambda: len(steps) > 10, SOON, message="also after the last fault")
         mirror.sync(timeout=SOON)
         last = mirror["m/n"]
         assert last == int(etcd.get_prefix("m/")[0].text)
-        assert wait_until(lambda: steps[-1][1] == last, SOON)
+        eventually(lambda: steps[-1][1] == last, SOON)
     values = [after for _, after in steps]
     assert [before for before, _ in steps] == [None, *values[:-1]]
     assert values == sorted(values), "it never goes back"
@@ -257,7 +254,7 @@ def test_a_barrier_opens_once_for_all(cluster: LocalCluster, etcd: Client, seed:
     ]
     for thread in threads:
         thread.start()
-    assert wait_until(lambda: count_watchers(cluster) >= 5, SOON), "all have seen it closed"
+    eventually(lambda: count_watchers(cluster) >= 5, SOON, message="all have seen it closed")
     faults(cluster, seed, count=2)
     assert passed == [], "nobody has released it"
     barrier.release()

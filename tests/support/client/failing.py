@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 
 def wait_for_reason(client: Any, text: str = "") -> None:
@@ -18,4 +18,4 @@ def wait_for_reason(client: Any, text: str = "") -> None:
         reasons = [view.reason.lower() for view in client.endpoints.values()]
         return bool(reasons) and all(reason and text in reason for reason in reasons)
 
-    assert wait_until(has_failed, 30), client.endpoints
+    eventually(has_failed, message=lambda: client.endpoints)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 
 from tests.support.tcp_server import TcpServer
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 SOON = 20.0
 
@@ -18,7 +18,7 @@ def running(command: list[str], port: int) -> Iterator[str]:
     endpoint = f"127.0.0.1:{port}"
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:
         try:
-            assert wait_until(lambda: _accepts(port), SOON)
+            eventually(lambda: _accepts(port), SOON)
             yield endpoint
         finally:
             process.kill()

@@ -27,7 +27,7 @@ from etcd_pinwheel import KeyValue as ClientKeyValue
 from etcd_pinwheel import delete as delete_op
 from etcd_pinwheel import get as get_op
 from etcd_pinwheel import put as put_op
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 from .history import CompactedHistory, Operation, Timeline, WatchedRevision, explain
 from .model import Change, Delete, Get, Outcome, Put, Read, Request, State, Step, Stored, Txn
@@ -109,8 +109,11 @@ class Workload:
 
     def wait_for_enough_operations(self) -> None:
         """Keep the load running until the history is meaningful; a busy machine takes longer."""
-        is_enough = wait_until(lambda: self.known > MIN_KNOWN, TIMEOUT_SECONDS)
-        assert is_enough, f"too few operations for a meaningful test: {self.known}"
+        eventually(
+            lambda: self.known > MIN_KNOWN,
+            TIMEOUT_SECONDS,
+            message=lambda: f"too few operations for a meaningful test: {self.known}",
+        )
 
     def check(self, compacted: int = 0) -> Timeline:
         """Raise ``Violation`` unless the history is strictly serializable.
@@ -135,13 +138,14 @@ class Workload:
         """Write a last key, with retries; return its revision."""
         last = _Worker("the end", self._endpoints, random.Random(), self._stopping, self._login)
         self._workers.append(last)
-        deadline = time.monotonic() + TIMEOUT_SECONDS
+
+        def write() -> bool:
+            last.ask(client, Put(PREFIX + b"end", b"%d" % len(last.operations)))
+            return bool(last.operations) and last.operations[-1].is_known
+
         with Client(self._endpoints, timeout=CALL_SECONDS, **self._login) as client:  # type: ignore[arg-type]
-            while time.monotonic() < deadline:
-                last.ask(client, Put(PREFIX + b"end", b"%d" % len(last.operations)))
-                if last.operations and last.operations[-1].is_known:
-                    return last.operations[-1].revision
-        raise AssertionError(f"no write succeeded in {TIMEOUT_SECONDS} s after the faults")
+            eventually(write, TIMEOUT_SECONDS, message="no write succeeded after the faults")
+        return last.operations[-1].revision
 
     def _thread(self, name: str, work: Callable[[], None]) -> threading.Thread:
         return threading.Thread(target=self._run, args=(work,), name=name)

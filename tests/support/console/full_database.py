@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcd_pinwheel.client.errors import NoSpace
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 from .served_console import new_cluster
 
@@ -27,4 +27,4 @@ def fill(etcd):
 
     with pytest.raises(NoSpace):
         write()
-    assert wait_until(lambda: etcd.maintenance.alarms(), 60)
+    eventually(lambda: etcd.maintenance.alarms(), 60)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
@@ -13,6 +12,7 @@ from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState, Endpoi
 from etcd_pinwheel.client.error_handler.retry_modes import is_temporary
 from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
 from tests.support.real_etcds import ETCD
+from tests.support.waiting import eventually
 
 SOON: Final = 25.0
 """Far longer than any expected event takes, even on a busy machine."""
@@ -56,16 +56,8 @@ def settle(cluster: LocalCluster, without: AnyMember | None = None) -> int:
         found[:] = [term]
         return leader_id in {each.member_id for each in statuses}
 
-    eventually(all_follow, "all follow one leader", cluster.statuses)
+    eventually(all_follow, message=cluster.statuses)
     return found[0]
-
-
-def eventually(true: Callable[[], bool], what: str, seen: Callable[[], object] = str) -> None:
-    """Wait until `true` returns True. On a timeout, fail with `seen`."""
-    latest = time.monotonic() + SOON
-    while not true():
-        assert time.monotonic() < latest, f"not in {SOON} s: {what}; {seen()}"
-        time.sleep(0.02)
 
 
 @dataclass
@@ -108,7 +100,7 @@ class Stage:
                         return False
             return leader is member
 
-        eventually(led, f"{member.name} leads")
+        eventually(led, message=f"{member.name} leads")
         settle(self.cluster)
 
     def writer(self, struck: AnyMember | None = None) -> Client:
@@ -186,7 +178,7 @@ def warm(client: Any, policy: str) -> None:
             return False  # an unplanned election fails the writes in flight
         return True
 
-    eventually(is_written, "the first write")
+    eventually(is_written, message="the first write")
     count = 1 if policy == "pinned_single" else len(client.endpoints)
 
     def views() -> Collection[EndpointView]:
@@ -195,14 +187,12 @@ def warm(client: Any, policy: str) -> None:
 
     eventually(
         lambda: sum(view.state is ConnectivityState.READY for view in views()) == count,
-        "connected",
-        lambda: client.endpoints,
+        message=lambda: client.endpoints,
     )
     if policy == "health_aware":
         eventually(
             lambda: all(view.standing.eligible for view in views()),
-            "eligible",
-            lambda: client.endpoints,
+            message=lambda: client.endpoints,
         )
 
 

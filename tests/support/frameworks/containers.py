@@ -23,7 +23,7 @@ from pathlib import Path
 import psutil
 
 from tests.support.paths import ROOT
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 from .programs import SOON
 
@@ -158,7 +158,7 @@ class Container:
     ) -> None:
         self.host = host
         self._parent, self._image, self._environ = parent, image, environ
-        assert wait_until(lambda: bool(psutil.Process(parent.pid).children()), SOON)
+        eventually(lambda: bool(psutil.Process(parent.pid).children()), SOON)
         (self.process,) = psutil.Process(parent.pid).children()
 
     def is_running(self) -> bool:
@@ -243,7 +243,7 @@ class Node:
         self._stack.callback(container.stop, signal.SIGKILL)
         subprocess.run(["ip", "link", "set", link, "master", "b0", "up"], check=True)
         # Until then, a health check would find the mounts incomplete
-        assert wait_until(lambda: not container.is_running() or _has_entered(container), SOON)
+        eventually(lambda: not container.is_running() or _has_entered(container), SOON)
         return container
 
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
 import os
 import shlex
 import signal
 import subprocess
 import sys
+import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
@@ -14,7 +16,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 SOON = 60.0
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -96,7 +98,7 @@ class Shell:
         address = f"127.0.0.1:{ports.numbers[0]}"
         try:
             with self.start(command.replace("8000", str(ports.numbers[0]))) as process:
-                assert wait_until(lambda: get(address, "/missing")[0] != 0, SOON)
+                eventually(lambda: get(address, "/missing")[0] != 0, SOON)
                 yield process, address
         finally:
             ports.release()
@@ -105,11 +107,16 @@ class Shell:
         """Edit a file, and keep saving it until the reloader, which may be starting, notices."""
         file = self.folder / name
         changed = file.read_text().replace(old, new)
-        for _ in range(20):
-            file.write_text(changed)
-            if wait_until(reloaded, SOON / 20):
-                return
-        raise AssertionError(f"{name} was not reloaded")
+        saved_at = -math.inf
+
+        def save_and_check() -> bool:
+            nonlocal saved_at
+            if time.monotonic() - saved_at > SOON / 20:  # each save restarts the reload
+                file.write_text(changed)
+                saved_at = time.monotonic()
+            return reloaded()
+
+        eventually(save_and_check, SOON, message=f"{name} was not reloaded")
 
     def assert_no_complaints(self) -> None:
         """Assert that no program has logged an exception or a Python warning."""

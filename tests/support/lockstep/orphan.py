@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
@@ -15,6 +14,7 @@ from google.protobuf.message import Message
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.local import LocalCluster
+from tests.support.waiting import eventually
 
 from .pages import fetch
 from .remote import OPTIONS
@@ -103,12 +103,12 @@ def _answers_of(binary: Any) -> dict[str, str]:
 
 
 def _wait_until_alone(channel: grpc.Channel) -> None:
-    deadline = time.monotonic() + SETTLED_SECONDS
-    while "no leader" not in _end_of(
-        channel, rpcs.KV_RANGE, REQUIRES_LEADER, {"key": b"k", "serializable": True}
-    ):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    fields = {"key": b"k", "serializable": True}
+    eventually(
+        lambda: "no leader" in _end_of(channel, rpcs.KV_RANGE, REQUIRES_LEADER, fields),
+        SETTLED_SECONDS,
+        interval_seconds=0.05,
+    )
 
 
 def _end_of(

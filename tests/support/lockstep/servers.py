@@ -11,7 +11,7 @@ from etcd_pinwheel.protos.rpcs import MAINTENANCE_STATUS
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.calls import call_as
 from tests.support.real_etcds import CURRENT
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 from .pair import Pair
 from .remote import Remote
@@ -51,7 +51,7 @@ def wait_for_storage_version(member: LocalMember) -> None:
         status = call_as(None, member.endpoint, MAINTENANCE_STATUS, StatusRequest(), 60)
         return status.storageVersion.split(".")[:2] == status.version.split(".")[:2]
 
-    assert wait_until(is_current, 60)
+    eventually(is_current, 60)
 
 
 class Servers:

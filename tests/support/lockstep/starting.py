@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import http.client
-import time
 from contextlib import ExitStack, closing
 from pathlib import Path
 
 from etcd_pinwheel.server_stub.local import LocalMember, ReservedPorts
+from tests.support.waiting import eventually
 
 START_SECONDS = 60.0
 
@@ -22,14 +22,14 @@ def metrics_while_starting(binary: Path | None, timeout_seconds: float = START_S
         member = LocalMember(binary=binary, name="a", ports=(client, peer), cluster=cluster)
         stack.callback(member.close)
         member.launch()
-        deadline = time.monotonic() + START_SECONDS
-        while True:
+
+        def status():
             assert member.is_alive, member.output
-            assert time.monotonic() < deadline, member.output
-            try:
-                return _status(member.endpoint, timeout_seconds)
-            except ConnectionError:  # the port is not open yet
-                time.sleep(0.05)
+            return _status(member.endpoint, timeout_seconds)
+
+        return eventually(
+            status, START_SECONDS, ignoring=ConnectionError, message=lambda: member.output
+        )
 
 
 def _status(endpoint: str, timeout_seconds: float) -> str:

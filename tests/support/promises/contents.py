@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from hashlib import sha256
 from typing import Any
 
 from etcd_pinwheel import Client, EtcdError, HashKV, KeyValue
+from tests.support.waiting import eventually
 
 ALL = {"key": b"\0", "from_key": True}
 
@@ -61,16 +62,9 @@ def _fields(kvs: Iterable[KeyValue]) -> Iterator[Any]:
 
 def _hashes(etcd: Client, endpoints: Sequence[str], revision: int) -> Iterator[HashKV]:
     """Ask each member; one that has just started may still be behind."""
-    deadline = time.monotonic() + 10
     for endpoint in endpoints:
-        while True:
-            try:
-                yield etcd.maintenance.hash_kv(endpoint, revision=revision)
-                break
-            except EtcdError:
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.05)
+        hash_kv = partial(etcd.maintenance.hash_kv, endpoint, revision=revision)
+        yield eventually(hash_kv, ignoring=EtcdError)
 
 
 def _events(etcd: Client, first: int, last: int) -> tuple[int, str]:

@@ -17,21 +17,18 @@ from __future__ import annotations
 import dataclasses
 import json
 import tarfile
-import time
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import chdir, contextmanager, suppress
+from collections.abc import Iterator, Mapping
+from contextlib import chdir, contextmanager
 from datetime import datetime
 from enum import Enum
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import etcd_pinwheel
-from etcd_pinwheel import Client, EtcdError, balancers
+from etcd_pinwheel import Client, balancers
 from tests.support.paths import PROMISES
 
 from .stored import members_on, unpack
-
-T = TypeVar("T")
 
 ARCHIVE = "stored-68782b6.tar.xz"
 TIMEOUT_SECONDS = 30
@@ -87,16 +84,6 @@ def voters(endpoints: Mapping[str, str]) -> list[str]:
 def root_client(endpoints: str | list[str]) -> Client:
     """Return a client that authenticates as root."""
     return Client(endpoints, timeout=TIMEOUT_SECONDS, **ROOT_USER)
-
-
-def eventually(call: Callable[[], T]) -> T:
-    """Retry a call until it succeeds, because a member that just started may still be behind."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while time.monotonic() < deadline:
-        with suppress(EtcdError):
-            return call()
-        time.sleep(0.05)
-    return call()
 
 
 def all_keys(etcd: Client, **options: Any) -> list[list[Any]]:

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import os
 import subprocess
-import time
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
@@ -23,7 +22,6 @@ ALICE: Final = {"username": "alice", "password": "alice's"}
 COMMAND_SECONDS: Final = 30.0
 TIMEOUTS: Final = ("--dial-timeout=20s", "--command-timeout=20s")
 """By default etcdctl has only 2 s to connect and log in."""
-PATIENCE_SECONDS: Final = 30.0
 
 
 class Secured:
@@ -108,10 +106,3 @@ def secured(
         secured.found()
         secured.enable()
         yield secured
-
-
-def wait_until(true: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not true():
-        assert time.monotonic() < deadline, f"not within {PATIENCE_SECONDS} s: {what}"
-        time.sleep(0.02)

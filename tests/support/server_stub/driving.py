@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import socket
-import time
 from collections.abc import Callable
-from typing import Any
 
 from etcd_pinwheel.protos.etcdserverpb import PutRequest, RangeRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT, KV_RANGE
-from etcd_pinwheel.server_stub.local import AnyMember, CallFailed, LocalCluster
+from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from etcd_pinwheel.server_stub.local.calls import call
 
-PATIENCE_SECONDS = 60.0
 CUT_OFF_SECONDS = 1.0
 """Timeout of a call that must not succeed."""
 
@@ -43,20 +40,6 @@ def has_itself(member: AnyMember, key: bytes) -> bool:
     """Return whether the key is in the member's own store (a serializable read)."""
     request = RangeRequest(key=key, serializable=True)
     return bool(call(member.endpoint, KV_RANGE, request, 10.0).count)
-
-
-def in_the_end(work: Callable[[], Any]) -> Any:
-    """Retry while a leader is elected; return the result."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        try:
-            if result := work():
-                return result
-        except CallFailed:
-            if time.monotonic() > deadline:
-                raise
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def follower(cluster: LocalCluster) -> AnyMember:

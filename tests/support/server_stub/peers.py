@@ -21,6 +21,7 @@ from etcd_pinwheel.server_stub.local import FaultProxy, ReservedPorts
 from etcd_pinwheel.server_stub.mvcc.hashing import KVHash
 from etcd_pinwheel.server_stub.peers import ClusterInfo, PeerLimits, Peers
 from etcd_pinwheel.server_stub.raft.messages import Message
+from tests.support.waiting import eventually_async
 
 CLUSTER = 0xC1
 A, B, C = 0xA, 0xB, 0xC
@@ -41,13 +42,6 @@ class Until:
             while not condition():
                 self._changed.clear()
                 await self._changed.wait()
-
-
-async def soon(condition: Callable[[], Any]) -> None:
-    """Wait for a condition that no event reports."""
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while not condition():  # noqa: ASYNC110
-            await asyncio.sleep(0.001)
 
 
 class FakeReceiver(Until):
@@ -253,8 +247,8 @@ async def joined(a: Member, b: Member) -> tuple[Member, Member]:
     """Return two members once they have all four streams."""
     a.know(b)
     b.know(a)
-    await soon(lambda: len(a.writers(b.id)) == len(b.writers(a.id)) == 2)
-    await soon(lambda: all(a.readers(b.id).values()) and all(b.readers(a.id).values()))
+    await eventually_async(lambda: len(a.writers(b.id)) == len(b.writers(a.id)) == 2)
+    await eventually_async(lambda: all(a.readers(b.id).values()) and all(b.readers(a.id).values()))
     return a, b
 
 

@@ -16,7 +16,7 @@ from etcd_pinwheel.server_stub import tls
 from etcd_pinwheel.server_stub.config import PeerTlsSettings, TlsSettings
 from tests.support.certificates import Signed, sign
 from tests.support.server_stub.inprocess.handshakes import client_context, shake_hands
-from tests.support.server_stub.inprocess.served import until
+from tests.support.waiting import eventually_async
 
 
 class Port:
@@ -57,13 +57,13 @@ async def port(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
 async def test_a_renewed_certificate(port: Port) -> None:
     assert port.shown_to(port.caller) == port.server.certificate
     renewed = sign(port.directory, "server", port.authority)
-    await until(lambda: port.shown_to(port.caller) == renewed.certificate)
+    await eventually_async(lambda: port.shown_to(port.caller) == renewed.certificate)
 
 
 async def test_another_kind_of_key(port: Port) -> None:
     """OpenSSL would keep the old certificate beside the new one, and still show it."""
     renewed = with_rsa(port.server, port.authority)
-    await until(lambda: port.shown_to(port.caller) == renewed)
+    await eventually_async(lambda: port.shown_to(port.caller) == renewed)
 
 
 async def test_a_half_written_file(port: Port, caplog: pytest.LogCaptureFixture) -> None:
@@ -73,10 +73,10 @@ async def test_a_half_written_file(port: Port, caplog: pytest.LogCaptureFixture)
     for content in (whole[:200], b"", whole):  # the last one does not fit the old key
         caplog.clear()
         port.server.certificate_file.write_bytes(content)
-        await until(lambda: "keeping the previous ones: cannot use --" in caplog.text)
+        await eventually_async(lambda: "keeping the previous ones: cannot use --" in caplog.text)
         assert port.shown_to(port.caller) == old
     renewed.key_file.replace(port.server.key_file)
-    await until(lambda: port.shown_to(port.caller) == renewed.certificate)
+    await eventually_async(lambda: port.shown_to(port.caller) == renewed.certificate)
 
 
 async def test_a_replaced_authority_no_longer_counts(port: Port) -> None:
@@ -85,7 +85,7 @@ async def test_a_replaced_authority_no_longer_counts(port: Port) -> None:
     with pytest.raises(ssl.SSLError):
         port.shown_to(newcomer)
     other.certificate_file.replace(port.authority.certificate_file)
-    await until(lambda: is_accepted(port, newcomer))
+    await eventually_async(lambda: is_accepted(port, newcomer))
     assert not is_accepted(port, port.caller)
 
 
@@ -107,7 +107,7 @@ async def test_members_call_with_a_renewed_certificate(
         assert peer.client is not None
         return {end.getpeercert(binary_form=True) for end in shake_hands(peer.server, peer.client)}
 
-    await until(lambda: shown() == {renewed.public_bytes(Encoding.DER)})
+    await eventually_async(lambda: shown() == {renewed.public_bytes(Encoding.DER)})
     watching.cancel()
 
 

@@ -21,7 +21,8 @@ from etcd_pinwheel.server_stub.member import lifecycle
 from etcd_pinwheel.server_stub.mvcc import index, slices
 from etcd_pinwheel.server_stub.replication import consensus
 from etcd_pinwheel.server_stub.services import lease_renewal
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.server_stub.inprocess.served import Served
+from tests.support.waiting import eventually_async
 
 KEYS = 240
 ALL = {"key": b"k", "range_end": b"l"}
@@ -59,9 +60,7 @@ async def fill(served: Served) -> None:
 
 async def busy(served: Served) -> None:
     """Return between two slices of an entry."""
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while not served.member.applier.is_busy:  # noqa: ASYNC110 (it lasts for a few turns only)
-            await asyncio.sleep(0)
+    await eventually_async(lambda: served.member.applier.is_busy, interval_seconds=0)
 
 
 def put(served: Served, key: bytes) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import signal
 import stat
-import time
 from functools import partial
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local.cluster import LocalCluster
 from tests.support.certificates import sign
 from tests.support.cli.running_console import console
+from tests.support.waiting import eventually
 
 UNREACHABLE = "http://127.0.0.1:1"
 
@@ -49,9 +49,8 @@ def test_the_redirect_page_is_private_and_temporary(tmp_path):
     browser.write_text(f'#!/bin/sh\necho "$@" > {seen}.part; mv {seen}.part {seen}\n')
     browser.chmod(0o700)
     with console("--endpoints", UNREACHABLE, BROWSER=str(browser), TMPDIR=str(tmp_path)) as running:
-        while not seen.exists():
-            assert running.process.poll() is None
-            time.sleep(0.02)
+        eventually(lambda: seen.exists() or running.process.poll() is not None, 120)
+        assert running.process.poll() is None
         page = Path(seen.read_text().strip().removeprefix("file://"))
         assert running.address in page.read_text()
         assert stat.S_IMODE(page.parent.stat().st_mode) == 0o700

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import signal
-import time
 from collections import Counter
 
 import pytest
@@ -16,6 +14,7 @@ from etcd_pinwheel.cli.tools.console.shop.instance import SERVICES, SMALL_INSTAN
 from etcd_pinwheel.cli.tools.console.shop.shop import Shop
 from etcd_pinwheel.client.config import Config
 from tests.support.cli.running_console import console
+from tests.support.waiting import eventually, eventually_async
 
 
 @pytest.fixture
@@ -41,13 +40,13 @@ async def test_the_scripted_history(config):
         releases = etcd.releases("checkout", env=ENV)
         latest, (trial,) = (await releases.current()).number, await releases.trials()
         wanted = {trial.release: 2, latest: SERVICES["checkout"] - 3, latest - 1: 1}
-        reports = {}
-        while Counter(each.releases[f"checkout/{ENV}"] for each in reports.values()) != wanted:
-            await asyncio.sleep(0.05)
+
+        async def settled_reports():
             reports = {user.instance: user for user in await releases.users()}
-        while not reports[SMALL_INSTANCE].trouble:
-            await asyncio.sleep(0.05)
-            reports = {user.instance: user for user in await releases.users()}
+            in_use = Counter(each.releases[f"checkout/{ENV}"] for each in reports.values())
+            return in_use == wanted and reports[SMALL_INSTANCE].trouble and reports
+
+        reports = await eventually_async(settled_reports, 120, interval_seconds=0.05)
         assert "pool_size" in reports[SMALL_INSTANCE].trouble
 
 
@@ -83,11 +82,12 @@ def test_the_demo(tmp_path):
         running.enter()
         about = json.load(running.ask("/api/console"))
         assert (about["name"], about["write"]) == ("shop", True)
-        missing = None
-        while missing != len(PROMOTION_KEYS):
-            time.sleep(0.1)
+
+        def count_missing():
             response = json.load(running.ask(f"/api/keys?thing={PROMOTION}"))
-            missing = response.get("view", {}).get("missing")
+            return response.get("view", {}).get("missing")
+
+        eventually(lambda: count_missing() == len(PROMOTION_KEYS), 120, interval_seconds=0.1)
         running.process.send_signal(signal.SIGTERM)
         assert running.process.wait(20) == 128 + signal.SIGTERM
         assert not running.process.stderr.read().strip()

@@ -3,7 +3,6 @@
 import signal
 import subprocess
 import sys
-import time
 
 import pytest
 
@@ -14,6 +13,7 @@ from etcd_pinwheel.cli.verbs.make_mirror import COUNT_INTERVAL_SECONDS, follow
 from etcd_pinwheel.client.errors import MirrorConflict
 from etcd_pinwheel.client.recipes.mirroring.lag import MirrorLag
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.waiting import eventually
 
 
 class FakeMirror:
@@ -93,10 +93,7 @@ def test_rev_skips_the_initial_copy(etcd_member, other_cluster):
 
 
 def wait_for_value(etcd, key, value):
-    deadline = time.monotonic() + 60
-    while (found := etcd.get(key)) is None or found.value != value:
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    eventually(lambda: (found := etcd.get(key)) is not None and found.value == value, 60)
 
 
 def test_invalid_flags_and_conflicts_are_rejected(pinwheel, other_cluster):

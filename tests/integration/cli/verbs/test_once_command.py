@@ -4,12 +4,12 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from etcd_pinwheel import Client
+from tests.support.waiting import eventually
 
 TIMEOUT_SECONDS = 30.0
 
@@ -19,10 +19,7 @@ def test_sigterm_leaves_the_run_to_another_machine(pinwheel, etcd_member):
     environment = {**os.environ, "ETCDCTL_ENDPOINTS": etcd_member.endpoint}
     command = [sys.executable, "-m", "etcd_pinwheel.cli", "once", "report", "--", "sleep", "60"]
     with Client(etcd_member.endpoint) as etcd, subprocess.Popen(command, env=environment) as first:
-        deadline = time.monotonic() + TIMEOUT_SECONDS
-        while etcd.election("report.once/turn").leader() is None:
-            assert time.monotonic() < deadline
-            time.sleep(0.02)
+        eventually(etcd.election("report.once/turn").leader, TIMEOUT_SECONDS)
         first.send_signal(signal.SIGTERM)
         assert first.wait(TIMEOUT_SECONDS) == 143
     assert pinwheel("once", "report", "echo", "sent").out == "sent\n"
@@ -36,10 +33,7 @@ def test_lost_leadership_terminates_and_restarts_the_command(pinwheel, etcd_memb
     with Client(etcd_member.endpoint) as etcd, ThreadPoolExecutor(1) as pool:
 
         def interfere():
-            deadline = time.monotonic() + TIMEOUT_SECONDS
-            while not started.exists():
-                assert time.monotonic() < deadline
-                time.sleep(0.02)
+            eventually(started.exists, TIMEOUT_SECONDS)
             etcd.delete("report.once/turn/", prefix=True)
 
         interfering = pool.submit(interfere)

@@ -10,6 +10,7 @@ import pytest
 
 from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.client.runtime import async_waiting
+from tests.support.waiting import eventually_async
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
@@ -179,11 +180,13 @@ async def leftovers(etcd):
     return [key for key in leased if b"/done/" not in key and not key.startswith(b"__")]
 
 
-async def becomes_empty(read, seconds=30):
-    deadline = asyncio.get_running_loop().time() + seconds
-    while found := await read():
-        assert asyncio.get_running_loop().time() < deadline, f"left over: {found}"
-        await asyncio.sleep(0.005)
+async def becomes_empty(read):
+    async def is_empty():
+        found[:] = await read()
+        return not found
+
+    found = []
+    await eventually_async(is_empty, message=lambda: f"left over: {found}", interval_seconds=0.005)
 
 
 @pytest.mark.parametrize("recipe", RECIPES)

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
-from tests.support.faults.staging import eventually
 from tests.support.real_etcds import ETCD
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -58,7 +58,7 @@ def carrier(cluster: LocalCluster, client: Any) -> AnyMember:
         found[:] = [each for each in cluster if f"http://{each.endpoint}" in urls]
         return bool(found)
 
-    eventually(carried, "a stream is open", lambda: client.endpoints)
+    eventually(carried, message=lambda: client.endpoints)
     return found[0]
 
 

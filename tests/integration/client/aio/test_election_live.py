@@ -34,7 +34,7 @@ from etcd_pinwheel import (
     put,
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -215,7 +215,7 @@ def test_leadership_is_lost_with_the_key(etcd: Any, direct: Client) -> None:
             leadership.lost.check()
         with pytest.raises(ClaimLost):
             leadership.proclaim("b")
-        assert wait_until(lambda: bool(reported), SOON)
+        eventually(lambda: bool(reported), SOON)
         assert reported == [LossReason.DELETED]
     assert direct.count("job/", prefix=True) == 0
 

@@ -17,7 +17,7 @@ from etcd_pinwheel import AsyncClient, ClientClosed, WrongEventLoop
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.blocking import NewLoop
 from tests.support.plugins.servers import BINARIES, QUICK
-from tests.support.waiting import sockets, wait_until
+from tests.support.waiting import eventually, eventually_async, sockets
 
 pytestmark = pytest.mark.process
 
@@ -55,7 +55,7 @@ def test_a_client_that_outlived_its_loop_can_be_closed_on_another(
         run(new_loop, use(client))
     run(new_loop, client.close())
     run(new_loop, client.close())
-    assert wait_until(lambda: not {each for each in sockets() - before if each[2]})
+    eventually(lambda: not {each for each in sockets() - before if each[2]})
     with pytest.raises(ClientClosed):
         run(new_loop, use(client))
 
@@ -176,5 +176,5 @@ async def test_a_client_that_is_dropped_closes_its_connections(endpoint: str) ->
             warnings.simplefilter("ignore", ResourceWarning)
             del client
             gc.collect()
-        assert await asyncio.to_thread(wait_until, lambda: not opened & sockets())
-        assert await asyncio.to_thread(wait_until, lambda: asyncio.all_tasks(loop) <= tasks)
+        await eventually_async(lambda: not opened & sockets())
+        await eventually_async(lambda: asyncio.all_tasks(loop) <= tasks)

@@ -9,7 +9,7 @@ import pytest
 from etcd_pinwheel import Client, LossReason, WaitTimedOut
 from etcd_pinwheel.server_stub.local import FaultProxy
 from tests.support.real_etcds import ETCDUTL, since
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent, since("3.5")]
 
@@ -83,7 +83,7 @@ def test_released_claims_are_deleted_and_held_ones_are_checked(
     assert later.lost.wait(SOON)
     with Client(own_server.endpoint, timeout=SOON) as other:
         expected = {b"app/workers/%x" % lease.id, b"app/" + kept.key}
-        assert wait_until(
+        eventually(
             lambda: set(other.leases.time_to_live(lease.id, keys=True).keys) == expected, SOON
         )
         with other.namespace("app/").queue("mails").take(ttl=TTL, timeout=SOON) as job:

@@ -16,7 +16,7 @@ import pytest
 from etcd_pinwheel import AsyncClient, Client, ClientClosed, ConfigError, NotSent, WrongEventLoop
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.waiting import sockets, wait_until
+from tests.support.waiting import eventually, eventually_async, sockets
 
 pytestmark = pytest.mark.process
 
@@ -52,7 +52,7 @@ def test_streams_move_and_lose_nothing(
         seen = [watch.next_event(SOON).value.decode() for _ in range(12)]
         assert seen == [f"{when} {at}" for at in range(6) for when in ("before", "after")]
         (left,) = client.endpoints.values()
-        assert wait_until(lambda: next(iter(client.endpoints.values())).streams == 2), left
+        eventually(lambda: next(iter(client.endpoints.values())).streams == 2, message=left)
         assert not lease.lost.is_set()
         lease.time_to_live(timeout=SOON)
     assert direct.get("leased") is None
@@ -70,7 +70,7 @@ def test_calls_under_way_end_as_they_would_have(
     link = channel.subchannel(f"http://{stalled.endpoint}")
     with ThreadPoolExecutor(1) as pool:
         in_flight = pool.submit(client.put, "slow", "v", timeout=SOON)
-        assert wait_until(lambda: link.in_flight)
+        eventually(lambda: link.in_flight)
         client.set_endpoints([other.endpoint])
         assert client.get("k").value == b"v"
         assert not in_flight.done()
@@ -86,7 +86,7 @@ def test_a_call_that_waits_for_a_connection_finds_the_new_ones(
     client = connect("127.0.0.1:1", balancer=policy)
     with ThreadPoolExecutor(1) as pool:
         waiting = pool.submit(client.put, "k", "v", timeout=SOON)
-        assert wait_until(lambda: bool(client.endpoints))
+        eventually(lambda: bool(client.endpoints))
         client.set_endpoints([server.endpoint, "127.0.0.1:2"])
         assert waiting.result().revision > 0
     with pytest.raises(NotSent):
@@ -143,7 +143,7 @@ def test_moves_are_reported(
         client.set_endpoints(second.endpoint)
         client.put("k", "v", timeout=SOON)
         assert watch.next_event(SOON).value == b"v"
-    assert wait_until(lambda: bool(told("stream_moved")))
+    eventually(lambda: bool(told("stream_moved")))
     moved = told("stream_moved")[0]
     assert (moved["endpoint"], moved["reason"]) == (*urls(first), "no longer an endpoint")
     (changed,) = told("endpoints_changed")
@@ -151,13 +151,13 @@ def test_moves_are_reported(
     assert changed["why"] == "set"
 
     client.set_endpoints([second.endpoint, first.endpoint])
-    assert wait_until(lambda: all(each.standing.connected for each in client.endpoints.values()))
+    eventually(lambda: all(each.standing.connected for each in client.endpoints.values()))
     second.stall()
     (url,) = urls(second)
     link = getattr(client, "_inner", client)._caller.channel.subchannel(url)
     with ThreadPoolExecutor(1) as pool:
         in_flight = pool.submit(client.get, "k", timeout=SOON)
-        assert wait_until(lambda: link.in_flight == 1)  # the proxy reads no more, and cannot tell
+        eventually(lambda: link.in_flight == 1)  # the proxy reads no more, and cannot tell
         second.cut()
         assert in_flight.result().value == b"v"
     (call,) = told("call_moved")
@@ -167,7 +167,7 @@ def test_moves_are_reported(
         *urls(first),
     )
     assert call["why"] in ("broken", "not_sent")  # the latter if it was tried again there before
-    assert wait_until(lambda: told("pin_changed")[-1]["to"] == f"http://{first.endpoint}")
+    eventually(lambda: told("pin_changed")[-1]["to"] == f"http://{first.endpoint}")
 
 
 CHANGES = 1000
@@ -195,10 +195,10 @@ def test_a_thousand_changes_leave_no_socket_and_no_thread(
                 client.put("k", str(at), timeout=SOON)
         client.set_endpoints(ways[0].endpoint)
         assert client.put("k", "v", timeout=SOON)
-        assert wait_until(lambda: len(held(sockets() - before, ways)) == 1)
-        assert wait_until(lambda: len(set(threading.enumerate()) - threads) < 12)
-    assert wait_until(lambda: set(threading.enumerate()) <= threads)
-    assert wait_until(lambda: not held(sockets() - before, ways))
+        eventually(lambda: len(held(sockets() - before, ways)) == 1)
+        eventually(lambda: len(set(threading.enumerate()) - threads) < 12)
+    eventually(lambda: set(threading.enumerate()) <= threads)
+    eventually(lambda: not held(sockets() - before, ways))
 
 
 @on_one_server
@@ -214,19 +214,13 @@ async def test_a_thousand_changes_leave_no_socket_and_no_task(
                 await client.put("k", str(at), timeout=SOON)
         client.set_endpoints(ways[0].endpoint)
         assert await client.put("k", "v", timeout=SOON)
-        await until(lambda: len(held(sockets() - before, ways)) == 1)
-        await until(lambda: len(asyncio.all_tasks() - tasks) < 5)
+        await eventually_async(lambda: len(held(sockets() - before, ways)) == 1)
+        await eventually_async(lambda: len(asyncio.all_tasks() - tasks) < 5)
     assert asyncio.all_tasks() == tasks
-    await until(lambda: not held(sockets() - before, ways))
+    await eventually_async(lambda: not held(sockets() - before, ways))
 
 
 def held(connections: set[Any], ways: tuple[FaultProxy, FaultProxy]) -> set[Any]:
     """Those that lead to one of the ways."""
     ports = {int(way.endpoint.rpartition(":")[2]) for way in ways}
     return {each for each in connections if each[2] and each[2][1] in ports}
-
-
-async def until(true: Callable[[], bool]) -> None:
-    async with asyncio.timeout(SOON):
-        while not true():  # noqa: ASYNC110
-            await asyncio.sleep(0.02)

@@ -22,7 +22,7 @@ from tests.support.client.failing import wait_for_reason
 from tests.support.client.forwarder import Forwarder
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.tcp_server import TcpServer
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -53,11 +53,11 @@ def test_a_call_connects_to_a_member_that_has_come_back(
     client = connect([own_server.endpoint], reconnect_backoff_max=an_hour, timeout=SOON)
     client.put("k", "v")
     own_server.kill()
-    assert wait_until(lambda: view_of(client).state.value != "ready")
+    eventually(lambda: view_of(client).state.value != "ready")
     own_server.start()
     client.put("k", "w")
     own_server.kill()
-    assert wait_until(lambda: view_of(client).state.value != "ready")
+    eventually(lambda: view_of(client).state.value != "ready")
     own_server.start()
     assert client.maintenance.status(own_server.endpoint).version
 
@@ -88,7 +88,7 @@ def test_a_connection_that_grpc_lets_go_of_is_made_again(
         options = {"grpc.client_idle_timeout_ms": 1000}
         client = connect([way.endpoint], timeout=SOON, grpc_options=options)
         client.put("k", "v")
-        assert wait_until(lambda: way.accepted > 1)
+        eventually(lambda: way.accepted > 1)
         client.put("k", "w")
 
 
@@ -111,7 +111,7 @@ def test_a_member_that_hangs_up_is_connected_to_ever_more_rarely(
 ) -> None:
     endpoint, count = dropping
     with connect([endpoint]):
-        assert wait_until(lambda: count() > 1)
+        eventually(lambda: count() > 1)
         time.sleep(1.0)
         assert count() < 20  # grpc alone connects 160 times a second
 

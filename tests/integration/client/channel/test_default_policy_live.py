@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -14,6 +13,7 @@ from etcd_pinwheel.protos.rpcs import MAINTENANCE_ALARM
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from tests.support.plugins.servers import QUICK
 from tests.support.real_etcds import ETCD
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -28,17 +28,12 @@ def cluster() -> Iterator[LocalCluster]:
         yield made
 
 
-def wait_until(true: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + SETTLED_SECONDS
-    while not true():
-        assert time.monotonic() < deadline, f"not in time: {what}"
-        time.sleep(0.01)
-
-
 def connected(connect: Connect, cluster: LocalCluster, **settings: Any) -> Any:
     client = connect(cluster.endpoints, timeout=SETTLED_SECONDS, **settings)
     client.put("k", "v")
-    wait_until(lambda: all(view.standing.eligible for view in client.endpoints.values()), "serve")
+    eventually(
+        lambda: all(view.standing.eligible for view in client.endpoints.values()), message="serve"
+    )
     return client
 
 
@@ -57,7 +52,7 @@ def test_no_read_is_lost_to_a_member_that_hangs(cluster: LocalCluster, connect: 
             assert client.get("k").value == b"v"
     finally:
         struck.resume()
-    wait_until(lambda: client.get("k") and client.endpoints[url].standing.eligible, "back")
+    eventually(lambda: client.get("k") and client.endpoints[url].standing.eligible, message="back")
 
 
 def test_the_load_is_even_again_after_a_restart(cluster: LocalCluster, connect: Connect) -> None:
@@ -75,7 +70,7 @@ def test_the_load_is_even_again_after_a_restart(cluster: LocalCluster, connect: 
             client.get("k")
         return bool(30 <= client.endpoints[url].calls - before <= 75)
 
-    wait_until(has_its_share, "a third of the calls")
+    eventually(has_its_share, message="a third of the calls")
 
 
 def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect) -> None:
@@ -91,8 +86,10 @@ def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect)
         )
         for member, kind in ((other, NOSPACE), (struck, CORRUPT)):
             alarm(AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=ids[member], alarm=kind))
-    wait_until(lambda: client.endpoints[url].standing.reason == "corrupt", "the corrupt one is out")
+    eventually(
+        lambda: client.endpoints[url].standing.reason == "corrupt", message="the corrupt one is out"
+    )
     for view in client.endpoints.values():
         assert view.standing.eligible is (view.url != url)
     assert len(client.maintenance.disarm()) == 2
-    wait_until(lambda: client.endpoints[url].standing.eligible, "back")
+    eventually(lambda: client.endpoints[url].standing.eligible, message="back")

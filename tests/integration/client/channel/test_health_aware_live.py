@@ -20,12 +20,12 @@ import pytest
 from etcd_pinwheel import EtcdError
 from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster, LocalMember
 from tests.support.faults.staging import new_cluster, restore_cluster
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
 EVERY_SECONDS = 0.05
-SETTLED_SECONDS = 20.0
 ELECTION_MS = 3000
 """Long enough for the members to keep their leader on a busy machine."""
 
@@ -82,13 +82,6 @@ def view(client: Any, endpoint: str) -> Any:
     return client.endpoints[f"http://{endpoint}"].standing
 
 
-def wait_until(true: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + SETTLED_SECONDS
-    while not true():
-        assert time.monotonic() < deadline, f"not in time: {what}"
-        time.sleep(0.02)
-
-
 @pytest.fixture(scope="module")
 def shared_cluster() -> Iterator[LocalCluster]:
     with new_cluster(election_ms=ELECTION_MS) as made:
@@ -120,16 +113,18 @@ def play(
     client: Any, strike: Callable[[], object], undo: Callable[[], object], endpoint: str
 ) -> None:
     """Strike a member under load; wait until it is out, undo, and wait until it is back."""
-    wait_until(lambda: all(each.standing.eligible for each in client.endpoints.values()), "ready")
+    eventually(
+        lambda: all(each.standing.eligible for each in client.endpoints.values()), message="ready"
+    )
     prefix = f"{uuid4()}/"  # a member that lags may still apply the writes of an earlier test
     with client.watch(prefix, prefix=True) as watch, Load(client, prefix) as load:
-        wait_until(lambda: len(load.puts) > 10, "some calls before")
+        eventually(lambda: len(load.puts) > 10, message="some calls before")
         strike()
-        wait_until(lambda: not view(client, endpoint).eligible, "out of the rotation")
+        eventually(lambda: not view(client, endpoint).eligible, message="out of the rotation")
         found_out = len(load.puts)
-        wait_until(lambda: len(load.puts) > found_out + 40, "calls go on")
+        eventually(lambda: len(load.puts) > found_out + 40, message="calls go on")
         undo()
-        wait_until(lambda: view(client, endpoint).eligible, "back in the rotation")
+        eventually(lambda: view(client, endpoint).eligible, message="back in the rotation")
         load.__exit__()
         seen = []
         expected = load.acknowledged
@@ -181,26 +176,28 @@ def test_a_learner_among_the_endpoints(own_cluster: LocalCluster, connect: Conne
     learner: AnyMember = cluster.add_learner()
     client = connect(cluster.endpoints, **settings())
     with client.watch("w/", prefix=True) as watch:
-        wait_until(lambda: view(client, learner.endpoint).connected, "connected to the learner")
+        eventually(
+            lambda: view(client, learner.endpoint).connected, message="connected to the learner"
+        )
         for number in range(30):
             client.put("w/x", str(number))
             client.get("w/x")
         assert [int(watch.next_event(10.0).value) for _ in range(30)] == list(range(30))
     # Calls trigger probes. An idle client may wait longer for the next probe than this test does.
-    wait_until(
+    eventually(
         lambda: client.get("w/x") and view(client, learner.endpoint).reason == "a learner",
-        "known as learner",
+        message="known as learner",
     )
     calls = client.endpoints[f"http://{learner.endpoint}"].calls
     for number in range(60):
         client.put("w/x", str(number))
     assert client.endpoints[f"http://{learner.endpoint}"].calls == calls
-    wait_until(lambda: client.get("w/x", serializable=True).value == b"59", "read anywhere")
+    eventually(lambda: client.get("w/x", serializable=True).value == b"59", message="read anywhere")
     for _ in range(60):
         client.get("w/x", serializable=True)
     assert client.endpoints[f"http://{learner.endpoint}"].calls > calls
     cluster.promote(learner)
-    wait_until(
+    eventually(
         lambda: client.get("w/x") and view(client, learner.endpoint).eligible,
-        "in the rotation once promoted",
+        message="in the rotation once promoted",
     )

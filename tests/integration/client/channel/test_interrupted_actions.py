@@ -33,7 +33,7 @@ from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.scene import READ
 from tests.support.client.scripted import A, B, Runtime, Scripted
-from tests.support.waiting import sockets, wait_until
+from tests.support.waiting import eventually, sockets
 
 pytestmark = pytest.mark.release_independent
 
@@ -166,7 +166,7 @@ def test_closing_that_is_interrupted_closes_the_connections(
     with pytest.raises(KeyboardInterrupt):
         client.close()
     monkeypatch.undo()
-    assert wait_until(lambda: not opened & sockets())
+    eventually(lambda: not opened & sockets())
     client.close()
     with pytest.raises(ClientClosed):
         watch.next_event()

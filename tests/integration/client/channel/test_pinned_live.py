@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import gc
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -19,6 +18,7 @@ from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember
 from tests.support.faults.staging import settle
 from tests.support.real_etcds import ETCD
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -68,16 +68,6 @@ def ready(client: Any) -> set[str]:
     return {url for url, view in client.endpoints.items() if view.state is ConnectivityState.READY}
 
 
-def eventually(true: Callable[[], bool]) -> bool:
-    """Wait until it is so, for news of connections come when they come."""
-    latest = time.monotonic() + SOON
-    while not true():
-        if time.monotonic() > latest:
-            return False
-        time.sleep(0.01)
-    return True
-
-
 class Hung:
     """A member that answers nothing that takes a quorum: paused, or cut off from its peers."""
 
@@ -114,7 +104,7 @@ def test_everything_goes_to_the_pin(policy: str, cluster: LocalCluster, connect:
         streams = {url: view.streams for url, view in client.endpoints.items() if view.streams}
         assert streams == {pin: 1}
     kept = 3 if policy == "pinned_multi" else 1
-    assert eventually(lambda: len(ready(client)) == kept)
+    eventually(lambda: len(ready(client)) == kept)
 
 
 @pytest.mark.parametrize("policy", PINNED)
@@ -154,7 +144,7 @@ def test_multi_moves_on_errors_if_asked(cluster: LocalCluster, connect: Connect)
     )
     client.put("k", "v", timeout=SOON)
     pin = pin_of(client)
-    assert eventually(lambda: len(ready(client)) == 3)
+    eventually(lambda: len(ready(client)) == 3)
     with Hung(cluster, member := member_at(cluster, pin)):
         with pytest.raises(TimedOut):
             client.get("k", timeout=0.5)
@@ -232,21 +222,21 @@ def background() -> list[threading.Thread]:
 def test_sockets_before_and_after_switches_and_when_closed(
     policy: str, count: int, cluster: LocalCluster, connect: Connect
 ) -> None:
-    assert eventually(lambda: sockets(cluster) == 0)
+    eventually(lambda: sockets(cluster) == 0)
     of_others = background()
     client = connect(cluster.endpoints, balancer=policy)
     client.put("k", "v", timeout=SOON)
-    assert eventually(lambda: sockets(cluster) == count)
+    eventually(lambda: sockets(cluster) == count)
     for _ in range(2):
         killed = member_at(cluster, pin_of(client))
         killed.kill()
         killed.start()
         cluster.wait_for_leader()
         assert client.get("k", timeout=SOON).value == b"v"
-        assert eventually(lambda: sockets(cluster) == count)
+        eventually(lambda: sockets(cluster) == count)
     client.close()
-    assert eventually(lambda: sockets(cluster) == 0)
-    assert eventually(lambda: set(background()) <= set(of_others))
+    eventually(lambda: sockets(cluster) == 0)
+    eventually(lambda: set(background()) <= set(of_others))
 
 
 @pytest.mark.parametrize("policy", PINNED)
@@ -273,7 +263,7 @@ def _find_a_pin_that_hangs(cluster: LocalCluster, connect: Connect) -> None:
         pin = pin_of(client)
         with Hung(cluster, member := member_at(cluster, pin)):
             cluster.wait_for_leader(other_than=member)
-            assert eventually(lambda: not client.endpoints[pin].standing.pinned)
+            eventually(lambda: not client.endpoints[pin].standing.pinned)
             others = [each.endpoint for each in cluster if each is not member]
             connect(others).put("w/k", "2", timeout=SOON)
             assert watch.next_event(SOON).value == b"2"

@@ -13,7 +13,7 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster
 from tests.support.plugins.servers import QUICK
 from tests.support.real_etcds import ETCD
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -26,10 +26,6 @@ def stable():
     flags = QUICK, "--election-timeout=3000"
     with LocalCluster(*flags, binary=ETCD, partitions=True) as made:
         yield made
-
-
-def eventually(condition, what):
-    assert wait_until(condition), f"not in time: {what}"
 
 
 def url_of(member):
@@ -50,7 +46,9 @@ def in_zone(cluster, near):
 def connected(connect, endpoints, **settings):
     client = connect(endpoints, **settings)
     client.get("k")
-    eventually(lambda: all(v.standing.connected for v in client.endpoints.values()), "connected")
+    eventually(
+        lambda: all(v.standing.connected for v in client.endpoints.values()), message="connected"
+    )
     return client
 
 
@@ -90,7 +88,9 @@ def test_no_write_fails_after_the_leader_is_killed(connect, user):
         leader = cluster.wait_for_leader()
         version = client.get("k").version
         leader.kill()
-        eventually(lambda: not client.endpoints[url_of(leader)].standing.connected, "noticed")
+        eventually(
+            lambda: not client.endpoints[url_of(leader)].standing.connected, message="noticed"
+        )
         client.put("k", "v")
         assert client.get("k").version == version + 1
 
@@ -100,9 +100,11 @@ def test_writes_go_to_the_leader_or_around_it(stable, connect):
         proxies = {each: stack.enter_context(FaultProxy(each.endpoint)) for each in stable}
         client = connected(connect, [each.endpoint for each in proxies.values()], timeout=SOON)
         proxy = proxies[stable.wait_for_leader()]
-        eventually(lambda: known_leader(client) == url_of(proxy), "the leader is known")
+        eventually(lambda: known_leader(client) == url_of(proxy), message="the leader is known")
         proxy.refuse()
-        eventually(lambda: not client.endpoints[url_of(proxy)].standing.connected, "noticed")
+        eventually(
+            lambda: not client.endpoints[url_of(proxy)].standing.connected, message="noticed"
+        )
         assert known_leader(client) is None
 
 
@@ -149,9 +151,9 @@ def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
                 client.get("k")
             return client.endpoints[url_of(proxy)].calls == calls + 10
 
-        eventually(is_near, "reads stay in the zone")
+        eventually(is_near, message="reads stay in the zone")
         stall_once()
-        eventually(is_near, "reads are back in the zone")
+        eventually(is_near, message="reads are back in the zone")
         proxy.stall()
         assert client.get("k").value == b"v"
         assert client.endpoints[url_of(proxy)].failures == 0
@@ -160,7 +162,7 @@ def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
 def test_serializable_reads_do_not_go_backward_on_a_partitioned_member(stable, connect):
     near = followers(stable)[0]
     client = connected(connect, **in_zone(stable, near))
-    eventually(lambda: known_leader(client), "the leader is known")
+    eventually(lambda: known_leader(client), message="the leader is known")
     with isolated(stable, near):
         for number in range(5):
             client.put("n", str(number), retry="at_least_once")
@@ -197,7 +199,7 @@ def test_an_idle_watch_leaves_a_hung_member_without_pings_or_probes(stable, conn
 def test_a_stranger_serves_only_calls_addressed_to_it(stable, server, connect):
     client = connect([server.endpoint, *stable.endpoints], timeout=SOON)
     ours = client.put("k", "v").header.cluster_id
-    eventually(lambda: "belongs to" in client.endpoints[url_of(server)].reason, "excluded")
+    eventually(lambda: "belongs to" in client.endpoints[url_of(server)].reason, message="excluded")
     assert {client.range("k").header.cluster_id for _ in range(20)} == {ours}
     theirs = client.maintenance.status(server.endpoint).header.cluster_id
     assert theirs != ours

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -10,8 +9,9 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import EtcdError, PermissionDenied, Unauthenticated
-from tests.support.secured.etcds import ALICE, Secured, secured, wait_until
+from tests.support.secured.etcds import ALICE, Secured, secured
 from tests.support.secured.signing import signing_keys
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -69,7 +69,7 @@ def test_each_member_restarts_and_forgets_the_token(
             alice.put(f"a/{round_}/before", "", lease=lease)
             member.stop()
             member.restart()
-            wait_until(lambda: three.cluster.leader() is not None, "a leader")
+            eventually(lambda: three.cluster.leader() is not None, message="a leader")
             for call in range(4):
                 written(alice, f"a/{round_}/{call}")
             expected += [f"a/{round_}/before", *(f"a/{round_}/{call}" for call in range(4))]
@@ -81,17 +81,15 @@ def test_each_member_restarts_and_forgets_the_token(
 
 
 def written(client: Any, key: str) -> None:
-    """Write until it is said to be done: a write under which a member stops is not repeated."""
-    deadline = time.monotonic() + SOON
-    while True:
+    """Retry a put, which fails if its member stops. An authentication failure is not retried."""
+
+    def put():
         try:
-            client.put(key, "")
-        except Unauthenticated:
-            raise
-        except EtcdError:
-            assert time.monotonic() < deadline
-        else:
-            return
+            return client.put(key, "")
+        except Unauthenticated as error:
+            pytest.fail(f"the put was rejected: {error}")
+
+    eventually(put, SOON, ignoring=EtcdError)
 
 
 @pytest.mark.parametrize("policy", POLICIES)
@@ -103,7 +101,7 @@ def test_the_leader_dies_with_a_watch_open(connect: Connect, make: str, policy: 
             alice.put("a/0", "")
             leader.kill()
             written(alice, "a/1")
-            wait_until(lambda: etcds.cluster.leader() is not None, "another leader")
+            eventually(lambda: etcds.cluster.leader() is not None, message="another leader")
             etcds.outdate_tokens()
             written(alice, "a/2")
             with alice.watch("a/3", timeout=SOON) as another:

@@ -6,6 +6,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -32,7 +33,7 @@ from tests.support.certificates import Signed, sign
 from tests.support.client.failing import wait_for_reason
 from tests.support.real_etcds import ETCD
 from tests.support.tcp_server import TcpServer
-from tests.support.waiting import wait_until, wait_until_disconnected
+from tests.support.waiting import eventually, wait_until_disconnected
 
 pytestmark = pytest.mark.process
 
@@ -226,16 +227,15 @@ def test_a_write_whose_member_is_killed_under_it_is_sent_once(
     )
 
     def kill_during_the_call() -> None:
-        wait_until(lambda: link.in_flight > 0)
+        eventually(lambda: link.in_flight > 0)
         time.sleep(0.3)  # a call counts as in flight just before it is written
         own_server.kill()
 
-    with paused(own_server):
-        killer = threading.Thread(target=kill_during_the_call)
-        killer.start()
+    with paused(own_server), ThreadPoolExecutor(1) as pool:
+        killed = pool.submit(kill_during_the_call)
         with pytest.raises(ConnectionLost) as caught:
             client.put("k", "w", timeout=20)
-        killer.join()
+        killed.result()
     assert caught.value.attempts == 1
     assert isinstance(caught.value, OutcomeUnknown)
 

@@ -32,7 +32,6 @@ from tests.support.faults.staging import (
     Fault,
     Stage,
     behind_proxies,
-    eventually,
     new_cluster,
     pin_of,
     restore_cluster,
@@ -40,6 +39,7 @@ from tests.support.faults.staging import (
     settle,
     warm,
 )
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -173,8 +173,7 @@ def play(stage: Stage, client: Any, policy: str, fault: Fault) -> bool:
         if loss is Loss.FEW:
             eventually(
                 lambda: not client.endpoints[struck].standing.eligible,
-                "the struck member is out",
-                lambda: client.endpoints,
+                message=lambda: client.endpoints,
             )
             later = writes(client, WRITES, SOON)
     pinned = client.endpoints[struck].standing.pinned

@@ -28,7 +28,6 @@ from tests.support.faults.staging import (
     SOON,
     Stage,
     behind_proxies,
-    eventually,
     new_cluster,
     pin_of,
     restore_cluster,
@@ -36,6 +35,7 @@ from tests.support.faults.staging import (
     settle,
     warm,
 )
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -100,7 +100,7 @@ class Load:
     def goes_on(self) -> None:
         """Wait for some more writes to be acknowledged."""
         wanted = self.done + 5
-        eventually(lambda: self.done >= wanted, "writes are acknowledged")
+        eventually(lambda: self.done >= wanted, message="writes are acknowledged")
 
     def _run(self) -> None:
         number = 0
@@ -144,7 +144,7 @@ def test_no_leader_and_one_again(policy: str, cluster: LocalCluster, connect: Co
         member.kill()
     eventually(
         lambda: cluster.statuses().get(left.name) and not cluster.statuses()[left.name].leader_id,
-        "the one that is left knows of no leader",
+        message="the one that is left knows of no leader",
     )
     held = (NotSent,) if policy == "health_aware" else ()
     with pytest.raises((OutcomeUnknown, NoLeader, *held)):
@@ -244,7 +244,7 @@ def test_a_learner_that_is_connected_first(
         if policy != "pinned_single":
             eventually(
                 lambda: all(view.standing.connected for view in client.endpoints.values()),
-                "connected",
+                message="connected",
             )
         expected = FAILED_AT_THE_LEARNER.get(policy, 0)
         for number in range(WRITES):

@@ -20,6 +20,7 @@ from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 from tests.support.client.blocking import Blocked
 from tests.support.plugins.servers import BINARIES
+from tests.support.waiting import eventually
 
 Connect = Callable[..., Any]
 EVERY_SECONDS = 0.02
@@ -49,10 +50,7 @@ class Writes:
 
     def wait_for(self, more: int) -> None:
         goal = len(self.calls) + more
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while len(self.calls) < goal or not self._has_one_ended(goal):
-            assert time.monotonic() < deadline, "the writes do not go on"
-            time.sleep(EVERY_SECONDS)
+        eventually(lambda: len(self.calls) >= goal and self._has_one_ended(goal), PATIENCE_SECONDS)
 
     def _has_one_ended(self, goal: int) -> bool:
         return any(

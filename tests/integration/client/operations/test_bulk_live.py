@@ -25,8 +25,9 @@ from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.time_limits import SOON, TimeLimit, reach_limit
-from tests.support.contract import contents, eventually
+from tests.support.contract import contents
 from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.waiting import eventually, eventually_async
 
 pytestmark = pytest.mark.process
 
@@ -323,7 +324,7 @@ async def test_cancellation_stops_the_batches(server, transport):
     gate, reports = Gate(), []
     async with AsyncClient([server.endpoint], interceptors=[gate], timeout=SOON) as etcd:
         task = asyncio.create_task(write())
-        await asyncio.to_thread(eventually, lambda: len(gate.held) == 2)
+        await eventually_async(lambda: len(gate.held) == 2)
         task.cancel()
         await asyncio.wait([task])
         gate.is_open = True

@@ -18,7 +18,7 @@ from etcd_pinwheel import AsyncClient, Client, DiscoveryFailed, NotSent, SrvReco
 from etcd_pinwheel.client.config_sources.srv import dns_resolver
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.plugins.servers import BINARIES
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually, eventually_async
 
 pytestmark = pytest.mark.process
 
@@ -113,7 +113,7 @@ def test_discovery_in_the_background_checks_addresses_too(
 ) -> None:
     client = connect(advertising("http://127.0.0.1:1").endpoint, sync_interval=0.05)
     client.put("k", "v")
-    assert wait_until(lambda: logged_failures(logged)[1:], WAIT_SECONDS)
+    eventually(lambda: logged_failures(logged)[1:], WAIT_SECONDS)
     assert "no member is reachable at the discovered" in logged_failures(logged)[0]["reason"]
     client.put("k", "v")
 
@@ -123,9 +123,9 @@ def test_discovery_runs_periodically_in_the_background(
 ) -> None:
     client = connect(proxy.endpoint, sync_interval=0.1)
     client.put("k", "v")
-    assert wait_until(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
+    eventually(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
     client.set_endpoints(proxy.endpoint)
-    assert wait_until(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
+    eventually(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
 
 
 def test_failures_are_reported_and_change_nothing(
@@ -134,7 +134,7 @@ def test_failures_are_reported_and_change_nothing(
     client = connect("127.0.0.1:1", sync_interval=0.05, timeout=0.05)
     with pytest.raises(NotSent):
         client.get("k")
-    assert wait_until(lambda: len(logged_failures(logged)) > 2, WAIT_SECONDS)
+    eventually(lambda: len(logged_failures(logged)) > 2, WAIT_SECONDS)
     assert "no endpoint could be reached" in logged_failures(logged)[0]["reason"]
     assert list(client.endpoints) == ["http://127.0.0.1:1"]
 
@@ -144,7 +144,7 @@ def test_closing_ends_discovery(server: LocalMember) -> None:
     for endpoint in (server.endpoint, "127.0.0.1:1"):
         with Client(endpoint, sync_interval=0.05):
             pass
-        assert wait_until(lambda: set(threading.enumerate()) <= before, WAIT_SECONDS)
+        eventually(lambda: set(threading.enumerate()) <= before, WAIT_SECONDS)
 
 
 async def test_closing_ends_discovery_in_asyncio(server: LocalMember) -> None:
@@ -174,7 +174,7 @@ def test_closing_does_not_wait_for_a_resolver(connect: Connect) -> None:
     assert not answering.is_set()
     answering.set()
     left = [each for each in set(threading.enumerate()) - before if not is_executor_thread(each)]
-    assert wait_until(lambda: not any(thread.is_alive() for thread in left), WAIT_SECONDS)
+    eventually(lambda: not any(thread.is_alive() for thread in left), WAIT_SECONDS)
     assert len(names) == 1, "the second list is not looked up any more"
 
 
@@ -190,10 +190,8 @@ async def test_a_garbage_collected_client_ends_its_discovery(
     for face in (Client, AsyncClient):
         with pytest.warns(ResourceWarning, match="unclosed"):
             drop(face)
-    async with asyncio.timeout(WAIT_SECONDS):
-        while asyncio.all_tasks() != before_tasks:  # noqa: ASYNC110
-            await asyncio.sleep(0.01)
-    assert wait_until(
+    await eventually_async(lambda: asyncio.all_tasks() == before_tasks, WAIT_SECONDS)
+    eventually(
         lambda: all(map(is_executor_thread, set(threading.enumerate()) - before_threads)),
         WAIT_SECONDS,
     )
@@ -220,7 +218,7 @@ def test_the_error_names_the_dns_failure(logged: list[dict[str, Any]], connect: 
     client = connect(discovery_srv="example.com", srv_resolver=lambda name: [])
     with pytest.raises(NotSent):
         client.get("k", timeout=0.05)  # starts the lookup in the background
-    assert wait_until(lambda: "no SRV records found" in str(logged_failures(logged)), WAIT_SECONDS)
+    eventually(lambda: "no SRV records found" in str(logged_failures(logged)), WAIT_SECONDS)
     with pytest.raises(NotSent) as caught:
         client.get("k", timeout=0.5)
     assert "no SRV records found for example.com" in caught.value.reasons["discovery_srv"]
@@ -239,7 +237,7 @@ def test_dns_is_queried_again(proxy: FaultProxy, server: LocalMember, connect: C
     with client.watch("k") as watch:
         assert list(client.endpoints) == [f"http://{proxy.endpoint}"]
         known[:] = [srv_of(server)]
-        assert wait_until(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
+        eventually(lambda: list(client.endpoints) == [url_of(server)], WAIT_SECONDS)
         client.put("k", "v")
         assert watch.next_event(WAIT_SECONDS).value == b"v"
 

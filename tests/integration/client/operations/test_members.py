@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -12,7 +11,7 @@ from etcd_pinwheel import InvalidArgument, MemberNotFound, Refused
 from etcd_pinwheel.client.errors import EtcdError
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember, ReservedPorts
 from tests.support.plugins.servers import BINARIES, QUICK
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -62,7 +61,7 @@ def test_a_learner_joins_is_promoted_and_leaves(
         promoted = until_promoted(etcd, added.id)
         assert [each.learner for each in promoted] == [False] * 4
         # The leader responds before the promoted member has applied the change
-        assert wait_until(lambda: not member.status(WAIT_SECONDS).is_learner, WAIT_SECONDS)
+        eventually(lambda: not member.status(WAIT_SECONDS).is_learner, WAIT_SECONDS)
         fourth = connect([member.endpoint])
         assert fourth.get("before").value == b"1"
         left = etcd.members.remove(added.id)
@@ -73,13 +72,16 @@ def test_a_learner_joins_is_promoted_and_leaves(
 
 def until_promoted(etcd: Any, member_id: int) -> Any:
     """Promote a learner; one that has just started needs a moment to catch up."""
-    while True:
+
+    def promote():
         try:
             return etcd.members.promote(member_id)
         except Refused as refused:
             if "in sync with leader" not in refused.text:
                 raise
-        time.sleep(0.05)
+            return None
+
+    return eventually(promote, 120, interval_seconds=0.05)
 
 
 def test_update_changes_the_peer_urls(trio: LocalCluster, connect: Connect) -> None:

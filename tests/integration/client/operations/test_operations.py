@@ -30,7 +30,7 @@ from etcd_pinwheel import (
     version,
 )
 from tests.support.real_etcds import CURRENT, since
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -296,7 +296,7 @@ def test_status(etcd: Any, server: Any) -> None:
 
 def await_storage_version(maintenance: Any, expected: str) -> None:
     """It follows the cluster version with a delay. A new etcd briefly reports 3.5.0."""
-    assert wait_until(lambda: maintenance.status().storage_version == expected, 30)
+    eventually(lambda: maintenance.status().storage_version == expected)
 
 
 @since("3.7")

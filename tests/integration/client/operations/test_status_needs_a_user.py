@@ -9,8 +9,9 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Unauthenticated
-from tests.support.secured.etcds import ALICE, Secured, secured, wait_until
+from tests.support.secured.etcds import ALICE, Secured, secured
 from tests.support.secured.newer_status import GuardedStatus, counted, guarded_status
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -60,7 +61,9 @@ def test_probes_carry_the_token(
     alice = connect([*fronts], **FAST_PROBES, **ALICE)
     with alice.watch("a", prefix=True) as watch:
         seen = count_of(NOT_ROOT if for_root_alone else "")
-        wait_until(lambda: count_of(NOT_ROOT if for_root_alone else "") > seen + 6, "probes")
+        eventually(
+            lambda: count_of(NOT_ROOT if for_root_alone else "") > seen + 6, message="probes"
+        )
         assert count_of(INVALID_TOKEN) == 0
         assert_none_ejected(alice)
         alice.put("a", "here")
@@ -74,7 +77,7 @@ def test_an_expired_token_takes_no_endpoint_out_of_rotation(
     alice = connect([*fronts], **FAST_PROBES, **ALICE)
     alice.put("a", "")
     etcd.outdate_tokens()
-    wait_until(lambda: count_of(INVALID_TOKEN) > 6, "probes with the old token")
+    eventually(lambda: count_of(INVALID_TOKEN) > 6, message="probes with the old token")
     assert_none_ejected(alice)
     alice.put("a", "")
 
@@ -86,7 +89,7 @@ def test_a_client_without_a_user_keeps_its_endpoints(
     anonymous = connect([*fronts], **FAST_PROBES)
     with pytest.raises(Unauthenticated):
         anonymous.get("a")
-    wait_until(lambda: count_of(NO_USER) > 6, "probes without a token")
+    eventually(lambda: count_of(NO_USER) > 6, message="probes without a token")
     assert_none_ejected(anonymous)
 
 

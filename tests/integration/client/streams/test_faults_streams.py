@@ -31,7 +31,6 @@ from tests.support.faults.staging import (
     Fault,
     Stage,
     behind_proxies,
-    eventually,
     new_cluster,
     pin_of,
     restore_cluster,
@@ -40,6 +39,7 @@ from tests.support.faults.staging import (
     stream_of,
     warm,
 )
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -108,7 +108,7 @@ def cluster(clusters: LocalCluster) -> LocalCluster:
         revisions = [status.revision for status in clusters.statuses().values()]
         return len(revisions) == len(clusters.members) and len(set(revisions)) == 1
 
-    eventually(has_caught_up, "all members have the same revision", clusters.statuses)
+    eventually(has_caught_up, message=clusters.statuses)
     return clusters
 
 
@@ -132,7 +132,7 @@ def serving(stage: Stage, client: Any, fault: Fault) -> AnyMember:
         found[:] = [member]
         return stream_of(client) == url
 
-    eventually(settled, "a stream is served")
+    eventually(settled, message="a stream is served")
     return found[0]
 
 
@@ -198,9 +198,11 @@ def test_a_lease(fault: Fault, policy: str, moves: bool, stage: Stage, connect: 
         fault.strike(stage, faulted)
         if moves:
             with stage.writer(faulted) as others:
-                eventually(lambda: is_renewed(others, lease), "renewed elsewhere")
+                eventually(lambda: is_renewed(others, lease), message="renewed elsewhere")
             # An election also resets the time to live, possibly before the stream has moved
-            eventually(lambda: stream_of(client) != stage.url_of(faulted), "the stream has moved")
+            eventually(
+                lambda: stream_of(client) != stage.url_of(faulted), message="the stream has moved"
+            )
             assert not lease.lost.is_set()
         else:
             assert lease.lost.wait(SOON)

@@ -25,7 +25,7 @@ from etcd_pinwheel import (
     NotSent,
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -87,7 +87,7 @@ def test_a_lease_that_is_gone_is_lost_with_its_reason(etcd: Any) -> None:
         with pytest.raises(LeaseLost) as caught:
             lease.lost.check()
         assert caught.value.reason == "expired"
-        assert wait_until(lambda: bool(observed), SOON)  # callbacks run after waiters are woken
+        eventually(lambda: bool(observed), SOON)  # callbacks run after waiters are woken
         assert observed == [LossReason.EXPIRED]
         lease.lost.add_callback(observed.append)
         assert observed == [LossReason.EXPIRED] * 2

@@ -9,7 +9,7 @@ import pytest
 
 from etcd_pinwheel import LeaseLost, LossReason, PermissionDenied
 from tests.support.faults.lease_server import TTL, LeaseServer, lease_server
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -36,7 +36,7 @@ def test_a_lease_that_may_not_be_renewed_does_not_end_others(
     assert isinstance(caught.value.__cause__, PermissionDenied)
     server.renewals.clear()
     others = [leases[0], leases[2]]
-    assert wait_until(lambda: all(server.renewals[each.id] > 1 for each in others), SOON)
+    eventually(lambda: all(server.renewals[each.id] > 1 for each in others), SOON)
     assert not any(each.lost.is_set() for each in others)
 
 

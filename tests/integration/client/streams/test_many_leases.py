@@ -11,7 +11,7 @@ import pytest
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster
 from tests.support.plugins.servers import BINARIES, QUICK
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -37,10 +37,10 @@ def test_leases_behind_a_distant_follower_survive_a_broken_connection(
             for lease in leases:
                 lease._on_resume(partial(resumed.add, lease.id))
             proxy.cut()
-            assert wait_until(lambda: len(resumed) == LEASES, TTL)
+            eventually(lambda: len(resumed) == LEASES, TTL)
             assert sum(view.streams for view in client.endpoints.values()) > 1
             assert not any(lease.lost.is_set() for lease in leases)
             assert len(direct.leases.list()) == LEASES
             cluster.delay(leader, follower, 0)
             client.close()
-            assert wait_until(lambda: not client._core.for_leases()[1]._attempts, TTL)
+            eventually(lambda: not client._core.for_leases()[1]._attempts, TTL)

@@ -11,9 +11,10 @@ import pytest
 from etcd_pinwheel import PermissionDenied
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.real_etcds import since
-from tests.support.secured.etcds import ALICE, Secured, secured, wait_until
+from tests.support.secured.etcds import ALICE, Secured, secured
 from tests.support.secured.newer_status import guarded_status
 from tests.support.tcp_server import TcpServer
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, since("3.6")]  # older versions respond out of order
 
@@ -77,5 +78,5 @@ def test_a_mirror_that_measures_its_lag_reads_the_version_over_http(
             assert copy.get("a").value == b"mirrored"
             etcd.ctl("put", "other", "last")
             latest = alice.range("a").revision
-            wait_until(lambda: mirror.revision >= latest, "progress")
+            eventually(lambda: mirror.revision >= latest, message="progress")
     assert port.pages_read

@@ -23,7 +23,7 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.paths import ROOT
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 PAGE = ROOT / "docs" / "client" / "processes.md"
 NEVER = 600.0
@@ -144,7 +144,7 @@ def test_a_lost_lease_is_forgotten(server: LocalMember, direct: Client) -> None:
             client.leases.keep_alive_once(lease)
         assert lease.lost.is_set()
         _, pump = client._core.for_leases()
-        assert wait_until(lambda: (client._core.leases, pump._callbacks) == (set(), {}))
+        eventually(lambda: (client._core.leases, pump._callbacks) == (set(), {}))
 
 
 @pytest.mark.process
@@ -197,7 +197,7 @@ def test_what_is_not_released_in_time_is_released_in_the_background(
         proxy.refuse()
     assert direct.count("", prefix=True) == 2
     proxy.heal()
-    assert wait_until(lambda: direct.count("", prefix=True) == 0, 30)
+    eventually(lambda: direct.count("", prefix=True) == 0)
 
 
 PROGRAM = """

@@ -7,7 +7,7 @@ import pytest
 
 from etcd_pinwheel.client.streams import watch_machine
 from etcd_pinwheel.compat import etcd3
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -44,7 +44,7 @@ def test_a_blocked_compat_callback_pauses_its_watch(server, direct, monkeypatch)
         watcher = compat.watcher._watches[watch_id][0]._watcher
         revisions = write(direct)
         try:
-            assert wait_until(lambda: watcher.state.name == "PAUSED", SOON)
+            eventually(lambda: watcher.state.name == "PAUSED", SOON)
         finally:
             unblocked.set()
         assert [received.get(timeout=SOON) for _ in revisions] == revisions

@@ -14,7 +14,7 @@ from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.real_etcds import release, since
 from tests.support.secured.etcds import ALICE, secured
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -40,7 +40,7 @@ def write_elsewhere(client):
 
 
 def wait_for_positions(positions, keys, revision):
-    assert wait_until(lambda: all(positions.get(key, 0) >= revision for key in keys), SOON)
+    eventually(lambda: all(positions.get(key, 0) >= revision for key in keys), SOON)
 
 
 @since("3.5")
@@ -53,7 +53,7 @@ def test_quiet_watches_survive_a_compaction_and_a_disconnect(proxy, connect, dir
         client.mirror("cached/", str) as mirror,
     ):
         compat.add_watch_callback("compat", responses.put)
-        assert wait_until(lambda: mirror.synced, SOON)
+        eventually(lambda: mirror.synced, SOON)
         direct.put("plain", "old")
         assert plain.next_event(SOON).text == "old"
         latest = write_elsewhere(direct)
@@ -141,7 +141,7 @@ def test_a_restore_is_detected_after_the_cluster_has_caught_up(own_server, conne
             client.put("cached/k", "lost")
             assert watch.next_event(SOON).text == "lost"
             with client.mirror("cached/", str) as mirror:
-                assert wait_until(lambda: mirror.synced, SOON)
+                eventually(lambda: mirror.synced, SOON)
                 proxy.refuse()
                 lose_data(own_server, ("k", "new"), ("cached/k", "new"), ("x", ""))
                 proxy.heal()
@@ -156,7 +156,7 @@ def test_a_read_from_before_a_restore_is_not_trusted(own_server, connect, monkey
     client.put("cached/k", "lost")
     latest = write_elsewhere(client)
     with other.mirror("cached/", str) as mirror, monkeypatch.context() as patch:
-        assert wait_until(lambda: mirror.synced, SOON)
+        eventually(lambda: mirror.synced, SOON)
         patch.setattr(WatchMachine, "_create_next", lambda *_: None)  # sync() must notice alone
         lose_data(own_server, ("cached/k", "new"))
         mirror.sync(timeout=SOON)

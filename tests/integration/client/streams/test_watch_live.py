@@ -31,7 +31,7 @@ from etcd_pinwheel.client.streams.progress import answers_in_order
 from etcd_pinwheel.client.sync.drivers.pump import SyncPump
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.real_etcds import CURRENT, ETCD
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -328,7 +328,7 @@ def test_closing_waits_for_a_stream_thread_that_is_ending(server, monkeypatch):
     monkeypatch.setattr(Timers, "stand_in", linger)
     join = SyncPump.join
     monkeypatch.setattr(
-        SyncPump, "join", lambda pump: wait_until(lambda: ending, SOON) and join(pump)
+        SyncPump, "join", lambda pump: eventually(lambda: ending, SOON) and join(pump)
     )
     with Client([server.endpoint]) as client:
         client.watch("w").open()

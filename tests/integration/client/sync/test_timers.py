@@ -10,7 +10,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.client.runtime.timers import Timers
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.release_independent
 
@@ -78,7 +78,7 @@ def test_a_watch_survives_thread_exhaustion(
         with monkeypatch.context() as patched:
             patched.setattr(ClientThread, "start", refuse)
             own_server.restart()
-            assert wait_until(lambda: len(refused) > 3, SOON)
+            eventually(lambda: len(refused) > 3, SOON)
         client.put("k", "v")
         event = watch.next_event(timeout=SOON)
         assert event is not None

@@ -22,7 +22,7 @@ from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.client.web import answer_of
 from tests.support.paths import ROOT
 from tests.support.plugins.skips import skip_as_not_applicable
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 PAGE = ROOT / "docs" / "client" / "processes.md"
 UWSGI = Path(sys.executable).with_name("uwsgi")
@@ -97,7 +97,7 @@ def serving(program: str, server: LocalMember, folder: Path, *options: str) -> I
         ) as uwsgi,
     ):
         try:
-            assert wait_until(lambda: answer_of(f"{address}/0") is not None, SOON)
+            eventually(lambda: answer_of(f"{address}/0") is not None, SOON)
             yield address
         finally:
             uwsgi.terminate()

@@ -6,7 +6,6 @@ import asyncio
 import json
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -21,7 +20,7 @@ from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.extras import install
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.servers import QUICK
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
@@ -56,10 +55,7 @@ def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRe
         doomed.pause()
         with ThreadPoolExecutor(2) as threads:
             reads = [threads.submit(etcd.get, "k") for _ in urls]
-            deadline = time.monotonic() + SOON
-            while not any(read.done() for read in reads):
-                assert time.monotonic() < deadline
-                time.sleep(0.01)
+            eventually(lambda: any(read.done() for read in reads), SOON)
             doomed.kill()
             for read in reads:
                 read.result(SOON)
@@ -77,7 +73,7 @@ def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRe
         retries = value(registry, "retries_total", rpc="Range", code="UNAVAILABLE")
         assert retries == len(failed)
         trace_id = f"{survivor.context.trace_id:032x}"
-        assert wait_until(lambda: trace_id in other.output, SOON)
+        eventually(lambda: trace_id in other.output, SOON)
         lines = [json.loads(line) for line in other.output.splitlines() if trace_id in line]
         assert [line["response type"] for line in lines] == ["/etcdserverpb.KV/Range"]
 
@@ -111,10 +107,10 @@ def test_a_lost_lock_is_counted(
     etcd = connect([server.endpoint], metrics=registry)
     with etcd.lock("door", ttl=30) as lock, etcd.lock("gate", ttl=30):
         assert value(registry, "leases") == 2
-        assert wait_until(lambda: value(registry, "streams", rpc="LeaseKeepAlive") == 1, SOON)
+        eventually(lambda: value(registry, "streams", rpc="LeaseKeepAlive") == 1, SOON)
         etcd.delete(lock.key)
         assert lock.lost.wait(SOON)
-    assert wait_until(lambda: value(registry, "locks_lost_total", reason="deleted") == 1, SOON)
+    eventually(lambda: value(registry, "locks_lost_total", reason="deleted") == 1, SOON)
     assert value(registry, "leases_lost_total", reason="deleted") == 0
     assert value(registry, "leases") == 0
     etcd.close()
@@ -130,7 +126,7 @@ def test_a_lease_that_another_client_revokes_is_lost(
     with etcd.lease(ttl=6) as lease:  # the first renewal, after 2 s, detects the loss
         other.leases.revoke(lease.id)
         assert lease.lost.wait(SOON)
-    assert wait_until(lambda: value(registry, "leases_lost_total", reason="expired") == 1, SOON)
+    eventually(lambda: value(registry, "leases_lost_total", reason="expired") == 1, SOON)
 
 
 WITHOUT = """

@@ -13,7 +13,7 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import Signed, sign
 from tests.support.plugins.servers import BINARIES, QUICK
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -61,7 +61,7 @@ def test_a_failover_uses_the_other_members_name(
     for gone, stays in (pair, reversed(pair)):
         gone.kill()
         client.count("k")  # a read, which is retried if it was in flight when the member died
-        assert wait_until(lambda url=stays.endpoint: ready(client) == [f"https://{url}"])
+        eventually(lambda url=stays.endpoint: ready(client) == [f"https://{url}"])
         gone.start()
 
 

@@ -11,13 +11,13 @@ import socket
 import subprocess
 import sys
 import textwrap
-import time
 from pathlib import Path
 
 import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.skips import not_applicable
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
@@ -153,17 +153,9 @@ def test_gunicorn_forks_workers_beside_a_client_in_use(
 
 def ask(path: Path) -> bytes:
     """Wait for the server, send a request and return the response body."""
-    deadline = time.monotonic() + SOON
-    while True:
-        with socket.socket(socket.AF_UNIX) as connection:
-            try:
-                connection.connect(str(path))
-            except OSError:
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.05)
-                continue
-            connection.settimeout(SOON)
-            connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
-            answer = b"".join(iter(lambda: connection.recv(4096), b""))
-            return answer.partition(b"\r\n\r\n")[2]
+    with socket.socket(socket.AF_UNIX) as connection:
+        eventually(lambda: connection.connect_ex(str(path)) == 0, SOON)
+        connection.settimeout(SOON)
+        connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        response = b"".join(iter(lambda: connection.recv(4096), b""))
+        return response.partition(b"\r\n\r\n")[2]

@@ -12,7 +12,7 @@ import pytest
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 from tests.support.real_etcds import ETCDCTL
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -53,7 +53,7 @@ def test_add_start_promote_update_remove(tmp_path: Path) -> None:
             assert row.split(", ")[1:3] == ["started", "newcomer"]
             assert row.endswith("true")
             assert "promoted" in etcdctl(cluster, "member", "promote", member_id)
-            assert wait_until(lambda: not newcomer.status(20).is_learner, 20)
+            eventually(lambda: not newcomer.status(20).is_learner, 20)
             with Client(newcomer.endpoint) as etcd:
                 etcd.put("by", "newcomer")
             newcomer.kill()

@@ -3,25 +3,18 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 
 import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
 PATIENCE_SECONDS = 60.0
 """A generous timeout, which only failing tests reach."""
 PROMPT = ("--learner-promote-healthy=1s",)
-
-
-def until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def voters(etcd: Client) -> set[str]:
@@ -73,7 +66,7 @@ def test_learner_auto_promote() -> None:
     with LocalCluster(*flags, size=1) as cluster, Client(cluster[0].endpoint) as etcd:
         began = time.monotonic()
         learner = cluster.add_learner()
-        until(lambda: voters(etcd) == {"m1", "m2"})
+        eventually(lambda: voters(etcd) == {"m1", "m2"}, PATIENCE_SECONDS)
         assert time.monotonic() - began >= 1.0
         cluster.add_learner(start=False)  # a learner that never starts is not promoted
         time.sleep(2.0)
@@ -92,7 +85,7 @@ def test_standby_failover_replaces_a_dead_voter() -> None:
             time.sleep(3.0)
             assert learners(etcd) == {standby.name}, "no voter is dead"
             dead.kill()
-            until(lambda: learners(etcd) == {dead.name})
+            eventually(lambda: learners(etcd) == {dead.name}, PATIENCE_SECONDS)
             assert voters(etcd) == {member.name for member in cluster} - {dead.name}
         second = next(each for each in cluster if each not in (dead, leader, standby))
         second.kill()
@@ -100,7 +93,7 @@ def test_standby_failover_replaces_a_dead_voter() -> None:
             etcd.put("still", "there")
             dead.launch()  # ready when it has learned that it is a learner now
             dead.wait_until_ready()
-            until(lambda: learners(etcd) == {second.name})
+            eventually(lambda: learners(etcd) == {second.name}, PATIENCE_SECONDS)
             assert dead.name in voters(etcd), "it was the next in reserve"
 
 
@@ -169,9 +162,9 @@ def test_voters_that_hang_are_replaced() -> None:
 
 
 def until_only_learner(etcd: Client, member: AnyMember) -> None:
-    until(lambda: learners(etcd) == {member.name})
+    eventually(lambda: learners(etcd) == {member.name}, PATIENCE_SECONDS)
 
 
 def until_learned(member: AnyMember) -> None:
     """Wait until a member knows that it is a learner."""
-    until(lambda: member.status(PATIENCE_SECONDS).is_learner)
+    eventually(lambda: member.status(PATIENCE_SECONDS).is_learner, PATIENCE_SECONDS)

@@ -10,15 +10,8 @@ import pytest
 from etcd_pinwheel.protos.rpcs import CLUSTER_MEMBER_REMOVE
 from etcd_pinwheel.server_stub.local import CallFailed, membership
 from tests.support.mixed_clusters import QUICK, ROOT, STEADY, enable_auth
-from tests.support.server_stub.driving import (
-    CUT_OFF_SECONDS,
-    Start,
-    follower,
-    has,
-    has_itself,
-    in_the_end,
-    put,
-)
+from tests.support.server_stub.driving import CUT_OFF_SECONDS, Start, follower, has, has_itself, put
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -29,7 +22,7 @@ def test_a_learner_joins_and_is_promoted(start: Start) -> None:
     learner = cluster.add_learner()
     assert cluster.members[-1] is learner
     assert learner.status().is_learner
-    assert in_the_end(lambda: has_itself(learner, b"before"))
+    eventually(lambda: has_itself(learner, b"before"), 60, ignoring=CallFailed)
     leader = cluster.wait_for_leader()
     assert cluster.bytes_sent(leader, learner) > 0
     for each in (learner, other := follower(cluster)):  # a dead learner does not affect the quorum
@@ -39,13 +32,13 @@ def test_a_learner_joins_and_is_promoted(start: Start) -> None:
     learner.restart()
     cluster.promote(learner)
     assert not learner.status().is_learner
-    assert in_the_end(lambda: put(learner, b"after"))
+    eventually(lambda: put(learner, b"after"), 60, ignoring=CallFailed)
     old = cluster[0]
     cluster.remove(old)
     assert not old.is_alive
     assert not old.data_dir.exists()
     assert [member.name for member in cluster] == ["m2", "m3", "m4"]
-    assert in_the_end(lambda: has(learner, b"after"))
+    eventually(lambda: has(learner, b"after"), 60, ignoring=CallFailed)
 
 
 def test_promote_waits_until_the_member_has_applied_it(start):
@@ -53,7 +46,7 @@ def test_promote_waits_until_the_member_has_applied_it(start):
     learner = cluster.add_learner()
     leader = cluster.wait_for_leader()
     put(leader, b"before")
-    assert in_the_end(lambda: has_itself(learner, b"before"))
+    eventually(lambda: has_itself(learner, b"before"), 60, ignoring=CallFailed)
     cluster.cut(leader, learner)
 
     def promote():
@@ -71,7 +64,7 @@ def test_a_voter_joins_a_cluster_of_one(start: Start) -> None:
     cluster = start(size=1)
     put(cluster[0], b"before")
     added = cluster.add_member()
-    assert in_the_end(lambda: has(added, b"before"))
+    eventually(lambda: has(added, b"before"), 60, ignoring=CallFailed)
     assert len({member.status().leader_id for member in cluster}) == 1
     cluster[0].kill()
     with pytest.raises(CallFailed):
@@ -98,7 +91,7 @@ def test_membership_changes_use_the_cluster_login(start):
     learner = cluster.add_learner()
     cluster.promote(learner)
     learner.log_in(**ROOT)
-    assert in_the_end(lambda: not learner.status(20).is_learner)
+    eventually(lambda: not learner.status(20).is_learner, 60, ignoring=CallFailed)
     cluster.remove(learner)
     assert len(cluster) == 1
 

@@ -17,14 +17,8 @@ from etcd_pinwheel.server_stub.local import (
     LocalMemberError,
     ReservedPorts,
 )
-from tests.support.server_stub.driving import (
-    Start,
-    assert_nothing_is_left,
-    follower,
-    has,
-    in_the_end,
-    put,
-)
+from tests.support.server_stub.driving import Start, assert_nothing_is_left, follower, has, put
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -69,10 +63,12 @@ def test_a_killed_leader_is_replaced_and_comes_back(start: Start) -> None:
         leader.status()
     successor = cluster.wait_for_leader()
     assert successor is not leader
-    assert in_the_end(lambda: put(successor, b"meanwhile"))
+    eventually(lambda: put(successor, b"meanwhile"), 60, ignoring=CallFailed)
     leader.restart()
     assert leader.is_alive
-    assert in_the_end(lambda: has(leader, b"before") and has(leader, b"meanwhile"))
+    eventually(
+        lambda: has(leader, b"before") and has(leader, b"meanwhile"), 60, ignoring=CallFailed
+    )
 
 
 def test_a_member_stops_and_starts_again(start: Start) -> None:
@@ -81,10 +77,10 @@ def test_a_member_stops_and_starts_again(start: Start) -> None:
     endpoint = member.endpoint
     member.stop()
     assert not member.is_alive
-    assert in_the_end(lambda: put(cluster.wait_for_leader(), b"meanwhile"))
+    eventually(lambda: put(cluster.wait_for_leader(), b"meanwhile"), 60, ignoring=CallFailed)
     member.restart()
     assert member.endpoint == endpoint
-    assert in_the_end(lambda: has(member, b"meanwhile"))
+    eventually(lambda: has(member, b"meanwhile"), 60, ignoring=CallFailed)
     with pytest.raises(LocalMemberError, match="is already running"):
         member.launch()
 
@@ -97,7 +93,7 @@ def test_a_whole_cluster_comes_back(start: Start) -> None:
     assert cluster.statuses() == {}
     assert cluster.leader() is None
     cluster.start()
-    assert in_the_end(lambda: has(cluster[1], b"k"))
+    eventually(lambda: has(cluster[1], b"k"), 60, ignoring=CallFailed)
 
 
 def test_a_paused_leader_is_replaced(start: Start, kind: str) -> None:
@@ -113,7 +109,7 @@ def test_a_paused_leader_is_replaced(start: Start, kind: str) -> None:
     with pytest.raises(CallFailed, match="DEADLINE"):
         leader.status(timeout_seconds=0.5)
     leader.resume()
-    assert in_the_end(lambda: put(leader, b"k"))
+    eventually(lambda: put(leader, b"k"), 60, ignoring=CallFailed)
 
 
 def test_an_exception_in_the_with_block_leaves_nothing(kind: str, etcd_binary: Path) -> None:

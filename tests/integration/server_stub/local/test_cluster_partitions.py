@@ -10,15 +10,8 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import CallFailed, LocalCluster, LocalMemberError
 from tests.support.plugins.skips import not_applicable
-from tests.support.server_stub.driving import (
-    CUT_OFF_SECONDS,
-    Start,
-    follower,
-    has,
-    has_itself,
-    in_the_end,
-    put,
-)
+from tests.support.server_stub.driving import CUT_OFF_SECONDS, Start, follower, has, has_itself, put
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -29,12 +22,12 @@ def test_an_isolated_leader_is_replaced(start: Start, resets: bool) -> None:
     leader = cluster.wait_for_leader()
     cluster.isolate(leader, resets=resets)
     successor = cluster.wait_for_leader(other_than=leader)
-    assert in_the_end(lambda: put(successor, b"k"))
+    eventually(lambda: put(successor, b"k"), 60, ignoring=CallFailed)
     with pytest.raises(CallFailed):
         put(leader, b"lost", timeout_seconds=CUT_OFF_SECONDS)
     assert not has_itself(leader, b"k")
     cluster.heal()
-    assert in_the_end(lambda: has(leader, b"k"))
+    eventually(lambda: has(leader, b"k"), 60, ignoring=CallFailed)
     assert leader.status().leader_id == cluster.wait_for_leader().status().member_id
 
 
@@ -45,7 +38,7 @@ def test_members_that_are_far_apart(start: Start) -> None:
         if other is not leader:
             cluster.delay(leader, other, 0.05)
     begun = time.monotonic()
-    assert in_the_end(lambda: put(leader, b"k"))
+    eventually(lambda: put(leader, b"k"), 60, ignoring=CallFailed)
     assert time.monotonic() >= begun + 0.1, "a round trip"
     with pytest.raises(LocalMemberError, match="number of seconds"):
         cluster.delay(leader, leader, -1)
@@ -57,7 +50,7 @@ def test_members_may_be_far_apart_before_they_start() -> None:
     with cluster:
         leader = cluster.wait_for_leader()
         begun = time.monotonic()
-        assert in_the_end(lambda: put(leader, b"k"))
+        eventually(lambda: put(leader, b"k"), 60, ignoring=CallFailed)
         assert time.monotonic() >= begun + 0.1, "a round trip"
 
 
@@ -65,15 +58,15 @@ def test_only_a_majority_accepts_writes(start: Start) -> None:
     cluster = start(partitions=True)
     first, second, third = cluster
     cluster.partition([first], [second, third])
-    assert in_the_end(lambda: cluster.leader() in (second, third))
-    assert in_the_end(lambda: put(second, b"majority"))
+    eventually(lambda: cluster.leader() in (second, third), 60, ignoring=CallFailed)
+    eventually(lambda: put(second, b"majority"), 60, ignoring=CallFailed)
     cluster.partition([second])
     with pytest.raises(CallFailed):
         put(third, b"nobody", timeout_seconds=CUT_OFF_SECONDS)
-    in_the_end(lambda: cluster.leader() is None)
+    eventually(lambda: cluster.leader() is None, 60, ignoring=CallFailed)
     cluster.heal()
     cluster.wait_for_leader()
-    assert in_the_end(lambda: has(first, b"majority"))
+    eventually(lambda: has(first, b"majority"), 60, ignoring=CallFailed)
 
 
 def test_one_direction_can_be_cut(start: Start) -> None:
@@ -85,12 +78,12 @@ def test_one_direction_can_be_cut(start: Start) -> None:
     for each in (leader, other):
         cluster.cut(each, deaf)
     time_before = cluster.bytes_sent(leader, deaf)
-    in_the_end(lambda: deaf.status().leader_id == 0)
-    in_the_end(lambda: put(cluster.wait_for_leader(), b"k"))
+    eventually(lambda: deaf.status().leader_id == 0, 60, ignoring=CallFailed)
+    eventually(lambda: put(cluster.wait_for_leader(), b"k"), 60, ignoring=CallFailed)
     assert not has_itself(deaf, b"k")
     assert cluster.bytes_sent(leader, deaf) == time_before
     cluster.heal()
-    assert in_the_end(lambda: has(deaf, b"k"))
+    eventually(lambda: has(deaf, b"k"), 60, ignoring=CallFailed)
 
 
 def test_partitions_need_the_option(start: Start) -> None:
@@ -108,7 +101,7 @@ def test_members_with_tls_can_be_partitioned(etcd_binary: Path) -> None:
         leader = cluster.wait_for_leader()
         cluster.isolate(leader)
         successor = cluster.wait_for_leader(other_than=leader)
-        assert in_the_end(lambda: put(successor, b"k"))
+        eventually(lambda: put(successor, b"k"), 60, ignoring=CallFailed)
         assert not has_itself(leader, b"k")
         cluster.heal()
-        assert in_the_end(lambda: has(leader, b"k"))
+        eventually(lambda: has(leader, b"k"), 60, ignoring=CallFailed)

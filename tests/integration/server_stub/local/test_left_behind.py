@@ -5,11 +5,12 @@ from __future__ import annotations
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import psutil
 import pytest
+
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -35,11 +36,15 @@ PATIENCE_SECONDS = 20.0
 
 def assert_nothing_is_left(started: list[list[str]]) -> None:
     """Wait until the processes and directories that a program told are gone."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    for pid, directory in started:
-        while (int(pid) and psutil.pid_exists(int(pid))) or Path(directory).exists():
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+
+    def leftovers():
+        return [
+            (pid, directory)
+            for pid, directory in started
+            if (int(pid) and psutil.pid_exists(int(pid))) or Path(directory).exists()
+        ]
+
+    eventually(lambda: not leftovers(), PATIENCE_SECONDS, message=leftovers)
 
 
 @pytest.mark.parametrize("options", ["size=2", "size=2, processes=True, partitions=True"])

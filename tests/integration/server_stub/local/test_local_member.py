@@ -7,7 +7,6 @@ import signal
 import socket
 import sys
 import threading
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -27,7 +26,7 @@ from etcd_pinwheel.server_stub.local import (
 )
 from tests.support.plugins.skips import not_applicable
 from tests.support.real_etcds import ETCD
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -40,15 +39,9 @@ def put(endpoint: str, timeout: float = 10) -> int:
         return int(stub(PutRequest(key=b"k", value=b"v"), timeout=timeout).header.revision)
 
 
-def put_in_the_end(endpoint: str) -> int:
+def put_with_retries(endpoint: str) -> int:
     """Put, and retry while the cluster elects a leader."""
-    deadline = time.monotonic() + 60
-    while True:
-        try:
-            return put(endpoint)
-        except grpc.RpcError:
-            if time.monotonic() > deadline:
-                raise
+    return eventually(lambda: put(endpoint), 60, ignoring=grpc.RpcError)
 
 
 @pytest.fixture(params=["ours", "etcd"])
@@ -148,7 +141,7 @@ def test_a_member_that_is_never_ready_is_killed() -> None:
     member = LocalMember(binary="/bin/sleep")
     member._command = ["/bin/sh", "-c", "echo waiting; exec sleep 60", "--"]
     member.launch()
-    assert wait_until(lambda: "waiting" in member.output, 30)
+    eventually(lambda: "waiting" in member.output)
     with pytest.raises(LocalMemberError, match=r"not ready within 0\.5 s.*\n.*waiting"):
         member.wait_until_ready(timeout_seconds=0.5)
     assert not member.is_alive
@@ -206,7 +199,7 @@ def test_a_cluster_of_a_real_etcd() -> None:
             members = stub(MemberListRequest(linearizable=True), timeout=10).members
         assert {member.name for member in members} == {"m1", "m2", "m3"}
         cluster[1].kill()
-        before = put_in_the_end(cluster.endpoints[2])
+        before = put_with_retries(cluster.endpoints[2])
         cluster[1].restart()
-        assert put_in_the_end(cluster.endpoints[1]) > before
+        assert put_with_retries(cluster.endpoints[1]) > before
     assert not any(member.is_alive or member.data_dir.exists() for member in cluster)

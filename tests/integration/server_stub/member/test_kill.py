@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 import re
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -25,6 +24,7 @@ from etcd_pinwheel.protos.rpcs import KV_RANGE, KV_TXN
 from etcd_pinwheel.server_stub.local import LocalMember, LocalMemberError
 from etcd_pinwheel.server_stub.storage.wal_reader import read_wal
 from tests.support.faults.torn_wal import tear, wal_of
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -84,11 +84,8 @@ def load(member: LocalMember, promised: Acknowledged) -> Iterator[None]:
             writer.join()
 
 
-def wait_for(condition: str, promised: Acknowledged, count: int) -> None:
-    deadline = time.monotonic() + 60
-    while len(promised.revisions) < count:
-        assert time.monotonic() < deadline, condition
-        threading.Event().wait(0.001)
+def wait_for_writes(promised: Acknowledged, count: int) -> None:
+    eventually(lambda: len(promised.revisions) >= count, 60, interval_seconds=0.001)
 
 
 def everything(member: LocalMember) -> tuple[int, dict[bytes, KeyValue]]:
@@ -128,7 +125,7 @@ def test_kill_at_random_moments_loses_nothing() -> None:
         for _ in range(KILLS):
             before = len(promised.revisions)
             with load(member, promised):
-                wait_for("the member serves", promised, before + moments.randrange(1, 150))
+                wait_for_writes(promised, before + moments.randrange(1, 150))
                 threading.Event().wait(moments.random() * 0.02)
                 member.kill()
             member.restart()
@@ -146,7 +143,7 @@ def test_kill_while_snapshots_are_taken() -> None:
         for _ in range(KILLS):
             before = len(promised.revisions)
             with load(member, promised):
-                wait_for("the member serves", promised, before + moments.randrange(1, 300))
+                wait_for_writes(promised, before + moments.randrange(1, 300))
                 member.kill()
             member.restart()
             check(member, promised)
@@ -156,7 +153,7 @@ def test_a_tail_torn_by_the_kill_is_cut_and_logged() -> None:
     promised = Acknowledged()
     with LocalMember() as member:
         with load(member, promised):
-            wait_for("the member serves", promised, 20)
+            wait_for_writes(promised, 20)
             member.kill()
         tear(member)
         member.restart()
@@ -172,7 +169,7 @@ def test_damage_to_what_was_acknowledged_refuses_to_start() -> None:
     promised = Acknowledged()
     with LocalMember() as member:
         with load(member, promised):
-            wait_for("the member serves", promised, 20)
+            wait_for_writes(promised, 20)
             member.kill()
         contents, end = read_wal(wal_of(member))
         content = bytearray(end.path.read_bytes())
@@ -189,7 +186,7 @@ def test_a_disk_that_is_full_stops_the_member_and_loses_nothing() -> None:
     promised = Acknowledged()
     with LocalMember() as member:
         with load(member, promised):
-            wait_for("the member serves", promised, 50)
+            wait_for_writes(promised, 50)
             psutil.Process(member.pid).rlimit(psutil.RLIMIT_FSIZE, (4096, 4096))
             assert member.wait() == 1
         # The limit applies to both files, and the member reports the one that fails first
@@ -203,7 +200,7 @@ def test_a_stop_under_load_loses_nothing() -> None:
     promised = Acknowledged()
     with LocalMember() as member:
         with load(member, promised):
-            wait_for("the member serves", promised, 50)
+            wait_for_writes(promised, 50)
             assert member.stop() == 0
         member.restart()
         assert "truncated a torn write" not in member.output

@@ -11,7 +11,7 @@ from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import DowngradeRequest
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from etcd_pinwheel.server_stub.local.calls import CallFailed, call
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 
 def versions(member: AnyMember) -> tuple[str, str]:
@@ -30,32 +30,32 @@ def downgrade(member: AnyMember, action: str, version: str = "") -> None:
 def test_a_cluster_goes_back_to_the_former_release_and_forward_again() -> None:
     """One member after the other, as with etcd's programs."""
     with LocalCluster("--downgrade-check-time=50ms", size=3, processes=True) as cluster:
-        assert wait_until(lambda: all(versions(each) == ("3.7", "3.7") for each in cluster), 30)
+        eventually(lambda: all(versions(each) == ("3.7", "3.7") for each in cluster))
         with pytest.raises(CallFailed, match="invalid downgrade target version"):
             downgrade(cluster[0], "VALIDATE", "3.5.0")
         downgrade(cluster[0], "VALIDATE", "3.6.0")
         downgrade(cluster[0], "ENABLE", "3.6.0")
         with pytest.raises(CallFailed, match=r"job in progress|invalid downgrade target"):
             downgrade(cluster[0], "ENABLE", "3.6.0")  # the version may be 3.6 by now
-        assert wait_until(lambda: all(versions(each) == ("3.7", "3.6") for each in cluster), 30)
+        eventually(lambda: all(versions(each) == ("3.7", "3.6") for each in cluster))
         for member in cluster:
             member.restart()
             assert versions(member) == ("3.6", "3.6")
-        assert wait_until(
-            lambda: any("the cluster has been downgraded" in each.output for each in cluster), 30
+        eventually(
+            lambda: any("the cluster has been downgraded" in each.output for each in cluster)
         )
         for member in cluster:
             member.restart()
-        assert wait_until(lambda: all(versions(each) == ("3.7", "3.7") for each in cluster), 30)
+        eventually(lambda: all(versions(each) == ("3.7", "3.7") for each in cluster))
 
 
 @pytest.mark.process
 def test_a_downgrade_is_cancelled() -> None:
     with LocalCluster("--downgrade-check-time=50ms", size=1, processes=True) as cluster:
         (member,) = cluster
-        assert wait_until(lambda: versions(member) == ("3.7", "3.7"), 30)
+        eventually(lambda: versions(member) == ("3.7", "3.7"))
         downgrade(member, "ENABLE", "3.6.0")
-        assert wait_until(lambda: versions(member) == ("3.7", "3.6"), 30)
+        eventually(lambda: versions(member) == ("3.7", "3.6"))
         downgrade(member, "CANCEL")
-        assert wait_until(lambda: versions(member) == ("3.7", "3.7"), 30)
+        eventually(lambda: versions(member) == ("3.7", "3.7"))
         downgrade(member, "CANCEL")  # there is none, which is no error

@@ -10,7 +10,8 @@ from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.peers import PeerLimits
 from etcd_pinwheel.server_stub.peers.frames import APPENDS, MESSAGES, MessageFormat
 from etcd_pinwheel.server_stub.raft.messages import Message
-from tests.support.server_stub.peers import A, B, C, answering, append, heartbeat, joined, soon
+from tests.support.server_stub.peers import A, B, C, answering, append, heartbeat, joined
+from tests.support.waiting import eventually_async
 
 NOWHERE = "http://127.0.0.1:1"
 NEVER_TICKS = {"election_timeout_seconds": 1000}
@@ -36,7 +37,7 @@ async def test_messages_arrive_complete_and_in_order(pair):
     assert a.peers.traffic[B].sent_bytes > 6 << 20
     assert b.peers.traffic[A].received_bytes > 6 << 20
     assert (a.peers.release(B), a.peers.is_bundled(B), a.peers.release(C)) == ((3, 7), True, None)
-    await soon(lambda: a.peers.traffic[B].round_trips.total_seconds)
+    await eventually_async(lambda: a.peers.traffic[B].round_trips.total_seconds)
 
 
 async def test_one_write_per_turn_of_the_loop(pair):
@@ -92,7 +93,7 @@ async def test_a_member_that_does_not_know_the_sender_yet_gets_messages_and_answ
     """B has not applied the addition of A, which may be the leader."""
     a, b = await make(A), await make(B)
     a.know(b)
-    await soon(lambda: a.peers.traffic[B].connection_failures >= 2)
+    await eventually_async(lambda: a.peers.traffic[B].connection_failures >= 2)
     a.peers.send([heartbeat(A, B), append(A, B, entries(3))])
     await arrived(b, 2)
     b.peers.send([heartbeat(B, A)])
@@ -119,7 +120,7 @@ async def test_a_member_that_is_not_found_takes_part_all_the_same(make):
     a.know(b)
     b.know(a)
     await a.connected(B)
-    await soon(lambda: len(b.writers(A)) == 2)
+    await eventually_async(lambda: len(b.writers(A)) == 2)
     b.peers.send([append(B, A)])
     a.peers.send([heartbeat(A, B)])
     assert (await arrived(a, 1), await arrived(b, 1)) == ([append(B, A)], [heartbeat(A, B)])
@@ -131,7 +132,7 @@ async def test_single_messages_are_bounded_and_dropped_when_one_fails(make):
     a.peers.set_members({B: [NOWHERE]})
     a.peers.send([heartbeat(A, B)] * 15)
     assert a.peers.traffic[B].dropped_messages == 5
-    await soon(lambda: a.peers.traffic[B].dropped_messages == 15)
+    await eventually_async(lambda: a.peers.traffic[B].dropped_messages == 15)
     assert B in a.receiver.lost
 
 
@@ -140,7 +141,9 @@ async def test_no_queue_for_a_member_that_is_down(pair):
     await b.peers.close()
     await a.disconnected(B)
     assert a.peers.release(B) is None, "it may return as an older one"
-    await soon(lambda: a.peers._peers[B]._readers[MESSAGES].is_failing and not a.writers(B))
+    await eventually_async(
+        lambda: a.peers._peers[B]._readers[MESSAGES].is_failing and not a.writers(B)
+    )
     a.peers.send([heartbeat(A, B), heartbeat(A, 0xDEAD)])
     assert a.peers.traffic[B].dropped_messages == a.peers.traffic[B].disconnections == 1
     await a.receiver.until(lambda: 0xDEAD in a.receiver.lost)
@@ -168,7 +171,9 @@ async def test_a_silent_member_is_lost_and_an_idle_one_is_not(make, proxy):
     proxies = proxy(a), proxy(b)
     await joined(a, b)
     since, received = a.peers.connected_since(B), a.peers.traffic[B].received_bytes
-    await soon(lambda: a.peers.traffic[B].received_bytes > received + 100)  # signs of life
+    await eventually_async(
+        lambda: a.peers.traffic[B].received_bytes > received + 100
+    )  # signs of life
     assert a.peers.connected_since(B) == since
     assert a.receiver.messages == []
     for each in proxies:
@@ -197,13 +202,13 @@ async def test_urls_change(make, proxy):
     a, b = await make(A), await make(B)
     b.know(a)
     a.peers.set_members({B: [NOWHERE, b.url]})  # all are tried
-    await soon(lambda: all(a.readers(B).values()))
+    await eventually_async(lambda: all(a.readers(B).values()))
     old = a.readers(B)
     moved = proxy(b)
     a.know(b)
     assert a.readers(B) == old, "until they end"
     old[MESSAGES].abort()
-    await soon(lambda: moved.accepted)
+    await eventually_async(lambda: moved.accepted)
 
 
 async def test_a_member_that_leaves_the_cluster_is_told_so(pair):
@@ -215,7 +220,7 @@ async def test_a_member_that_leaves_the_cluster_is_told_so(pair):
     assert await arrived(b, 1) == [heartbeat(A, B, commit=9)], "what was queued"
     await b.receiver.until(lambda: b.receiver.removed_calls)
     b.peers.send([heartbeat(B, A)])
-    await soon(lambda: b.peers.traffic[A].dropped_messages)
+    await eventually_async(lambda: b.peers.traffic[A].dropped_messages)
     assert b.receiver.removed_calls == 1
     assert a.receiver.lost == a.receiver.messages == []
 
@@ -226,7 +231,7 @@ async def test_members_that_start_one_by_one_connect_at_once(make):
     a, b = await make(A, limits=limits), await make(B, limits=limits)
     b.peers._listener.close()  # not yet up
     a.know(b)
-    await soon(lambda: a.peers.traffic[B].connection_failures == 2)
+    await eventually_async(lambda: a.peers.traffic[B].connection_failures == 2)
     await b.listen()
     await joined(a, b)
 

@@ -13,7 +13,8 @@ from etcd_pinwheel.protos.errors import Refused
 from etcd_pinwheel.protos.etcdserverpb import LeaseTimeToLiveRequest
 from etcd_pinwheel.server_stub.mvcc.hashing import KVHash
 from etcd_pinwheel.server_stub.peers import PeerLimits, PeerUnreachable
-from tests.support.server_stub.peers import A, B, C, by_hand, heartbeat, joined, request, soon
+from tests.support.server_stub.peers import A, B, C, by_hand, heartbeat, joined, request
+from tests.support.waiting import eventually_async
 
 SECONDS = 20
 
@@ -58,7 +59,7 @@ async def test_renewals_share_requests_and_those_that_wait_hold_up_no_other(pair
     ask, hanging = a.peers.ask(B), Hanging()
     b.receiver.answering = hanging
     waiting = [asyncio.create_task(ask.renew_lease(each, SECONDS)) for each in range(100)]
-    await soon(lambda: hanging.open == PeerLimits().max_calls)
+    await eventually_async(lambda: hanging.open == PeerLimits().max_calls)
     ids = range(1000, 3500)
     renewed = await asyncio.gather(*(ask.renew_lease(each, SECONDS) for each in ids))
     assert renewed == [each + 1 for each in ids]
@@ -120,20 +121,20 @@ async def test_a_question_that_times_out_ends_on_the_other_side(pair):
     a, b = pair
     hanging = b.receiver.answering = Hanging()
     asking = asyncio.create_task(a.peers.ask(B).renew_lease(1, SECONDS))
-    await soon(lambda: hanging.open)
+    await eventually_async(lambda: hanging.open)
     with pytest.raises(PeerUnreachable, match=r"no response within 0\.05 s"):
         await a.peers.ask(B).renew_lease(2, 0.05)
     b.receiver.answering = None
     assert await a.peers.ask(B).renew_lease(3, SECONDS) == 4, "one that hangs holds up no other"
     asking.cancel()
-    await soon(lambda: not hanging.open)
+    await eventually_async(lambda: not hanging.open)
 
 
 async def test_questions_end_when_the_member_is_lost(make):
     a, b = await joined(await make(A, limits=PeerLimits(max_calls=2)), await make(B))
     hanging = b.receiver.answering = Hanging()
     asked = [asyncio.create_task(a.peers.ask(B).renew_lease(1, 1000)) for _ in range(4)]
-    await soon(lambda: hanging.open == 2)
+    await eventually_async(lambda: hanging.open == 2)
     b.peers._ticking.cancel()
     while a.peers.connected_since(B) is not None:
         a.peers._peers[B].tick()
@@ -148,7 +149,7 @@ async def test_too_many_questions_are_refused_and_raft_is_not(make):
     a, b = await make(A), await make(B, limits=PeerLimits(max_callers=4))
     hanging = b.receiver.answering = Hanging()
     asked = [asyncio.create_task(by_hand(b, request("POST /leases"))) for _ in range(4)]
-    await soon(lambda: hanging.open == 4)
+    await eventually_async(lambda: hanging.open == 4)
     assert await by_hand(b, request("POST /leases")) == (503, "too many connections")
     await joined(a, b)
     a.peers.send([heartbeat(A, B)])

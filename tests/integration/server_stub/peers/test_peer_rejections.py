@@ -23,9 +23,9 @@ from tests.support.server_stub.peers import (
     of_etcd,
     request,
     snapshot,
-    soon,
     warnings,
 )
+from tests.support.waiting import eventually_async
 
 STREAM = "GET /raft/stream/message/b"
 FORMER_GREETING = b"PINWHEEL\0\1\1" + bytes(37)
@@ -151,7 +151,9 @@ async def test_a_caller_that_waits_for_an_answer_does_not_fill_the_memory(make):
     a.receiver.answering = asyncio.Event().wait
     async with calling(a) as (_, writer):
         writer.write(request("POST /leases", {"Connection": "keep-alive"}) + bytes(64 << 20))
-        await soon(lambda: any(not c._transport.is_reading() for c in a.peers._context.connections))
+        await eventually_async(
+            lambda: any(not c._transport.is_reading() for c in a.peers._context.connections)
+        )
         (connection,) = a.peers._context.connections
         assert len(connection._http.trailing_data[0]) <= 1 << 20
 
@@ -210,7 +212,7 @@ async def test_another_server_at_a_members_port(make, answer, text, caplog):
     a = await make(A)
     async with answering(lambda _: answer) as url:
         a.peers.set_members({B: [url]})
-        await soon(lambda: a.peers.traffic[B].connection_failures >= 6)
+        await eventually_async(lambda: a.peers.traffic[B].connection_failures >= 6)
         (line,) = warnings(caplog)
     assert f"cannot connect to member b: {url}: {text}" in line
     assert a.peers.connected_since(B) is None
@@ -221,7 +223,9 @@ async def test_a_member_of_an_earlier_version_that_is_called_is_named(make, capl
     a = await make(A)
     async with answering(lambda data: FORMER_GREETING * data.startswith(b"PINWHEEL")) as url:
         a.peers.set_members({B: [url]})
-        await soon(lambda: "stop all members, upgrade all of them to this version" in caplog.text)
+        await eventually_async(
+            lambda: "stop all members, upgrade all of them to this version" in caplog.text
+        )
         with pytest.raises(LegacyProtocol, match=f"{url}: the peer runs an earlier version"):
             await fetch_cluster([url], None, 20)
 

@@ -22,8 +22,8 @@ from tests.support.server_stub.peers import (
     of_etcd,
     request,
     snapshot,
-    soon,
 )
+from tests.support.waiting import eventually_async
 
 QUICK = PeerLimits(
     connect_seconds=10, stalled_seconds=0.5, rejection_delay_seconds=0, chunk_bytes=16 << 10
@@ -77,7 +77,7 @@ async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(make, small_da
     a, b = await joined(await make(A, limits=QUICK), await make(B))
     held = Held(b)
     sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
-    await soon(lambda: held.waiting)
+    await eventually_async(lambda: held.waiting)
     a.peers.send([heartbeat(A, B)])
     await b.receiver.until(lambda: b.receiver.messages)
     assert a.peers.traffic[B].sending_snapshots == b.peers.traffic[A].receiving_snapshots == 1
@@ -92,7 +92,7 @@ async def test_a_receiver_that_falls_silent_is_given_up(make, proxy, small_datab
     proxies, held = (proxy(a), proxy(b)), Held(b)
     await joined(a, b)
     sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
-    await soon(lambda: held.waiting)
+    await eventually_async(lambda: held.waiting)
     for each in proxies:
         each.stall()
     assert await sending is False
@@ -108,7 +108,7 @@ async def test_a_refusal_is_held_back_and_says_why(make, small_database, caplog)
 
     b.receiver.taking = fail
     sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
-    await soon(lambda: b.peers.traffic[A].snapshot_receive_failures)
+    await eventually_async(lambda: b.peers.traffic[A].snapshot_receive_failures)
     assert files(b) == []
     assert not (await asyncio.wait([sending], timeout=0.1))[0]
     sending.cancel()
@@ -151,7 +151,7 @@ async def test_an_interrupted_transfer(make, proxy, database, monkeypatch, fault
 
     monkeypatch.setattr(snapshot_sender, "in_thread", faulty)
     assert not await a.peers.send_snapshot(snapshot(A, B), database)
-    await soon(lambda: b.peers.traffic[A].snapshot_receive_failures)
+    await eventually_async(lambda: b.peers.traffic[A].snapshot_receive_failures)
     assert files(b) == b.receiver.snapshots == []
     before.heal()
     assert await a.peers.send_snapshot(snapshot(A, B), database)
@@ -192,10 +192,10 @@ async def test_concurrent_transfers_are_limited(make, database):
     c.know(b)
     held = Held(b)
     first = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B, 1), database))
-    await soon(lambda: held.waiting)
+    await eventually_async(lambda: held.waiting)
     assert not await c.peers.send_snapshot(snapshot(C, B, 1), database), "the same one"
     second = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B, 2), database))
-    await soon(lambda: held.waiting == 2)
+    await eventually_async(lambda: held.waiting == 2)
     assert not await a.peers.send_snapshot(snapshot(A, C), database), "the sender's bound"
     assert not await c.peers.send_snapshot(snapshot(C, B, 3), database), "the receiver's"
     held.go_on.set()
@@ -213,7 +213,7 @@ async def test_a_receiver_that_closes_leaves_nothing(pair, database):
     a, b = pair
     held = Held(b)
     sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), database))
-    await soon(lambda: held.waiting)
+    await eventually_async(lambda: held.waiting)
     await b.peers.close()
     assert (await sending, files(b)) == (False, [])
 

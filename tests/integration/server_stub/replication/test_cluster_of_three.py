@@ -17,8 +17,9 @@ from etcd_pinwheel.server_stub.storage.backend import LmdbBackend
 from etcd_pinwheel.server_stub.storage.large_entries import LargeEntries
 from etcd_pinwheel.server_stub.storage.snapshot import SnapshotFiles
 from etcd_pinwheel.server_stub.storage.wal import Wal
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Stream, until
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Stream
 from tests.support.server_stub.inprocess.trio import NAMES, Trio
+from tests.support.waiting import eventually_async
 
 
 @pytest.fixture
@@ -97,7 +98,7 @@ async def test_without_a_quorum_nothing_is_written_and_old_data_is_read(trio: Tr
     await trio.alike()
     await trio.crash("b")
     await trio.crash("c")
-    await until(lambda: not trio["a"].member.raft.leader)
+    await eventually_async(lambda: not trio["a"].member.raft.leader)
     waiting = asyncio.create_task(trio["a"].put(b"k", b"2"))
     stale = await trio["a"](rpcs.KV_RANGE, key=b"k", serializable=True)
     assert stale.kvs[0].value == b"1"
@@ -152,7 +153,7 @@ async def test_a_member_that_was_down_for_long_gets_the_state(
         await trio.stop(away)
         for number in range(200):
             await trio[trio.leader].put(b"k%d" % (number % 50), b"x" * 100)
-        await until(lambda: trio[trio.leader].member.raft.log.first_index > 150)
+        await eventually_async(lambda: trio[trio.leader].member.raft.log.first_index > 150)
         await trio.start(away)
         await trio.alike()
         index = trio[away].member.raft.log.compacted[0]
@@ -224,7 +225,7 @@ async def test_a_crash_while_a_state_is_installed(
         await trio.stop(away)
         for number in range(100):
             await trio[leader].put(b"k%d" % (number % 50), b"x" * 100)
-        await until(lambda: trio[leader].member.raft.log.first_index > 50)
+        await eventually_async(lambda: trio[leader].member.raft.log.first_index > 50)
         with monkeypatch.context() as patched:
             patched.setattr(owner, step, crash)
             starting = asyncio.create_task(trio[away].start())
@@ -252,7 +253,7 @@ async def test_a_watch_goes_on_through_an_installed_state(tmp_path: Path) -> Non
             )
         for number in range(200):
             await trio[leader].put(b"k%d" % number)
-        await until(lambda: trio[leader].member.raft.log.first_index > 150)
+        await eventually_async(lambda: trio[leader].member.raft.log.first_index > 150)
         for name in NAMES:
             trio[name].member.peer_addresses.update()
         assert await watched(stream, 200) == [(b"k%d" % n, n + 3) for n in range(200)]

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
 
 from etcd_pinwheel import AlarmType, Client
 from etcd_pinwheel import Refused as RefusedCall
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
 from tests.support.faults.bad_disk import change_a_value
-from tests.support.mixed_clusters import has_logged
+from tests.support.waiting import eventually, wait_for_output
 
 PATIENCE_SECONDS = 30.0
 
@@ -42,12 +40,9 @@ def test_a_running_member_with_another_store_is_named_by_an_alarm() -> None:
         member.stop()
         change_a_value(member)
         member.restart()
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while not (alarms := etcd.maintenance.alarms()):
-            assert time.monotonic() < deadline
-            time.sleep(0.05)
+        alarms = eventually(etcd.maintenance.alarms, PATIENCE_SECONDS)
         wrong = member.status(PATIENCE_SECONDS).member_id
         assert [(each.type, each.member_id) for each in alarms] == [(AlarmType.CORRUPT, wrong)]
         with pytest.raises(RefusedCall, match="corrupt"):
             etcd.put("balance", "200")
-        assert has_logged(member, "this member has diverged")  # The alarm triggers its own check.
+        wait_for_output(member, "this member has diverged")  # The alarm triggers its own check.

@@ -9,8 +9,9 @@ from typing import Any, Self
 from etcd_pinwheel.server_stub.config.values import Url
 from etcd_pinwheel.server_stub.local import ReservedPorts
 from etcd_pinwheel.server_stub.peers.receiver import PeerUnreachable
+from tests.support.waiting import eventually_async
 
-from .served import Served, until
+from .served import Served
 
 
 class CuttableCluster:
@@ -111,7 +112,7 @@ class CuttableCluster:
             in_office = [member.id for member in members if member.lessor.is_primary]
             return leaders == set(in_office) and len(in_office) == 1
 
-        await until(is_settled)
+        await eventually_async(is_settled)
         return self.leader
 
     async def added_learner(self, **settings: Any) -> Served:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator
 from pathlib import Path
 from typing import Any, Self
 
@@ -18,13 +18,6 @@ from etcd_pinwheel.server_stub.member.member import Member
 
 PATIENCE_SECONDS = 20
 """A generous timeout, which only failing tests reach."""
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    """Wait until a background task makes a condition true, and fail on a timeout."""
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while not condition():  # noqa: ASYNC110 (there is nothing to be woken by)
-            await asyncio.sleep(0.005)
 
 
 class Served:

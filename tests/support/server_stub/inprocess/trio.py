@@ -9,8 +9,9 @@ from typing import Any, Self
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.server_stub.config.values import Url
 from etcd_pinwheel.server_stub.local import ReservedPorts
+from tests.support.waiting import eventually_async
 
-from .served import PATIENCE_SECONDS, Served, until
+from .served import PATIENCE_SECONDS, Served
 
 NAMES = ("a", "b", "c")
 FAST = {"election_timeout_ms": 500, "heartbeat_interval_ms": 50}
@@ -84,7 +85,7 @@ class Trio:
             leader_id = self[self.leader].member.id
             return all(self[name].member.raft.leader == leader_id for name in self.up)
 
-        await until(agreed)
+        await eventually_async(agreed)
         return self.leader
 
     async def alike(self) -> None:
@@ -95,7 +96,7 @@ class Trio:
             indexes = {member.applier.index for member in members}
             return len(indexes) == 1 and indexes == {member.raft.commit_index for member in members}
 
-        await until(level)
+        await eventually_async(level)
         hashes = {
             name: (await self[name](rpcs.MAINTENANCE_HASH_KV)).hash for name in sorted(self.up)
         }

@@ -17,7 +17,7 @@ from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.rpcs import KV_PUT
 from tests.support.markdown import rows_under
 from tests.support.paths import ROOT
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 A, B = "http://a:2379", "http://b:2379"
 
@@ -109,7 +109,7 @@ def test_a_registry_is_not_kept_alive() -> None:
         gc.collect()
         return left() is None
 
-    assert wait_until(is_gone, 20.0), "when the client's threads have ended"
+    eventually(is_gone, 20.0, message="when the client's threads have ended")
 
 
 def test_names_that_are_taken_are_reported(registry: CollectorRegistry) -> None:

@@ -11,7 +11,8 @@ import pytest
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import INVALID_AUTH_TOKEN, Refused
 from tests.support.server_stub.inprocess.secured import User, secure
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served, until
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.waiting import eventually_async
 
 DOOR = b"door"
 
@@ -25,7 +26,7 @@ async def waiting(etcd: Served, user: User) -> asyncio.Task[Any]:
     """Queue for the lock; return the call once its key is there."""
     before = queued(etcd)
     call = asyncio.create_task(user(rpcs.LOCK_LOCK, name=DOOR))
-    await until(lambda: queued(etcd) > before)
+    await eventually_async(lambda: queued(etcd) > before)
     return call
 
 
@@ -37,7 +38,7 @@ async def test_other_users_change_while_one_waits(tmp_path: Path) -> None:
         second, third = await waiting(etcd, ann), await waiting(etcd, ann)
         await root(rpcs.AUTH_USER_ADD, name="bob", password="bob")
         second.cancel()
-        await until(lambda: queued(etcd) == 2)
+        await eventually_async(lambda: queued(etcd) == 2)
         await ann(rpcs.LOCK_UNLOCK, key=first.key)
         async with asyncio.timeout(PATIENCE_SECONDS):
             await third
@@ -55,4 +56,4 @@ async def test_a_token_expires_while_its_user_waits(tmp_path: Path) -> None:
             async with asyncio.timeout(PATIENCE_SECONDS):
                 await third
         assert refused.value.refusal.text == INVALID_AUTH_TOKEN.text
-        await until(lambda: queued(etcd) == 1)
+        await eventually_async(lambda: queued(etcd) == 1)

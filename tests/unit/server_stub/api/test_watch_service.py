@@ -23,7 +23,8 @@ from etcd_pinwheel.server_stub.api.watch import (
 from etcd_pinwheel.server_stub.mvcc import watch_stream
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.mvcc.watch_stream import WatchStream
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served, Stream, until
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served, Stream
+from tests.support.waiting import eventually_async
 
 
 @pytest.fixture
@@ -254,7 +255,7 @@ async def test_closing_many_watches_does_not_hold_up_others(
     assert store.watcher_count == 8
     with store.write() as txn:  # reaches the watches that are left
         txn.put(b"k", b"")
-    await until(lambda: store.watcher_count == store.stream_count == 0)
+    await eventually_async(lambda: store.watcher_count == store.stream_count == 0)
 
 
 async def test_quiet_watches_get_progress_notices(tmp_path: Path) -> None:

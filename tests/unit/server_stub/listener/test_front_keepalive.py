@@ -10,7 +10,7 @@ from hyperframe.frame import PingFrame
 
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
-from tests.support.server_stub.inprocess.served import until
+from tests.support.waiting import eventually_async
 
 PING = PingFrame(0, b"12345678")
 
@@ -77,6 +77,6 @@ async def test_a_client_that_answers_stays(
         ping = await client.until(PingFrame)
         before = traffic.received
         client.send(PingFrame(0, ping.opaque_data, flags=["ACK"]))
-        await until(lambda before=before: traffic.received > before)
+        await eventually_async(lambda before=before: traffic.received > before)
         passed[0] += 60.0
     await client.round_trip()

@@ -15,7 +15,7 @@ from etcd_pinwheel.server_stub.local.callers import UNKNOWN, caller_id, owner_of
 from etcd_pinwheel.server_stub.local.loop_thread import LoopThread
 from etcd_pinwheel.server_stub.local.network import Network
 from tests.support.plugins.skips import skip_as_not_applicable
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 A, B, C = 0xA, 0xB, 0xC
 PATIENCE_SECONDS = 20.0
@@ -146,8 +146,8 @@ class TestNetwork:
         between.network.cut([("b", "a")])
         old.sendall(b"old")
         new = between.call(greet(A))
-        assert wait_until(lambda: echo.received.count(greet(A)) == 2, PATIENCE_SECONDS)
-        assert wait_until(lambda: b"old" in echo.received, PATIENCE_SECONDS)
+        eventually(lambda: echo.received.count(greet(A)) == 2, PATIENCE_SECONDS)
+        eventually(lambda: b"old" in echo.received, PATIENCE_SECONDS)
         assert_silent(old)
         assert_silent(new)
         between.network.heal()
@@ -196,7 +196,7 @@ class TestNetwork:
         between.network.delay([("a", "b")], 3600)
         old.sendall(b"late")
         sent = len(greet(A) + b"late")
-        assert wait_until(lambda: between.network.bytes_sent("a", "b") == sent, PATIENCE_SECONDS)
+        eventually(lambda: between.network.bytes_sent("a", "b") == sent, PATIENCE_SECONDS)
         between.network.cut([("a", "b")])
         between.network.delay([("a", "b")], 0.01)  # now it is due
         assert_silent(old)
@@ -222,7 +222,7 @@ class TestNetwork:
         gone.close()
         sent = between.network.bytes_sent("b", "a")
         echo.say(b"are you there")
-        assert wait_until(lambda: between.network.bytes_sent("b", "a") != sent, PATIENCE_SECONDS)
+        eventually(lambda: between.network.bytes_sent("b", "a") != sent, PATIENCE_SECONDS)
         assert_answers(other, b"are you there")
         between.network.heal()
         other.sendall(b"healed")

@@ -28,7 +28,8 @@ from etcd_pinwheel.server_stub.storage.backend import BackendError
 from etcd_pinwheel.server_stub.storage.data_dir import DataDirError
 from etcd_pinwheel.server_stub.storage.segment import segments_of
 from etcd_pinwheel.server_stub.storage.wal import Wal, WalFailed, read_whole_wal
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served, until
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.waiting import eventually_async
 
 
 @pytest.fixture
@@ -61,7 +62,9 @@ class Gate:
 @pytest.fixture
 async def gate(served: Served, monkeypatch: pytest.MonkeyPatch) -> Gate:
     core = served.member.raft
-    await until(lambda: core._saved_commit == core.commit_index)  # else a tick will save it
+    await eventually_async(
+        lambda: core._saved_commit == core.commit_index
+    )  # else a tick will save it
     return Gate(served.member.wal, monkeypatch)
 
 
@@ -365,7 +368,7 @@ async def test_revisions_are_compacted_automatically(
     async with Served(tmp_path / "data", **options) as served:
         for _ in range(20):
             await served.put(b"k")
-        await until(lambda: served.member.store.compacted_revision >= 16)
+        await eventually_async(lambda: served.member.store.compacted_revision >= 16)
         assert served.member.store.compacted_revision == 16
 
 

@@ -15,7 +15,8 @@ from etcd_pinwheel.server_stub.config import PeerTlsSettings
 from etcd_pinwheel.server_stub.peers import PeerLimits, PeerUnreachable, fetch_cluster
 from etcd_pinwheel.server_stub.tls import PeerTls, TlsError, peer_tls
 from tests.support.certificates import Signed, sign
-from tests.support.server_stub.peers import A, B, C, append, heartbeat, snapshot, soon
+from tests.support.server_stub.peers import A, B, C, append, heartbeat, snapshot
+from tests.support.waiting import eventually_async
 
 
 def reasons(caplog: pytest.LogCaptureFixture) -> str:
@@ -96,7 +97,7 @@ async def test_a_caller_needs_a_certificate(
         caplog.clear()
         with pytest.raises(PeerUnreachable):
             await fetch_cluster([a.url], tls, 20)
-        await soon(lambda: "rejected connection on peer endpoint" in caplog.text)
+        await eventually_async(lambda: "rejected connection on peer endpoint" in caplog.text)
         a.peers._context.limited_log._logged.clear()
     assert not a.peers._context.connections
 
@@ -109,7 +110,9 @@ async def test_the_name_on_the_certificate(
     a.know(b)
     b.know(a)
     await a.connected(B)
-    await soon(lambda: "unexpected response: 401 the certificate is not accepted" in caplog.text)
+    await eventually_async(
+        lambda: "unexpected response: 401 the certificate is not accepted" in caplog.text
+    )
     assert "the certificate's common name is not allowed" in reasons(caplog)
     assert a.writers(B) == {}
     with pytest.raises(PeerUnreachable, match="401"):
@@ -125,7 +128,7 @@ async def test_a_member_that_is_not_at_its_address(
     a = await make(A, scheme="https", **secure)
     b = await make(B, scheme="https", **contexts(elsewhere, authority))
     a.know(b)
-    await soon(lambda: "IP address mismatch" in caplog.text)
+    await eventually_async(lambda: "IP address mismatch" in caplog.text)
     assert a.peers.connected_since(B) is None
 
 
@@ -136,12 +139,12 @@ async def test_plain_and_tls_do_not_mix(
     a = await make(A, scheme="https", limits=limits, **secure)
     b = await make(B, limits=limits, **secure)
     b.peers.set_members({A: [a.url.replace("https", "http")]})
-    await soon(lambda: "rejected connection on peer endpoint" in caplog.text)
+    await eventually_async(lambda: "rejected connection on peer endpoint" in caplog.text)
     a.peers.set_members({B: [b.url.replace("http", "https")]})
-    await soon(lambda: "TLS handshake on a plaintext port" in reasons(caplog))
+    await eventually_async(lambda: "TLS handshake on a plaintext port" in reasons(caplog))
     c = await make(C, limits=limits)
     c.peers.set_members({A: [a.url]})
-    await soon(lambda: "the URL requires TLS, but TLS is not configured" in caplog.text)
+    await eventually_async(lambda: "the URL requires TLS, but TLS is not configured" in caplog.text)
     with pytest.raises(ValueError, match="TLS is not configured"):
         await c.peers.listen(["https://127.0.0.1:0"])
 

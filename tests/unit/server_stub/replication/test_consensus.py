@@ -30,8 +30,9 @@ from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.replication.consensus import GATHERING_SECONDS, Consensus
 from etcd_pinwheel.server_stub.replication.replica import Replica
 from etcd_pinwheel.server_stub.storage.wal import Wal
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, until
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS
 from tests.support.server_stub.memory_backend import MemoryBackend
+from tests.support.waiting import eventually_async
 
 OWN, SECOND, THIRD = 1, 2, 3
 FOUNDERS = Cluster(9, tuple(ClusterMember(each, (f"http://{each}",)) for each in (1, 2, 3)))
@@ -158,7 +159,7 @@ class Driven:
 
     async def sending(self, kind: raftpb.MessageType) -> list[Message]:
         """Wait for messages of a kind; take them."""
-        await until(lambda: any(message.type == kind for message in self.sent))
+        await eventually_async(lambda: any(message.type == kind for message in self.sent))
         return self.take(kind)
 
     async def lead(self) -> None:
@@ -169,10 +170,12 @@ class Driven:
         self.hear(raftpb.MsgPreVoteResp, term=asked.term)
         await self.sending(raftpb.MsgVote)
         self.hear(raftpb.MsgVoteResp)
-        await until(lambda: self.raft.role is Role.LEADER)
+        await eventually_async(lambda: self.raft.role is Role.LEADER)
         await self.sending(raftpb.MsgApp)
         self.hear(raftpb.MsgAppResp, index=self.raft.log.last_index)
-        await until(lambda: self.raft.committed_in_term and self.consensus._idle.is_set())
+        await eventually_async(
+            lambda: self.raft.committed_in_term and self.consensus._idle.is_set()
+        )
         self.sent.clear()
 
 
@@ -200,7 +203,7 @@ async def test_a_leader_sends_while_it_writes(driven: Driven) -> None:
     await asyncio.sleep(0)
     assert driven.store.revision == 1, "committed by the others, but not yet here"
     driven.disk.is_free.set()
-    await until(lambda: driven.store.revision == 2)
+    await eventually_async(lambda: driven.store.revision == 2)
 
 
 async def test_a_follower_acknowledges_what_is_durable(driven: Driven) -> None:
@@ -214,7 +217,7 @@ async def test_a_follower_acknowledges_what_is_durable(driven: Driven) -> None:
     assert (answer.to, answer.index, answer.reject) == (SECOND, 4, False)
     assert driven.store.revision == 1
     driven.hear(raftpb.MsgHeartbeat, commit=4)
-    await until(lambda: driven.store.revision == 2)
+    await eventually_async(lambda: driven.store.revision == 2)
 
 
 async def test_heartbeats_and_reads_wait_for_no_disk(driven: Driven) -> None:
@@ -228,7 +231,7 @@ async def test_heartbeats_and_reads_wait_for_no_disk(driven: Driven) -> None:
     beats = await driven.sending(raftpb.MsgHeartbeat)
     assert {each.to for each in beats} == {SECOND, THIRD}
     driven.hear(raftpb.MsgHeartbeatResp, context=beats[0].context)
-    await until(lambda: bool(driven.answers))
+    await eventually_async(lambda: bool(driven.answers))
     assert [(each.index, each.context) for each in driven.answers] == [(4, b"question")]
 
 
@@ -263,7 +266,7 @@ async def test_what_comes_during_a_save_is_one_batch(driven: Driven) -> None:
     driven.disk.is_free.set()
     appends = await driven.sending(raftpb.MsgApp)
     assert max(len(each.entries) for each in appends) == 20
-    await until(lambda: sum(driven.disk.saves) == 21)
+    await eventually_async(lambda: sum(driven.disk.saves) == 21)
     assert [size for size in driven.disk.saves if size] == [1, 20]
 
 
@@ -296,7 +299,7 @@ async def test_a_stalled_disk_does_not_hold_up_others(driven: Driven) -> None:
     driven.held.append(PUT)
     driven.consensus.wake()
     await driven.sending(raftpb.MsgApp)
-    await until(lambda: not driven.consensus.is_gathering)
+    await eventually_async(lambda: not driven.consensus.is_gathering)
     driven.held.append(PUT)
     driven.consensus.wake()
     await driven.sending(raftpb.MsgApp)
@@ -305,7 +308,7 @@ async def test_a_stalled_disk_does_not_hold_up_others(driven: Driven) -> None:
 async def test_a_change_of_leader_is_reported_before_its_answers(driven: Driven) -> None:
     driven.hear(raftpb.MsgHeartbeat, term=2)
     driven.hear(raftpb.MsgReadIndexResp, index=3, context=b"question")
-    await until(lambda: bool(driven.answers))
+    await eventually_async(lambda: bool(driven.answers))
     assert driven.told == [f"follower of {SECOND}"]
 
 
@@ -340,7 +343,7 @@ async def test_proposals_of_others_wait_during_a_leader_transfer(driven: Driven)
     last = driven.raft.log.last_index
     assert driven.raft.dropped == 0
     driven.hear(raftpb.MsgHeartbeat, THIRD, term=driven.raft.term + 1)
-    await until(lambda: len([m for m in driven.sent if m.type == raftpb.MsgProp]) == 2)
+    await eventually_async(lambda: len([m for m in driven.sent if m.type == raftpb.MsgProp]) == 2)
     handed_on = driven.take(raftpb.MsgProp)
     assert [(each.to, each.entries[0].Data) for each in handed_on] == [(THIRD, b""), (THIRD, PUT)]
     assert driven.raft.log.last_index == last
@@ -353,7 +356,7 @@ async def test_a_leader_transfer_that_fails(driven: Driven) -> None:
     last = driven.raft.log.last_index
     driven.raft.transferee = 0
     driven.consensus.wake()
-    await until(lambda: driven.raft.log.last_index == last + 1)
+    await eventually_async(lambda: driven.raft.log.last_index == last + 1)
 
 
 async def test_missed_ticks_are_skipped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -24,8 +24,9 @@ from etcd_pinwheel.server_stub.replication import state_transfer
 from etcd_pinwheel.server_stub.replication.state_transfer import StateTransfer
 from etcd_pinwheel.server_stub.storage.backend import BackendError
 from etcd_pinwheel.server_stub.storage.read_only import ReadOnlyBackend
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, until
+from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS
 from tests.support.server_stub.inprocess.trio import NAMES, Trio
+from tests.support.waiting import eventually_async
 
 SHORT_LOG: dict[str, Any] = {"snapshot_count": 20, "snapshot_catchup_entries": 5}
 
@@ -202,7 +203,7 @@ async def left_behind(trio: Trio) -> tuple[str, str]:
     await trio.stop(away)
     for number in range(100):
         await trio[leader].put(b"k%d" % (number % 50), b"x" * 1000)
-    await until(lambda: trio[leader].member.raft.log.first_index > 50)
+    await eventually_async(lambda: trio[leader].member.raft.log.first_index > 50)
     return leader, away
 
 
@@ -216,7 +217,7 @@ async def test_a_state_that_comes_again_while_it_is_installed(
     starting = asyncio.create_task(trio.start(away))
     try:
         # Until it has responded to the first transfer, the member rejects a second one.
-        await until(lambda: slow.is_reading.is_set() and sent.is_acknowledged)
+        await eventually_async(lambda: slow.is_reading.is_set() and sent.is_acknowledged)
         assert await sent.again(is_cut_short=is_cut_short), "it is not needed, so not looked at"
     finally:
         slow.go_on()

@@ -26,6 +26,7 @@ from etcd_pinwheel.server_stub.services.leadership import Leadership
 from etcd_pinwheel.server_stub.services.lease_expiry import LeaseExpiry
 from etcd_pinwheel.server_stub.services.lease_renewal import LeaseRenewal
 from etcd_pinwheel.server_stub.services.stream_cutoff import StreamCutoff
+from tests.support.waiting import eventually_async
 
 ELECTION_SECONDS = 1.0
 TIMEOUT_SECONDS = 7.0
@@ -413,9 +414,7 @@ async def test_a_leader_that_was_stopped_revokes_nothing_before_it_proves_itself
     assert leader.confirmations > 0
     assert leader.proposed == []
     leader.refusal = None
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while leader.lessor.exists(7):  # noqa: ASYNC110
-            await asyncio.sleep(0)
+    await eventually_async(lambda: not leader.lessor.exists(7), interval_seconds=0)
     running.cancel()
     assert [each.lease_revoke.ID for each in leader.proposed] == [7]
 
@@ -429,9 +428,9 @@ async def test_long_leases_are_checkpointed_and_renewing_clears_it(
     for member in cluster.members.values():
         member.leadership.state.proof.given(cluster.now)
     running = [asyncio.create_task(each.expiry.run()) for each in cluster.members.values()]
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while cluster[2].lessor.lease(9).remaining_seconds == 0:  # noqa: ASYNC110
-            await asyncio.sleep(0)
+    await eventually_async(
+        lambda: cluster[2].lessor.lease(9).remaining_seconds != 0, interval_seconds=0
+    )
     for task in running:
         task.cancel()
     assert cluster[2].lessor.lease(9).remaining_seconds == 700

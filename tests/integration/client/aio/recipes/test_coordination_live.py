@@ -11,7 +11,7 @@ import pytest
 
 from etcd_pinwheel import ClaimLost, Client, InvalidArgument, WaitTimedOut
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -46,10 +46,10 @@ def test_shared_locks_are_held_together(etcd: Any, direct: Client, in_background
         assert first.fence < second.fence
         writer = direct.lock("door", ttl=60, timeout=SOON)
         writing = in_background(writer.open)
-        assert wait_until(lambda: direct.count("door/", prefix=True) == 3)
+        eventually(lambda: direct.count("door/", prefix=True) == 3)
         late = etcd.lock("door", ttl=60, shared=True)
         reading = in_background(late.open)
-        assert wait_until(lambda: direct.count("door/", prefix=True) == 4)
+        eventually(lambda: direct.count("door/", prefix=True) == 4)
         assert not writing.done()
         assert not reading.done(), "it came after the writer, which would starve otherwise"
     writing.result(SOON)
@@ -71,7 +71,7 @@ def test_a_semaphore_has_places(etcd: Any, direct: Client, in_background: Any) -
     opening = []
     for number, each in enumerate(waiting, 3):
         opening.append(in_background(each.open))
-        assert wait_until(lambda number=number: direct.count("gpu/", prefix=True) == number)
+        eventually(lambda number=number: direct.count("gpu/", prefix=True) == number)
     second.release()
     opening[0].result(SOON)
     assert not opening[1].done(), "in order of arrival"

@@ -29,7 +29,7 @@ from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.contract import mirrored_contents
 from tests.support.plugins.servers import BINARIES, QUICK
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -50,7 +50,7 @@ def test_a_prefix_is_copied_and_followed(
         assert mirror.copied == 5
         changed = {kv.mod_revision for kv in copy.get_prefix("copy/")}
         assert len(changed) == 1, "one revision"
-        assert wait_until(lambda: mirror.lag.seconds < 5, SOON)
+        eventually(lambda: mirror.lag.seconds < 5, SOON)
         assert mirror.lag.revisions == 0
         assert not mirror.last_error
         mirror.wait(0.01)
@@ -282,7 +282,7 @@ def test_a_mirror_takes_over_from_one_that_is_writing(
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            assert wait_until(lambda: first.copied > 10, SOON)
+            eventually(lambda: first.copied > 10, SOON)
             with etcd.make_mirror(destination, prefix="a/") as second:
                 with pytest.raises(MirrorConflict, match="another mirror has taken over"):
                     first.wait(SOON)
@@ -430,7 +430,7 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
             proxy.refuse()
             proxy.cut()
             direct.put("x", "2")
-            assert wait_until(lambda: bool(mirror.last_error), SOON)
+            eventually(lambda: bool(mirror.last_error), SOON)
             own_server.kill()
             shutil.rmtree(own_server.data_dir / "data")
             own_server.start()
@@ -485,15 +485,15 @@ def test_the_lag_grows_while_the_destination_is_down(
             proxy.cut()
             for number in range(10):
                 direct.put("a/x", str(number))
-            assert wait_until(lambda: mirror.lag.revisions >= 9, SOON)
-            assert wait_until(lambda: bool(mirror.last_error), SOON)
+            eventually(lambda: mirror.lag.revisions >= 9, SOON)
+            eventually(lambda: bool(mirror.last_error), SOON)
             with pytest.raises(WaitTimedOut):
                 mirror.sync(timeout=0)  # any other value also limits its read of the source
             set_timeout(destination, SOON)
             proxy.heal()
             mirror.sync(timeout=SOON)
             assert mirrored_contents(copy) == {"a/x": "9"}
-            assert wait_until(lambda: mirror.lag.revisions == 0, SOON)
+            eventually(lambda: mirror.lag.revisions == 0, SOON)
     assert any(line["event"] == "recipe_failing" for line in logged)
 
 

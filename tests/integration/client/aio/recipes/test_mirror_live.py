@@ -13,7 +13,7 @@ import pytest
 
 from etcd_pinwheel import Client, ClientClosed, InvalidArgument, NotSent, WaitTimedOut, put
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -140,7 +140,7 @@ def test_a_restored_store_that_has_caught_up_is_read_again(
     with FaultProxy(own_server.endpoint) as proxy, Client([own_server.endpoint]) as other:
         other.put("a/old", "1")
         with connect([proxy.endpoint]).mirror("a/", str) as mirror:
-            assert wait_until(lambda: mirror.synced)
+            eventually(lambda: mirror.synced)
             proxy.refuse()
             proxy.cut()
             own_server.kill()

@@ -14,7 +14,7 @@ import pytest
 
 from etcd_pinwheel import Client, InvalidArgument
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -42,7 +42,7 @@ def test_one_of_three_machines_does_it(
     done_by: list[str] = []
 
     def report(leadership: Any) -> None:
-        assert wait_until(lambda: direct.count(TURNS, prefix=True) == 3, SOON), "the others wait"
+        eventually(lambda: direct.count(TURNS, prefix=True) == 3, SOON, message="the others wait")
         done_by.append(direct.election("report.once/turn").leader().text)  # type: ignore[union-attr]
 
     started = [in_background(each.once, "report", work(report)) for each in machines]
@@ -70,7 +70,7 @@ def test_another_machine_takes_over_from_one_that_has_died(
     """
     winner = subprocess.Popen([sys.executable, "-c", textwrap.dedent(program)])
     try:
-        assert wait_until(lambda: direct.get("half") is not None, SOON)
+        eventually(lambda: direct.get("half") is not None, SOON)
     finally:
         winner.kill()
         winner.wait()

@@ -17,7 +17,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.examples import EXAMPLES
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
@@ -99,7 +99,7 @@ def test_a_web_service_registers_itself(start: Any, direct: Client, free_port: i
             with urllib.request.urlopen(url, timeout=5) as answer:
                 return answer.read().decode()
 
-        assert wait_until(lambda: _answers(greeting), SOON)
+        eventually(lambda: _answers(greeting), SOON)
         signaled_at = time.monotonic()
         served.send_signal(signal.SIGTERM)
         greeters.wait_for(lambda present: not present, timeout=SOON)
@@ -121,7 +121,7 @@ def test_workers_of_gunicorn_are_one_instance(start: Any, direct: Client, free_p
     application = "wsgiref.simple_server:demo_app"
     with direct.services("greeter") as greeters:
         served = start("-m", "gunicorn", "--bind", address, application, ADDRESS=address)
-        assert wait_until(lambda: direct.count("services/greeter/", prefix=True) == 2, SOON)
+        eventually(lambda: direct.count("services/greeter/", prefix=True) == 2, SOON)
         greeters.sync(timeout=SOON)
         assert [each.address for each in greeters.instances] == [address]
         served.send_signal(signal.SIGTERM)

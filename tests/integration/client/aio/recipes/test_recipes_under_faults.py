@@ -28,7 +28,7 @@ from etcd_pinwheel import (
     WaitTimedOut,
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually, eventually_async
 
 pytestmark = pytest.mark.process
 
@@ -73,7 +73,7 @@ def test_settings_go_on_after_a_repaired_pointer(etcd: Any, direct: Client) -> N
     assert pointer is not None
     with etcd.settings("billing") as settings:
         direct.put(pointer.key, "12")
-        assert wait_until(lambda: "pointer" in settings.last_error, SOON)
+        eventually(lambda: "pointer" in settings.last_error, SOON)
         direct.put(pointer.key, pointer.value)
         releases.publish({"a": 2})
         settings.wait_for(lambda now: now.a == 2, timeout=SOON)
@@ -196,12 +196,12 @@ def test_a_worker_waits_through_an_outage_that_ends_its_lease(
     with Client(own_server.endpoint) as etcd, ThreadPoolExecutor(1) as pool:
         job = etcd.queue("jobs").take(ttl=4, timeout=SOON)
         taking = pool.submit(job.open)
-        assert wait_until(lambda: job._claim.lease is not None, SOON)
+        eventually(lambda: job._claim.lease is not None, SOON)
         lease = job._claim.lease
         assert lease is not None
         set_timeout(etcd, 0.5)
         own_server.kill()
-        assert wait_until(lease.lost.is_set, SOON)
+        eventually(lease.lost.is_set, SOON)
         set_timeout(etcd, SOON)
         own_server.start()
         with Client(own_server.endpoint, timeout=SOON) as direct:
@@ -219,7 +219,7 @@ def test_a_worker_outlives_its_lease_while_it_waits(etcd: Any, direct: Client) -
 
     worker = threading.Thread(target=work)
     worker.start()
-    assert wait_until(lambda: bool(direct.leases.list()))
+    eventually(lambda: bool(direct.leases.list()))
     for lease in direct.leases.list():
         direct.leases.revoke(lease)
     direct.queue("jobs").put("x")
@@ -253,7 +253,7 @@ def test_metadata_has_to_be_json(etcd: Any, direct: Client) -> None:
     with etcd.register("web", WEB, drain=0) as me:
         with pytest.raises(InvalidArgument, match="metadata"):
             me.update(metadata={"x": {1}})
-        assert wait_until(lambda: me.registered)
+        eventually(lambda: me.registered)
     assert direct.count("services/", prefix=True) == 0
 
 
@@ -281,7 +281,7 @@ async def test_a_check_that_is_cancelled_within_goes_on(server: LocalMember) -> 
         async with etcd.services("web") as web:
             await web.wait_for(len, timeout=SOON)
         # Other clients may see the key before the writer gets its response
-        assert await asyncio.to_thread(wait_until, lambda: me.registered, SOON)
+        await eventually_async(lambda: me.registered, SOON)
         assert len(calls) > 1
 
 
@@ -381,7 +381,7 @@ def test_a_slow_callback_holds_up_nobody(etcd: Any, direct: Client, work: Any) -
             direct.put("a/x", value)
         mirror.wait_for(lambda now: now["a/x"] == "3", timeout=SOON)
         goes_on.set()
-        assert wait_until(lambda: len(changes) > 1, SOON)
+        eventually(lambda: len(changes) > 1, SOON)
     assert changes == ["1", "3"], "and it gets the latest value"
 
 
@@ -403,11 +403,11 @@ def test_settings_that_vanish_are_kept(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing", defaults={"a": 0}) as settings:
         direct.delete("settings/", prefix=True)
-        assert wait_until(lambda: "disappeared" in settings.last_error, SOON)
+        eventually(lambda: "disappeared" in settings.last_error, SOON)
         assert settings.current.a == 1
         direct.releases("billing").publish({"a": 2})
         settings.wait_for(lambda now: now.a == 2, timeout=SOON)
-        assert wait_until(lambda: not settings.last_error, SOON)
+        eventually(lambda: not settings.last_error, SOON)
 
 
 def test_a_missing_release_does_not_prevent_the_next_one(etcd: Any) -> None:

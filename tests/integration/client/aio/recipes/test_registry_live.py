@@ -30,7 +30,7 @@ from etcd_pinwheel.client.recipes.discovery.layouts import Layout, OwnLayout
 from etcd_pinwheel.client.sync.recipes import registration as sync_registration
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.plugins.servers import BINARIES, QUICK
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -59,7 +59,7 @@ def test_a_service_registers_and_leaves(etcd: Any, connect: Callable[..., Any]) 
             web.wait_for(lambda view: view[WEB].weight == 0, timeout=SOON)
             with pytest.raises(NoInstances):
                 web.pick()
-            assert wait_until(lambda: me.registered, SOON), "its own answer may come later"
+            eventually(lambda: me.registered, SOON, message="its own answer may come later")
         becomes(web, {})
         assert not me.registered
 
@@ -120,7 +120,7 @@ def test_it_comes_back_after_the_store_was_restored(make: str, connect: Callable
             shutil.rmtree(member.data_dir / "data")
             member.start()
             with Client([member.endpoint], timeout=SOON) as other:
-                assert wait_until(lambda: other.count("services/", prefix=True) == 1, SOON)
+                eventually(lambda: other.count("services/", prefix=True) == 1, SOON)
             web.sync(timeout=SOON)
             becomes(web, {WEB: False})
             assert "deleted" not in told
@@ -253,10 +253,10 @@ def test_an_instance_without_weight_is_not_in_dns(etcd: Any, direct: Client) -> 
     with etcd.register("web.example.org", WEB, layout=SkyDnsLayout(), drain=0) as me:
         assert direct.count("/skydns/org/example/web/", prefix=True) == 1
         me.update(weight=0)
-        assert wait_until(lambda: not direct.count("/skydns/", prefix=True), SOON)
+        eventually(lambda: not direct.count("/skydns/", prefix=True), SOON)
         assert not me.registered
         me.update(weight=2)
-        assert wait_until(lambda: me.registered, SOON)
+        eventually(lambda: me.registered, SOON)
         assert direct.count("/skydns/", prefix=True) == 1
 
 
@@ -282,10 +282,10 @@ def test_it_starts_without_etcd_and_registers_later(
     etcd = connect([own_server.endpoint], timeout=0.3)
     with etcd.register("web", WEB, drain=0) as me:
         assert not me.registered
-        assert wait_until(lambda: "connect" in me.last_error.lower())
+        eventually(lambda: "connect" in me.last_error.lower())
         set_timeout(etcd, SOON)
         own_server.start()
-        assert wait_until(lambda: me.registered, SOON)
+        eventually(lambda: me.registered, SOON)
         assert me.last_error == ""
 
 
@@ -324,7 +324,7 @@ def test_sigterm_takes_leave(way: str, server: LocalMember, direct: Client) -> N
         try:
             becomes(web, {WEB: False})
             if way == "signal":
-                assert wait_until(lambda: direct.count("door/", prefix=True) == 1)
+                eventually(lambda: direct.count("door/", prefix=True) == 1)
             os.kill(process.pid, signal.SIGTERM)
             assert process.wait(SOON) == 143
             becomes(web, {})

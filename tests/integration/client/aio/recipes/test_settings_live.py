@@ -13,7 +13,7 @@ import pytest
 
 from etcd_pinwheel import Client, InvalidArgument, NotSent, SettingsError, put
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -88,13 +88,13 @@ def test_a_bad_release_keeps_the_last_good_one(etcd: Any, direct: Client) -> Non
     unchecked.publish({"db": {"size": 7}})
     with etcd.settings("billing", Settings, env="prod") as settings:
         unchecked.publish({"db": {"size": "many"}})
-        assert wait_until(lambda: "db.size" in settings.last_error, SOON)
+        eventually(lambda: "db.size" in settings.last_error, SOON)
         assert settings.current.db.size == 7
 
         def told() -> bool:
             return any("db.size" in user.trouble for user in unchecked.users())
 
-        assert wait_until(told, SOON)
+        eventually(told, SOON)
         unchecked.publish({"db": {"size": 9}})
         settings.wait_for(lambda now: now.db.size == 9, timeout=SOON)
         assert settings.last_error == ""
@@ -159,7 +159,7 @@ def test_some_instances_try_a_release(etcd: Any, direct: Client) -> None:
         def running() -> dict[str, int]:
             return {user.instance: user.releases["billing/default"] for user in releases.users()}
 
-        assert wait_until(lambda: running() == {"web-1": 2, "web-2": 1}, SOON)
+        eventually(lambda: running() == {"web-1": 2, "web-2": 1}, SOON)
         releases.widen_trial(trial.number, percent=100)
         second.wait_for(lambda now: now.a == 2, timeout=SOON)
         releases.end_trial(trial.number)
@@ -167,7 +167,7 @@ def test_some_instances_try_a_release(etcd: Any, direct: Client) -> None:
         releases.promote(trial.number)
         second.wait_for(lambda now: now.a == 2, timeout=SOON)
         assert releases.trials() == ()
-    assert wait_until(lambda: releases.users() == ())
+    eventually(lambda: releases.users() == (), 10)  # before the reports could expire
 
 
 def test_who_publishes_is_told_which_trials_end(etcd: Any) -> None:
@@ -206,7 +206,7 @@ def test_starting_while_etcd_is_down(
         set_timeout(etcd, SOON)
         own_server.start()
         for settings in (copied, fresh):
-            assert wait_until(lambda settings=settings: settings.source == "etcd", SOON)
+            eventually(lambda settings=settings: settings.source == "etcd", SOON)
             assert settings.current.db.size == 7
 
 
@@ -347,7 +347,7 @@ def test_readers_never_see_half_a_change(etcd: Any, direct: Client) -> None:
         for number in range(1, 20):
             releases.publish({"a": number, "b": {"c": number}})
         settings.wait_for(lambda now: now.a == 19, timeout=SOON)
-        assert wait_until(lambda: bool(torn), SOON)
+        eventually(lambda: bool(torn), SOON)
     assert not any(torn)
 
 
@@ -364,7 +364,7 @@ def test_secrets_are_resolved_and_not_kept(
     ) as settings:
         assert settings.current.db.password == "hidden"
         direct.releases("billing").publish({"db": {"password": "secret://vault/other"}})
-        assert wait_until(lambda: "vault/other" in settings.last_error, SOON)
+        eventually(lambda: "vault/other" in settings.last_error, SOON)
         assert settings.current.db.password == "hidden"
         assert "hidden" not in f"{settings!r} {copy.read_text()} {logged}"
 
@@ -373,7 +373,7 @@ def test_a_damaged_store_is_told(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing") as settings:
         direct.txn().then(put("settings/billing/default/current", "no JSON")).commit()
-        assert wait_until(lambda: "pointer" in settings.last_error, SOON)
+        eventually(lambda: "pointer" in settings.last_error, SOON)
         assert settings.current.a == 1
     with pytest.raises(SettingsError):
         etcd.settings("billing", dict[str, int], defaults={"a": "x"}).open()

@@ -16,7 +16,7 @@ from etcd_pinwheel.client.aio.recipes import registration as registration_of_aio
 from etcd_pinwheel.client.sync.recipes import registration
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.servers import BINARIES, QUICK
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 SOON = 30.0
 
@@ -57,7 +57,7 @@ def test_address_is_detected_from_advertised_urls(
     with etcd.register("web", ":80", id="1", drain=0) as me:
         assert me.instance.address == "127.0.0.1:80", "as far as known"
         advertising_member.start()
-        assert wait_until(lambda: me.registered, SOON)
+        eventually(lambda: me.registered, SOON)
         assert (me.instance.address, me.instance.id) == ("10.77.0.1:80", "1")
 
 

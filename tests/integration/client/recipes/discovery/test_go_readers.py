@@ -18,7 +18,7 @@ from grpc_health.v1 import health, health_pb2_grpc
 from etcd_pinwheel import Client, WaitTimedOut
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.go_programs import built, needs_etcd_for_go
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 SOON = 30.0
 
@@ -70,7 +70,7 @@ def test_barriers_are_shared(go: Any, direct: Client) -> None:
 def test_shared_locks_keep_go_s_mutex_out(go: Any, direct: Client) -> None:
     with direct.lock("door", ttl=60, shared=True) as lock:
         waiting = go("lock", "door")
-        assert wait_until(lambda: direct.count("door/", prefix=True) == 2, SOON)
+        eventually(lambda: direct.count("door/", prefix=True) == 2, SOON)
         assert direct.lock("door", ttl=60).holder().key == lock.key
     assert waiting.stdout.readline() == "locked\n"
     with pytest.raises(WaitTimedOut):

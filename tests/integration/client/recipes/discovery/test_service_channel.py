@@ -22,7 +22,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import Signed, sign
 from tests.support.client.blocking import LoopThread
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 SOON = 30.0
 
@@ -80,7 +80,7 @@ def test_calls_go_to_the_live_instances(
             greet(b"")
         with direct.register("greeter", address, drain=0):
             instances.wait_for(len, timeout=SOON)
-            assert wait_until(lambda: channel._present._present)
+            eventually(lambda: channel._present._present)
             stream = channel.unary_stream("/greeter/stream")(b"", timeout=SOON)
             assert next(stream) == b"first"
             with direct.register("greeter", other_address, drain=0):
@@ -91,7 +91,7 @@ def test_calls_go_to_the_live_instances(
                     names[greet.with_call(b"", timeout=SOON)[0]] += 1
                     return len(names) == 2
 
-                assert wait_until(reaches_both)
+                eventually(reaches_both)
         instances.wait_for(lambda present: not present, timeout=SOON)
         first.may_end.set()
         assert next(stream) == b"end", "a call in progress ends where it was"
@@ -184,4 +184,4 @@ def test_certificates_are_those_of_the_instances(
             names[greet() if face == "sync" else loop_thread.do(greet)] += 1
             return len(names) == len(secured)
 
-        assert wait_until(reaches_all)
+        eventually(reaches_all)

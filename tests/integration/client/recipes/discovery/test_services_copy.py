@@ -21,7 +21,7 @@ from etcd_pinwheel import (
 from etcd_pinwheel.client.recipes.discovery import cache_file
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.client.service_cache import PREFIX, A, C, copied, saved, shown
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 SOON = 30.0
 
@@ -55,7 +55,7 @@ def test_cache_file_is_served_until_etcd_is_back(
         web.sync(timeout=SOON)
         assert (web.source, shown(web.snapshot())) == ("etcd", "b")
         assert changed.wait(SOON)
-        assert wait_until(lambda: copied(path) == ["b"])
+        eventually(lambda: copied(path) == ["b"])
 
 
 @pytest.mark.process
@@ -67,7 +67,7 @@ def test_cache_file_is_updated_from_open_to_close(
     with direct.register("web", "a:80", id="a", drain=0), etcd.services("web", copy=path) as web:
         assert copied(path) == ["a"]
         with direct.register("web", "b:80", id="b", drain=0):
-            assert wait_until(lambda: copied(path) == ["a", "b"])
+            eventually(lambda: copied(path) == ["a", "b"])
         web.wait_for(lambda instances: "b" not in instances, timeout=SOON)
     assert copied(path) == ["a"], "closing saves changes made since the last write"
     (reason,) = events(logged, "local_copy_replaced")
@@ -169,6 +169,6 @@ def test_rejection_after_starting_from_the_cache_file_is_reported(
             etcd.services("web", copy=path) as web,
         ):
             proxy.heal()
-            assert wait_until(lambda: events(logged, "recipe_failing"), SOON)
+            eventually(lambda: events(logged, "recipe_failing"), SOON)
             assert web.source == "copy"
     assert "user name is empty" in events(logged, "recipe_failing")[0]

@@ -14,7 +14,7 @@ from etcd_pinwheel.client.runtime.background import Background
 from etcd_pinwheel.client.runtime.waiting import sleep
 from etcd_pinwheel.client.sync.recipes import watch_loop
 from etcd_pinwheel.client.sync.recipes.watch_loop import WatchLoop
-from tests.support.waiting import wait_until
+from tests.support.waiting import eventually
 
 SOON = 30.0
 NOW = 0.0
@@ -129,7 +129,7 @@ def test_closing_interrupts_no_clean_up() -> None:
     assert begun.wait(SOON)
     closing = threading.Thread(target=loop.close)
     closing.start()
-    assert wait_until(lambda: loop.is_over, SOON)
+    eventually(lambda: loop.is_over, SOON)
     proceed.set()
     closing.join(SOON)
     assert is_clean.is_set()
