@@ -7,6 +7,7 @@ The exit code is 0 for a clean shutdown, 1 for a failure and 2 for an invalid co
 
 from __future__ import annotations
 
+import io
 import sys
 from collections.abc import Sequence
 
@@ -14,8 +15,8 @@ EXIT_STOPPED = 0
 EXIT_FAILED = 1
 EXIT_USAGE = 2
 RESTORE = "restore"
-_GO_NAMES = {"x86_64": "amd64", "aarch64": "arm64"}
-"""Go's names for these architectures. Scripts parse them from ``etcd --version``."""
+_GO_NAMES = {"x86_64": "amd64", "aarch64": "arm64", "win32": "windows"}
+"""Go's names for these systems and architectures. Scripts parse them from ``etcd --version``."""
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -23,6 +24,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 
     Imports are lazy, so that ``--version``, which scripts call often, costs only Python's startup.
     """
+    if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
+        sys.stdout.reconfigure(errors="backslashreplace")  # a code page cannot encode every path
     try:
         return _main(list(sys.argv[1:] if argv is None else argv))
     except ModuleNotFoundError as missing:
@@ -93,11 +96,14 @@ def _print_version() -> int:
     from .version import SERVER_VERSION
 
     release, _, _ = sys.version.partition(" ")
+    go_system, go_architecture = (
+        _GO_NAMES.get(each, each) for each in (sys.platform, _architecture())
+    )
     lines = (
         f"etcd Version: {SERVER_VERSION}",
         "Git SHA: none",
         "Go Version: none",
-        f"Go OS/Arch: {sys.platform}/{_GO_NAMES.get(_architecture(), _architecture())}",
+        f"Go OS/Arch: {go_system}/{go_architecture}",
         "Server: etcd-pinwheel",
         f"Python Version: {release}",
         f"Python OS/Arch: {sys.platform}/{_architecture()}",
@@ -106,9 +112,9 @@ def _print_version() -> int:
 
 
 def _architecture() -> str:
-    import os
+    import platform
 
-    return os.uname().machine
+    return platform.machine().lower()
 
 
 if __name__ == "__main__":

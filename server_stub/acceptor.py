@@ -11,7 +11,6 @@ import asyncio
 import errno
 import logging
 import os
-import resource
 import socket
 import ssl
 import sys
@@ -23,6 +22,7 @@ from typing import Any, Final
 from urllib.parse import SplitResult
 
 from .rate_limited_log import RateLimitedLog
+from .system import soft_limit, unix_family
 
 log = logging.getLogger(__name__)
 
@@ -46,16 +46,12 @@ def descriptors_for_clients() -> int:
     The top 150 descriptors are reserved, or the top quarter if that is fewer, because a member that
     cannot open a WAL segment has to shut down.
     """
-    soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return (
-        sys.maxsize
-        if soft == resource.RLIM_INFINITY
-        else soft - min(_RESERVED_DESCRIPTORS, soft // 4)
-    )
+    soft = soft_limit("RLIMIT_NOFILE")
+    return sys.maxsize if soft < 0 else soft - min(_RESERVED_DESCRIPTORS, soft // 4)
 
 
 async def bind(host: str, port: int) -> socket.socket:
-    """Open a listening socket with SO_REUSEADDR. SO_REUSEPORT is off, so the port is exclusive.
+    """Open a listening socket on an exclusive port, which a restarted server can bind at once.
 
     Like Go, this binds only one address of a host name and prefers IPv4. An empty host binds all
     addresses.
@@ -81,11 +77,11 @@ def bind_path(path: str) -> socket.socket:
         OSError: The path cannot be bound, for example because another server is listening on it.
     """
     if Path(path).is_socket():
-        with socket.socket(socket.AF_UNIX) as probe, suppress(ConnectionRefusedError):
+        with socket.socket(unix_family()) as probe, suppress(ConnectionRefusedError):
             probe.connect(path)
             raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE), path)
         os.unlink(path)
-    listener = socket.socket(socket.AF_UNIX)
+    listener = socket.socket(unix_family())
     try:
         listener.bind(path)
         listener.listen(_BACKLOG)
@@ -108,7 +104,7 @@ def bound_to(listener: socket.socket) -> tuple[str, int]:
 
 def close_listener(listener: socket.socket) -> None:
     """Close a listening socket, and delete its file if it is a Unix socket."""
-    if listener.family == socket.AF_UNIX:
+    if listener.family not in (socket.AF_INET, socket.AF_INET6):
         with suppress(OSError):
             os.unlink(listener.getsockname())
     listener.close()
@@ -153,7 +149,7 @@ class Acceptor:
         for _ in range(_ACCEPT_BATCH_SIZE):
             try:
                 accepted, caller = listener.accept()
-            except (BlockingIOError, InterruptedError, ConnectionAbortedError):
+            except (BlockingIOError, InterruptedError, ConnectionError):
                 return
             except OSError as error:
                 address = _format_address(listener.getsockname())

@@ -90,8 +90,8 @@ def _handler(output: str, file_bytes: int, backups: int) -> logging.Handler:
         return logging.StreamHandler(sys.stdout)
     if file_bytes:
         kept = backups or _MAX_BACKUPS
-        return RotatingFileHandler(output, maxBytes=file_bytes, backupCount=kept)
-    return logging.FileHandler(output)
+        return RotatingFileHandler(output, maxBytes=file_bytes, backupCount=kept, encoding="utf-8")
+    return logging.FileHandler(output, encoding="utf-8")
 
 
 def _console_formatter() -> logging.Formatter:

@@ -30,6 +30,7 @@ from .storage.data_dir import DataDirError
 from .storage.snapshot import SnapshotFailed
 from .storage.wal import EntryLost, WalCorrupt, WalFailed
 from .storage.wal_reader import WAL_RECOVERY
+from .system import new_event_loop, on_stop_signal, raise_open_file_limit, unix_family
 from .tls import TlsError
 from .version import SERVER_VERSION
 
@@ -61,8 +62,10 @@ def run(settings: Settings) -> bool:
         message = f"cannot write logs to {error.filename}: {error.strerror}"
         print(escape_line(message), file=sys.stderr)
         return False
+    raise_open_file_limit()
     try:
-        asyncio.run(serve(settings))
+        with asyncio.Runner(loop_factory=new_event_loop) as runner:
+            runner.run(serve(settings))
     except (EntryLost, LogLost) as error:
         log.critical("%s. %s", error, WAL_RECOVERY)
         return False
@@ -128,14 +131,13 @@ def notify_init_daemon(state: str) -> None:
     """Send a state to systemd if this process is a ``Type=notify`` service."""
     address = os.environ.get("NOTIFY_SOCKET", "")
     if address:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify, suppress(OSError):
+        with suppress(OSError), socket.socket(unix_family(), socket.SOCK_DGRAM) as notify:
             notify.sendto(state.encode(), address.replace("@", "\0", 1))
 
 
 def _stop_on_signals() -> asyncio.Event:
     """Return an event that the first SIGTERM or SIGINT sets. A second signal exits immediately."""
     stop = asyncio.Event()
-    loop = asyncio.get_running_loop()
 
     def stop_at(number: signal.Signals) -> None:
         if stop.is_set():
@@ -146,6 +148,5 @@ def _stop_on_signals() -> asyncio.Event:
         log.info("received signal; shutting down", extra={"signal": number.name})
         stop.set()
 
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stop_at, number)
+    on_stop_signal(stop_at)
     return stop

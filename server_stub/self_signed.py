@@ -5,11 +5,14 @@ from __future__ import annotations
 import ipaddress
 import logging
 import os
+import socket
 import ssl
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
+
+from .system import move
 
 if TYPE_CHECKING:
     from cryptography import x509
@@ -32,7 +35,7 @@ def ensure_certificate(
     if _is_valid(certificate_file, key_file):
         return
     named = (host.rpartition("/")[2] for host in hosts)  # etcdctl verifies a socket's base name
-    certificate, key = _generate((*_LOCAL_HOSTS, os.uname().nodename, *named), years)
+    certificate, key = _generate((*_LOCAL_HOSTS, socket.gethostname(), *named), years)
     # Create each level of <data-dir>/fixtures/client separately, so that all get the mode.
     directory = certificate_file.parent
     for each in (directory.parent.parent, directory.parent, directory):
@@ -125,4 +128,4 @@ def _write_private(path: Path, content: bytes) -> None:
     temporary = path.with_name(path.name + ".new")
     with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, _KEY_MODE), "wb") as file:
         file.write(content)
-    temporary.replace(path)
+    move(temporary, path)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import os
 import ssl
 from collections.abc import Sequence
 from dataclasses import replace
@@ -21,6 +20,7 @@ from .listener import GRPC_OVERHEAD_BYTES, Limits, Listener, Origins
 from .member import lifecycle
 from .member.member import Member
 from .storage.data_dir import check_contents
+from .system import socket_error_text
 from .tls import Loaded, TlsError, client_port, keep_fresh
 
 log = logging.getLogger(__name__)
@@ -215,7 +215,7 @@ async def _check_ports(settings: Settings) -> None:
 
 
 def _cannot_listen(url: Url, error: OSError) -> str:
-    reason = os.strerror(error.errno) if error.errno else str(error)
+    reason = socket_error_text(error)
     return f"cannot listen on {url.host if url.is_socket else f'{url.host}:{url.port}'}: {reason}"
 
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-import resource
 import sys
 from collections.abc import Mapping
 from typing import Any, Final
 
 from ..raft.core import Raft
+from ..system import soft_limit
 from .call import HttpHandler, HttpRequest, HttpResponse
 from .probes import NOT_ALLOWED
 
@@ -23,7 +23,7 @@ def routes(raft: Raft) -> Mapping[str, HttpHandler]:
             return NOT_ALLOWED
         variables = {
             "cmdline": sys.argv,
-            "file_descriptor_limit": resource.getrlimit(resource.RLIMIT_NOFILE)[0],
+            "file_descriptor_limit": soft_limit("RLIMIT_NOFILE"),
             "raft.status": status_of(raft),
         }
         lines = (

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import resource
 from collections.abc import Callable
 from typing import Final, Literal, NamedTuple
 
@@ -10,6 +9,7 @@ from ..latencies import Latencies
 from ..member.member import Member
 from ..peers import Traffic
 from ..raft.messages import NO_MEMBER
+from ..system import soft_limit
 
 
 class Reading(NamedTuple):
@@ -122,7 +122,7 @@ GAUGES: Final = (
     Reading(
         "process_virtual_memory_max_bytes",
         "Maximum amount of virtual memory available in bytes.",
-        lambda m: resource.getrlimit(resource.RLIMIT_AS)[0] % 2**64,  # without a limit it is -1
+        lambda m: soft_limit("RLIMIT_AS") % 2**64,  # without a limit it is -1
     ),
     Reading(
         "etcd_disk_wal_write_bytes_total",
@@ -132,7 +132,7 @@ GAUGES: Final = (
     Reading(
         "os_fd_limit",
         "The file descriptor limit.",
-        lambda m: resource.getrlimit(resource.RLIMIT_NOFILE)[0],
+        lambda m: soft_limit("RLIMIT_NOFILE"),
     ),
 )
 COUNTERS: Final = (

@@ -6,9 +6,7 @@ cost of metrics off the request path.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Mapping
-from pathlib import Path
 from typing import Final
 
 from prometheus_client import ProcessCollector
@@ -19,6 +17,7 @@ from ..apply.alarms import name_of
 from ..config.feature_gates import GATES, enabled
 from ..latencies import Latencies, LatenciesByKind
 from ..member.member import Member
+from ..system import network_bytes, open_file_count
 from .call import ClientBytes, Method
 from .call_metrics import call_metrics
 from .exposition import CONTENT_TYPE, Family, page
@@ -30,7 +29,6 @@ _REASONS: Final = {
     NOT_A_LEARNER.text: "membership: can only promote a learner member",
 }
 """The errors that etcd words differently in its metric label and in its responses."""
-_NETSTAT: Final = Path("/proc/self/net/netstat")
 
 
 class Metrics:
@@ -216,12 +214,11 @@ class Metrics:
                 "counter" if counts else "gauge",
             )
             yield family.add(metric.samples[0].value)
-        for way, octets in zip(("receive", "transmit"), _octets(), strict=False):
+        for way, octets in zip(("receive", "transmit"), network_bytes(), strict=False):
             name, text = f"process_network_{way}_bytes_total", "Number of bytes over the network."
             yield Family(name, text, "counter").add(octets)
-        is_linux = os.path.isdir("/proc/self/fd")
         used = Family("os_fd_used", "The number of used file descriptors.", "gauge")
-        yield used.add(len(os.listdir("/proc/self/fd")) if is_linux else 0)
+        yield used.add(open_file_count())
 
 
 def _by_kind(durations: LatenciesByKind) -> Iterator[tuple[str, str, Latencies]]:
@@ -229,14 +226,3 @@ def _by_kind(durations: LatenciesByKind) -> Iterator[tuple[str, str, Latencies]]
     for (kind, succeeded), latencies in durations.found.items():
         name = "".join(word[:1].upper() + word[1:] for word in kind.split("_"))
         yield name, str(succeeded).lower(), latencies
-
-
-def _octets() -> tuple[int, ...]:
-    """Return the bytes received and sent in this network namespace, or () if unavailable."""
-    try:
-        lines = _NETSTAT.read_text().splitlines()
-        names, numbers = (line.split() for line in lines if line.startswith("IpExt:"))
-        found = dict(zip(names, numbers, strict=True))
-        return int(found["InOctets"]), int(found["OutOctets"])
-    except (OSError, ValueError, KeyError):  # not Linux, or a sandbox that omits these counters
-        return ()

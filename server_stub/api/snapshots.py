@@ -19,6 +19,7 @@ from ...protos.etcdserverpb import (
 from ..apply.membership import Membership
 from ..mvcc.hashing import hash_buckets
 from ..replication.state_transfer import StateTransfer
+from ..system import open_and_delete
 from .call import Call, Method
 from .header import Headers
 
@@ -103,8 +104,7 @@ class Snapshots:
             copy.callback(self._copies.release)
             header = self._headers.of_now()  # the copy has this revision, and perhaps later ones
             path = await self._state_transfer.export()
-            file = copy.enter_context(path.open("rb"))
-            path.unlink()
+            file = copy.enter_context(open_and_delete(path))
             remaining_bytes = file.seek(0, 2)
             file.seek(0)
             async for response in _blobs(file, remaining_bytes):

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import socket
 from typing import Final
 
 from ...http2.frames import PREFACE
+from ..system import tune_tcp
 from .context import ListenerContext, peer_name
 from .http1 import Http1Connection
 from .http2_connection import Http2Connection
@@ -90,11 +90,5 @@ def _tune(transport: asyncio.Transport) -> None:
     the listening socket was created with an explicit protocol number. SO_KEEPALIVE detects dead
     client hosts, which HTTP/1.1 cannot do with pings.
     """
-    connected = transport.get_extra_info("socket")
-    if connected is None or connected.family not in (socket.AF_INET, socket.AF_INET6):
-        return
-    connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    connected.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name in ("TCP_KEEPIDLE", "TCP_KEEPINTVL"):
-        if hasattr(socket, name):
-            connected.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), _KEEPALIVE_SECONDS)
+    options = (("TCP_KEEPIDLE", _KEEPALIVE_SECONDS), ("TCP_KEEPINTVL", _KEEPALIVE_SECONDS))
+    tune_tcp(transport.get_extra_info("socket"), options)

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Iterable
-from pathlib import Path
 from typing import Final
+
+from ..system import uses_port
 
 UNKNOWN: Final = 0
 """The ID of a caller that does not identify itself, such as etcd's connection prober."""
@@ -15,7 +15,6 @@ _MIN_BYTES: Final = 16
 _MAX_HEAD_BYTES: Final = 1 << 14
 _SERVER_FROM: Final = re.compile(rb"\r\nX-Server-From: ([0-9a-fA-F]+)\r\n", re.IGNORECASE)
 _HTTP: Final = re.compile(rb"[A-Z]{3,7} /")
-_TCP_TABLE: Final = Path("/proc/net/tcp")
 
 
 def caller_id(first: bytes) -> int | None:
@@ -36,28 +35,5 @@ def caller_id(first: bytes) -> int | None:
 
 
 def owner_of_port(port: int, pids: Iterable[int]) -> int | None:
-    """Return the process in ``pids`` that has a connection from ``port``, or None. Linux only."""
-    try:
-        rows = _TCP_TABLE.read_text().splitlines()[1:]
-    except OSError:
-        return None
-    suffix = f":{port:04X}"
-    inodes = {row.split()[9] for row in rows if row.split()[1].endswith(suffix)}
-    wanted = {f"socket:[{inode}]" for inode in inodes - {"0"}}
-    for pid in pids:
-        if wanted & set(_open_files(pid)):
-            return pid
-    return None
-
-
-def _open_files(pid: int) -> Iterable[str]:
-    directory = f"/proc/{pid}/fd"
-    try:
-        names = os.listdir(directory)
-    except OSError:
-        return
-    for name in names:
-        try:
-            yield os.readlink(f"{directory}/{name}")
-        except OSError:  # closed in the meantime
-            continue
+    """Return the process in ``pids`` that has a connection from ``port``, or None."""
+    return next((pid for pid in pids if uses_port(pid, port)), None)

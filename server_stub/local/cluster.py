@@ -52,11 +52,11 @@ class LocalCluster(Startable):
         binary: The path of an etcd executable to run for every member. Implies ``processes``.
         partitions: Route peer traffic through proxies. ``partition``, ``isolate``, ``cut``,
             ``delay``, ``heal`` and ``bytes_sent`` require this. Clients still connect directly.
-            With peer TLS, it works only with subprocess members on Linux.
+            With peer TLS, it works only with subprocess members.
         peer_scheme: ``"http"``, or ``"https"`` for peer TLS.
         environment: Additional environment variables for every member.
         own_groups: Put each subprocess in a separate process group, so that it does not receive
-            the terminal's Ctrl-C.
+            the terminal's Ctrl-C. This is always the case on Windows.
         client_ports: Fixed client ports for the first members. The others get free ports.
         binaries: One executable per member, for a mixed cluster. None stands for the bundled
             server. Replaces ``size`` and ``binary``, and implies ``processes``.

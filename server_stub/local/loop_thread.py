@@ -8,6 +8,8 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from ..system import new_event_loop, raise_open_file_limit
+
 T = TypeVar("T")
 
 
@@ -15,7 +17,8 @@ class LoopThread:
     """An event loop in a dedicated thread. Call its methods from other threads only."""
 
     def __init__(self, name: str) -> None:
-        self._loop = asyncio.new_event_loop()
+        raise_open_file_limit()  # members and proxies share this process's descriptors
+        self._loop = new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name=name, daemon=True)
         self._thread.start()
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -12,13 +13,15 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, Self, Unpack
 
+from .. import system
+from ..extras import how_to_install
 from .base_member import STOP_SECONDS, AnyMember, Place
 from .errors import LocalMemberError
 from .guard import Guard
 from .output import Output
 
 _START_ATTEMPTS: Final = 3
-_PORT_TAKEN: Final = "address already in use"
+_PORT_TAKEN: Final = re.compile("address already in use|only one usage of each socket", re.I)
 
 
 class LocalMember(AnyMember):
@@ -35,7 +38,7 @@ class LocalMember(AnyMember):
         environment: Additional environment variables. The subprocess also inherits this process's
             environment, except for ``ETCD_*`` variables.
         own_group: Put the subprocess in a separate process group, so that it does not receive the
-            terminal's Ctrl-C.
+            terminal's Ctrl-C. This is always the case on Windows.
         **place: The settings described for ``AnyMember``.
 
     Raises:
@@ -57,7 +60,7 @@ class LocalMember(AnyMember):
         self._environment = dict(environment or {})
         self._process: subprocess.Popen[str] | None = None
         self._output: Output | None = None
-        self._is_paused = False
+        self._pauses = 0
 
     @property
     def pid(self) -> int:
@@ -99,7 +102,7 @@ class LocalMember(AnyMember):
             try:
                 return super().start()
             except LocalMemberError:
-                if not can_change_ports or _PORT_TAKEN not in self.output.lower():
+                if not can_change_ports or not _PORT_TAKEN.search(self.output):
                     raise
             shutil.rmtree(self.data_dir / "data", ignore_errors=True)
             self._change_ports()
@@ -109,28 +112,32 @@ class LocalMember(AnyMember):
         """Start the process without waiting. Call ``wait_until_ready`` afterwards.
 
         Raises:
-            LocalMemberError: The member is already running.
+            LocalMemberError: The member is already running, or a dependency is missing.
             OSError: ``binary`` cannot be executed.
         """
         if self.is_alive:
             raise LocalMemberError(f"member {self.name} is already running")
+        try:
+            options = system.spawn_options(own_group=self._own_group)
+        except ModuleNotFoundError as missing:
+            raise LocalMemberError(f"{missing}; {how_to_install(missing)}") from missing
         inherited = {key: value for key, value in os.environ.items() if not _is_etcd_variable(key)}
         self._process = subprocess.Popen(
             [*self._command, *self.command_line()],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            text=True,
+            encoding="utf-8",
             errors="replace",
-            env={**inherited, **self._environment},
-            process_group=0 if self._own_group else None,
+            env={**inherited, "PYTHONIOENCODING": "utf-8", **self._environment},
+            **options,
         )
         assert self._process.stdout is not None
         self._output = Output(self._process.stdout)
         is_own = self._remove_directory is not None
         guard = Guard(self._process.pid, self.data_dir, is_own_directory=is_own)
         self._finalizer = weakref.finalize(self, _terminate, self._process, guard)
-        self._is_paused = False
+        self._pauses = 0
 
     def is_ready_in(self, timeout_seconds: float) -> bool:
         """Wait until the member serves clients, and leave it running on timeout.
@@ -164,13 +171,13 @@ class LocalMember(AnyMember):
         return LocalMemberError(f"member {self.name} {reason}; output:\n{self.output}")
 
     def kill(self) -> None:
-        """Send SIGKILL and wait for the process to exit. Does nothing if it is not running."""
+        """Kill the process and wait for it to exit. Does nothing if it is not running."""
         if self._process is not None:
-            self._process.kill()
+            system.kill(self._process)
             self._reap()
 
     def stop(self, timeout_seconds: float = STOP_SECONDS) -> int:
-        """Send SIGTERM, and kill the process if it does not exit in time.
+        """Request a graceful shutdown (SIGTERM on Unix), and kill the process on timeout.
 
         Args:
             timeout_seconds: The maximum time to wait.
@@ -183,7 +190,7 @@ class LocalMember(AnyMember):
         """
         process = self._started()
         self.resume()
-        process.terminate()
+        system.terminate(process)
         try:
             return self.wait(timeout_seconds)
         except LocalMemberError:
@@ -191,7 +198,7 @@ class LocalMember(AnyMember):
             raise
 
     def signal(self, number: signal.Signals) -> None:
-        """Send a signal to the process.
+        """Send a signal to the process. Windows has few signals, so prefer the other methods.
 
         Args:
             number: The signal to send.
@@ -202,23 +209,22 @@ class LocalMember(AnyMember):
         self._started().send_signal(number)
 
     def pause(self) -> None:
-        """Freeze the process with SIGSTOP, leaving its ports and connections open.
+        """Freeze the process (SIGSTOP on Unix), leaving its ports and connections open.
 
-        The call returns once all threads have stopped, except on older versions of macOS.
+        The call returns once all threads have stopped, except on Windows and before Python 3.13 on
+        macOS.
 
         Raises:
             LocalMemberError: The member was never started.
         """
-        self.signal(signal.SIGSTOP)
-        self._is_paused = True
-        if hasattr(os, "waitid"):
-            os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        system.suspend(self._started())
+        self._pauses += 1
 
     def resume(self) -> None:
-        """Resume a paused process with SIGCONT."""
-        if self._is_paused and self.is_alive:
-            self.signal(signal.SIGCONT)
-        self._is_paused = False
+        """Resume a paused process."""
+        for _ in range(self._pauses):
+            system.resume(self._started())
+        self._pauses = 0
 
     def wait(self, timeout_seconds: float = STOP_SECONDS) -> int:
         """Wait for the process to exit.
@@ -256,8 +262,7 @@ class LocalMember(AnyMember):
 
 def _terminate(process: subprocess.Popen[str], guard: Guard) -> None:
     """Kill and reap a member process, even if its member object is never closed."""
-    process.kill()
-    process.wait()
+    system.kill(process)
     guard.release()
 
 

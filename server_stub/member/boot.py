@@ -38,10 +38,10 @@ from ..replication.replica import Replica
 from ..replication.state_transfer import received_path, remove_received
 from ..storage.backend import BackendDamaged, LmdbBackend, map_size_for
 from ..storage.data_dir import DataDir, DataDirError
-from ..storage.directories import sync_directory
 from ..storage.position import CONSISTENT_INDEX_KEY, position_of
 from ..storage.wal import Wal, WalContents, WalEnd, read_whole_wal
 from ..storage.wal_reader import WAL_RECOVERY
+from ..system import move, sync_directory
 from .joining import FirstStart
 
 log = logging.getLogger(__name__)
@@ -189,7 +189,7 @@ def finish_installation(snap_path: Path, marks: list[tuple[int, int]]) -> None:
     newest, _ = max(marks)
     received = received_path(snap_path, newest)
     if received.exists() and position_of(received).index == newest:
-        received.replace(snap_path / "db")
+        move(received, snap_path / "db")
         sync_directory(snap_path)
         log.info("finished installing a snapshot from another member", extra={"index": newest})
     remove_received(snap_path, newest)

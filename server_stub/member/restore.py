@@ -42,7 +42,7 @@ from ..storage.data_dir import (
     is_bbolt,
     locked_directory,
 )
-from ..storage.directories import DIRECTORY_MODE, sync_directory
+from ..storage.directories import DIRECTORY_MODE
 from ..storage.etcd_format import load
 from ..storage.lmdb_pages import PageDamaged, check_pages
 from ..storage.position import CONF_STATE_KEY, CONSISTENT_INDEX_KEY, TERM_KEY
@@ -51,6 +51,7 @@ from ..storage.segment import segments_of
 from ..storage.snapshot import SnapshotFiles
 from ..storage.snapshot_status import DIGEST_BYTES, PAGE_BYTES
 from ..storage.wal import Wal, WalCorrupt, WalFailed, read_whole_wal
+from ..system import move, sync_directory
 from .joining import JoinRefused, check_founding, resolve
 
 _BLOCK_BYTES: Final = 1 << 20
@@ -128,7 +129,7 @@ async def restore(request: RestoreRequest) -> ClusterMember:
             sync_directory(staging)
             for empty, _, _ in os.walk(member, topdown=False):  # left by a failed first start
                 os.rmdir(empty)
-            staging.rename(member)
+            move(staging, member)
         except BaseException:
             with suppress(OSError):  # the next restore discards what remains
                 _discard(staging, wal_path)
@@ -222,7 +223,7 @@ def _open(store: Path) -> LmdbBackend:
 def _load_from_etcd(store: Path) -> LmdbBackend:
     """Convert a store from etcd's format to LMDB, in place."""
     source = store.with_name("from-etcd")
-    store.rename(source)
+    move(store, source)
     backend = LmdbBackend(store, map_size_bytes=map_size_for(source.stat().st_size))
     try:
         load(source, backend)

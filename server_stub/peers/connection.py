@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import socket
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Final, Self, cast
 
 import h11
 
+from ..system import tune_tcp
 from .headers import Headers
 from .limits import PeerLimits
 
@@ -97,7 +96,7 @@ class PeerConnection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
         self._transport.set_write_buffer_limits(high=self._limits.max_write_bytes)
-        _tune(transport.get_extra_info("socket"))
+        tune_tcp(transport.get_extra_info("socket"), _KEEPALIVE)
 
     def close(self) -> None:
         """Flush the write buffer and close, or abort after ``close_seconds``."""
@@ -321,14 +320,3 @@ def _raw(headers: Headers) -> list[tuple[bytes, bytes]]:
 
 def _headers_of(head: h11.Request | h11.Response) -> Headers:
     return {name.decode(): value.decode(errors="replace") for name, value in head.headers}
-
-
-def _tune(connected: socket.socket | None) -> None:
-    if connected is None or connected.family not in (socket.AF_INET, socket.AF_INET6):
-        return
-    with suppress(OSError):
-        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        connected.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for name, value in _KEEPALIVE:
-            if hasattr(socket, name):
-                connected.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)

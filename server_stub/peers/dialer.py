@@ -11,6 +11,7 @@ from typing import Any, Final, TypeVar
 from urllib.parse import urlsplit
 
 from ..acceptor import socket_path
+from ..system import unix_family
 from . import legacy_protocol
 from .connection import NoResponse, PeerConnection
 from .limits import PeerLimits
@@ -89,6 +90,7 @@ class Dialer:
                 "ssl_shutdown_timeout": limits.close_seconds,
             }
         if path:
+            unix_family()  # raises OSError where asyncio would raise NotImplementedError
             _, connection = await loop.create_unix_connection(
                 lambda: PeerConnection(limits, UNIX_SERVER_NAME), path, **options
             )

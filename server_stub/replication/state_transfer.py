@@ -39,11 +39,11 @@ from ..peers import Peers, UnusableSnapshot
 from ..raft.core import Ready
 from ..raft.messages import Message
 from ..storage.backend import BackendError, LmdbBackend
-from ..storage.directories import sync_directory
 from ..storage.etcd_format import export, export_state, import_state
 from ..storage.read_only import ReadOnlyBackend
 from ..storage.snapshot import SnapshotFiles
 from ..storage.wal import Wal
+from ..system import move, sync_directory
 from .replica import Replica
 
 log = logging.getLogger(__name__)
@@ -188,7 +188,7 @@ class StateTransfer:
         path = await self.copy()
         try:
             with self.hash_durations.timed():
-                return await asyncio.to_thread(_read, path, read)
+                return await in_thread(partial(_read, path, read))
         finally:
             path.unlink()
 
@@ -284,7 +284,7 @@ def _convert(
     """Convert a bbolt file to the store ``target``, using the file's directory for scratch."""
     staged = source.with_name(target.name)
     import_state(source, staged, metadata, lambda: not stop.is_set(), from_etcd=from_etcd)
-    staged.replace(target)
+    move(staged, target)
     sync_directory(target.parent)
 
 

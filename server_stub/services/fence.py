@@ -15,7 +15,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from ..storage.directories import FILE_MODE, sync_directory
+from ..storage.directories import FILE_MODE
+from ..system import sync_directory
 
 log = logging.getLogger(__name__)
 
@@ -32,7 +33,7 @@ class Fence:
         self._listeners: list[Callable[[], None]] = []
         self.is_active = self._path.exists()
         if self.is_active:
-            self._log(self._path.read_text(errors="replace").strip())
+            self._log(self._path.read_text("utf-8", errors="replace").strip())
 
     def subscribe(self, listener: Callable[[], None]) -> None:
         """Call ``listener`` when the member is fenced, or now if it already is."""
@@ -55,8 +56,8 @@ class Fence:
 
     def _save(self, reason: str) -> None:
         # The file's existence is the record, so a partial write is harmless.
-        with os.fdopen(os.open(self._path, os.O_WRONLY | os.O_CREAT, FILE_MODE), "w") as file:
-            file.write(f"{reason}\n")
+        with os.fdopen(os.open(self._path, os.O_WRONLY | os.O_CREAT, FILE_MODE), "wb") as file:
+            file.write(f"{reason}\n".encode())
             file.flush()
             os.fsync(file.fileno())
         sync_directory(self._path.parent)

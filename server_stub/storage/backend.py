@@ -34,7 +34,7 @@ _ABSENT: Final = b"<absent>"
 
 
 def map_size_for(quota_bytes: int) -> int:
-    """Return the LMDB map size for a quota. The map uses address space, not disk or memory.
+    """Return the full LMDB map size for a quota. It uses address space, not disk or memory.
 
     Deletions and compactions copy pages before freeing any, and must work after the quota is
     reached, so the map is larger than the quota. A quota of 0 or less means no quota.
@@ -224,7 +224,10 @@ class LmdbBackend:
             self._committing, self._current = self._current, empty_batch()
             self._writes = self._written_bytes = 0
             try:
+                self._file.make_room(self._committing)
                 self._commit = self._writer.submit(self._run, self._write, self._committing)
+            except BackendError as error:
+                self.failure = error
             except RuntimeError as error:  # at interpreter exit, which stops threads first
                 self.failure = BackendError(self._file.path, f"cannot commit: {error}")
 

@@ -18,13 +18,14 @@ import os
 import struct
 import tempfile
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final, Self
 
 from ...escaping import shell_word
 from ..bbolt.pages import MAGIC
-from .directories import DIRECTORY_MODE, FILE_MODE, lock_directory, sync_directory
+from ..system import lock_directory, sync_directory
+from .directories import DIRECTORY_MODE, FILE_MODE
 from .segment import SegmentName, segments_of
 
 log = logging.getLogger(__name__)
@@ -53,9 +54,8 @@ class DataDirError(Exception):
 class DataDir:
     """A data directory and its WAL directory, locked by this process until ``close``.
 
-    The locks are on the directories themselves, so they leave no files behind and end with the
-    process. The WAL directory has its own lock, because it can be anywhere and a member with
-    another data directory must not write to it.
+    The locks end with the process. The WAL directory has its own lock, because it can be anywhere
+    and a member with another data directory must not write to it.
     """
 
     def __init__(self, path: Path, wal_path: Path) -> None:
@@ -110,7 +110,7 @@ class DataDir:
             self._log_is_locked = True
 
     def _keep_locked(self, path: Path) -> None:
-        self._locks.callback(os.close, _lock(path))
+        self._locks.enter_context(_lock(path))
 
     def _log_unexpected_files(self) -> None:
         for directory, known in (
@@ -172,14 +172,8 @@ def locked_directory(path: Path) -> Iterator[None]:
     """
     is_new = not path.exists()
     _create(path)
-    descriptor = _lock(path)
-    try:
+    with _lock(path, remove_if_empty=is_new):
         yield
-    finally:
-        if is_new:
-            with suppress(OSError):  # it is not empty
-                path.rmdir()
-        os.close(descriptor)
 
 
 def _create(path: Path) -> None:
@@ -200,9 +194,9 @@ def _create(path: Path) -> None:
         raise DataDirError(path, f"cannot create it: {error.strerror}") from error
 
 
-def _lock(path: Path) -> int:
+def _lock(path: Path, *, remove_if_empty: bool = False) -> ExitStack:
     try:
-        return lock_directory(path)
+        return lock_directory(path, remove_if_empty=remove_if_empty)
     except BlockingIOError:
         raise DataDirError(path, "another process is using it") from None
     except OSError as error:

@@ -7,7 +7,7 @@ import os
 import tempfile
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import takewhile
 from pathlib import Path
 from threading import Lock
@@ -16,13 +16,16 @@ from typing import Any, BinaryIO, Final
 import lmdb
 
 from ..mvcc.backend import Bucket, Rows
-from .directories import DIRECTORY_MODE, FILE_MODE, lock_directory
-from .lmdb_pages import PageDamaged, check_pages
+from ..system import MAP_EXTENDS_FILE, allocate, lock_directory, move, sync_directory
+from .directories import DIRECTORY_MODE, FILE_MODE
+from .lmdb_pages import PageDamaged, check_pages, length_of_pages
 from .write_buffer import Row, WriteBatch, first_of
 
 _META_PAGES: Final = 2
 _COPY_SUFFIX: Final = ".snap.db.tmp"
 _GROWTH_BYTES: Final = 2**20
+_FIRST_MAP_BYTES: Final = 32 * 2**20
+_ROW_OVERHEAD_BYTES: Final = 64
 _FULL: Final = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 
 
@@ -97,7 +100,7 @@ class LmdbFile:
                 _check_usable(path)
                 self._open()
             except BaseException:
-                os.close(self._lock)
+                self._lock.close()
                 raise
 
     @property
@@ -111,9 +114,13 @@ class LmdbFile:
         for copy in self.path.parent.glob("*" + _COPY_SUFFIX):
             copy.unlink()
 
-    def _open(self) -> None:
-        """Open the environment and its buckets."""
-        self._map_size_bytes = _map_for(self.path, self._min_map_bytes)
+    def _open(self, wanted_bytes: int = 0) -> None:
+        """Open the environment and its buckets. :meth:`make_room` sets `wanted_bytes`."""
+        used_bytes = length_of_pages(self.path) if self.path.exists() else 0
+        self._map_size_bytes = self._max_map_bytes = _map_for(used_bytes, self._min_map_bytes)
+        if MAP_EXTENDS_FILE:
+            wanted_bytes = wanted_bytes or max(4 * used_bytes, _FIRST_MAP_BYTES)
+            self._map_size_bytes = min(wanted_bytes, self._max_map_bytes)
         self._env: Any = lmdb.open(
             str(self.path),
             map_size=self._map_size_bytes,
@@ -167,6 +174,33 @@ class LmdbFile:
                     self._open()
             finally:
                 self._copying.release()
+
+    def make_room(self, batch: WriteBatch) -> None:
+        """Grow the map so that `batch` fits. Never call this during a write.
+
+        A map starts below its full size only where it would occupy disk space. It cannot change
+        during a copy, so it grows early, and waits for the copy only if the batch might not fit.
+        Raises :class:`BackendError`.
+        """
+        if self._map_size_bytes == self._max_map_bytes:
+            return
+        with self._convert_errors("cannot grow"):
+            needed = _max_bytes_after(self.size_bytes, batch)
+            is_due, is_urgent = 1.5 * needed > self._map_size_bytes, needed > self._map_size_bytes
+            if is_due and self._copying.acquire(blocking=is_urgent):
+                try:
+                    self._remap(2 * needed)
+                finally:
+                    self._copying.release()
+
+    def _remap(self, wanted_bytes: int) -> None:
+        before = self._map_size_bytes
+        self._close_environment()
+        try:
+            self._open(wanted_bytes)
+        except lmdb.Error:  # reads must continue on a full disk
+            self._open(before)
+            raise
 
     def write(self, batch: WriteBatch) -> None:
         """Commit `batch`, durably and atomically. Raises :class:`BackendError`."""
@@ -235,16 +269,18 @@ class LmdbFile:
         with self._convert_errors(f"cannot be replaced by {path}"), self._copying:
             self._close_environment()
             try:
-                os.replace(path, self.path)
-                os.fsync(self._lock)
+                move(path, self.path)
+                sync_directory(self.path.parent)
             finally:
                 self._open()
 
     def close(self) -> None:
         """Close the file and release its lock."""
-        with self._copying:
+        with self._copying, self._lock:
             self._close_environment()
-            os.close(self._lock)
+            if MAP_EXTENDS_FILE:
+                with suppress(OSError):  # the unused space is harmless
+                    os.truncate(self.path, length_of_pages(self.path))
 
     @property
     def size_bytes(self) -> int:
@@ -291,11 +327,9 @@ def _why_full(path: Path) -> str:
     LMDB reports every short write as an I/O error. To find the real cause, try to allocate the
     space in a temporary file in the same directory.
     """
-    if not hasattr(os, "posix_fallocate"):
-        return ""
     try:
         with tempfile.TemporaryFile(dir=path.parent) as probe:
-            os.posix_fallocate(probe.fileno(), path.stat().st_size, _GROWTH_BYTES)
+            allocate(probe.fileno(), path.stat().st_size, _GROWTH_BYTES)
     except OSError as error:
         return os.strerror(error.errno) if error.errno in _FULL else ""
     return ""
@@ -313,13 +347,23 @@ def _check_usable(path: Path) -> None:
         raise BackendDamaged(path, f"is damaged: {damaged}") from damaged
 
 
-def _map_for(path: Path, min_bytes: int) -> int:
-    """Return the map size for a file, which is at least twice the size of the file.
+def _map_for(used_bytes: int, min_bytes: int) -> int:
+    """Return the map size for a file, which is at least twice the size of its pages.
 
     The file may have grown under a larger quota, on this member or another. Even deletions need
     free space in the map, so without it the member could neither start nor compact.
     """
-    return max(min_bytes, 2 * path.stat().st_size if path.exists() else 0)
+    return max(min_bytes, 2 * used_bytes)
+
+
+def _max_bytes_after(used_bytes: int, batch: WriteBatch) -> int:
+    """Return an upper bound for the size of all pages after committing `batch`, in whole MiB.
+
+    At worst, the commit copies every existing page and fills only a quarter of each new one.
+    """
+    rows = (row for changes in batch.values() for row in changes.items())
+    new_bytes = sum(len(key) + len(value or b"") + _ROW_OVERHEAD_BYTES for key, value in rows)
+    return ((2 * used_bytes + 4 * new_bytes) // _GROWTH_BYTES + 2) * _GROWTH_BYTES
 
 
 def _allocated_bytes(environment: Any) -> int:

@@ -15,6 +15,8 @@ import sys
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from ..system import pread
+
 _HEADER_BYTES: Final = 16
 _NODE_BYTES: Final = 8
 _MAGIC: Final = 0xBEEFC0DE
@@ -59,10 +61,14 @@ def check_pages(path: Path) -> None:
 
     A file in another format passes, because LMDB itself rejects it with an error.
     """
-    if sys.byteorder != "little" or sys.maxsize < 2**32:
-        return  # LMDB uses the native layout, and only the common one is supported here
     with path.open("rb", buffering=0) as file:
         _File(file.fileno()).check()
+
+
+def length_of_pages(path: Path) -> int:
+    """Return the length of a file without any space after its last page. Raises ``OSError``."""
+    with path.open("rb", buffering=0) as file:
+        return _File(file.fileno()).length_of_pages()
 
 
 class _File:
@@ -80,11 +86,18 @@ class _File:
         while trees:
             trees += self._check_tree(trees.pop())
 
+    def length_of_pages(self) -> int:
+        if not self._newest_trees():
+            return self._size
+        return min(self._size, (self._last + 1) * self._page_bytes)
+
     def _newest_trees(self) -> list[_Tree]:
         """Return the trees of the newest transaction; none if this is not an LMDB file."""
+        if sys.byteorder != "little" or sys.maxsize < 2**32:
+            return []  # LMDB uses the native layout, and only the common one is supported here
         found = []
         for page in (0, 1):
-            meta = os.pread(self._descriptor, _META_BYTES, page * self._page_bytes + _HEADER_BYTES)
+            meta = pread(self._descriptor, _META_BYTES, page * self._page_bytes + _HEADER_BYTES)
             if len(meta) < _META_BYTES or _meta.unpack_from(meta)[0] != _MAGIC:
                 return []
             self._page_bytes = _database.unpack_from(meta, _meta.size)[0]
@@ -129,7 +142,7 @@ class _File:
             raise PageDamaged(number, f"is out of range: the file has {self._last + 1} pages")
         if end > self._size:
             raise PageDamaged(number, f"is missing: the file is truncated at {self._size} bytes")
-        return memoryview(os.pread(self._descriptor, size, number * self._page_bytes))
+        return memoryview(pread(self._descriptor, size, number * self._page_bytes))
 
     def _nodes(self, number: int, page: memoryview) -> tuple[memoryview, list[int]]:
         """Return a page as 16-bit words, and the positions of its nodes in them."""

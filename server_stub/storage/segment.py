@@ -14,12 +14,12 @@ import re
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
-from .directories import FILE_MODE, sync_directory
+from ..system import O_BINARY, allocate, move, pwrite, sync_data, sync_directory
+from .directories import FILE_MODE
 
 SEGMENT_BYTES: Final = 64_000_000
 
 _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.wal")
-_flush_to_disk = getattr(os, "fdatasync", os.fsync)
 
 
 class SegmentName(NamedTuple):
@@ -60,7 +60,7 @@ class Segment:
     @classmethod
     def create(cls, path: Path, size: int = SEGMENT_BYTES) -> Self:
         """Create a segment preallocated with ``size`` zero bytes."""
-        descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, FILE_MODE)
+        descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | O_BINARY, FILE_MODE)
         segment = cls(path, descriptor, 0)
         try:
             segment.reserve(size)
@@ -72,21 +72,21 @@ class Segment:
     @classmethod
     def open(cls, path: Path, end: int) -> Self:
         """Open an existing segment whose valid records end at offset ``end``."""
-        return cls(path, os.open(path, os.O_RDWR | os.O_CLOEXEC), end)
+        return cls(path, os.open(path, os.O_RDWR | O_BINARY), end)
 
     def append(self, data: bytes) -> None:
         """Append ``data``, which is not durable until ``sync``."""
         view = memoryview(data)
         at = self.end
         while view:
-            written = os.pwrite(self._descriptor, view, at)
+            written = pwrite(self._descriptor, view, at)
             view = view[written:]
             at += written
         self.end = at
 
     def sync(self) -> None:
         """Make the appended data durable."""
-        _flush_to_disk(self._descriptor)
+        sync_data(self._descriptor)
 
     def truncate(self) -> None:
         """Truncate the file at ``end``, and fsync it."""
@@ -95,12 +95,8 @@ class Segment:
 
     def reserve(self, size: int) -> None:
         """Extend the file with zeros to at least ``size`` bytes."""
-        if size <= os.fstat(self._descriptor).st_size:
-            return
-        if hasattr(os, "posix_fallocate"):
-            os.posix_fallocate(self._descriptor, 0, size)
-        else:
-            os.ftruncate(self._descriptor, size)
+        if size > os.fstat(self._descriptor).st_size:
+            allocate(self._descriptor, 0, size)
 
     def finish(self) -> None:
         """Truncate the unused space, fsync and close the completed segment."""
@@ -109,8 +105,10 @@ class Segment:
 
     def rename(self, path: Path) -> None:
         """Rename the file within its directory, and fsync the directory."""
-        os.rename(self.path, path)
+        self.close()  # Windows cannot rename an open file
+        move(self.path, path)
         self.path = path
+        self._descriptor = os.open(path, os.O_RDWR | O_BINARY)
         sync_directory(path.parent)
 
     def close(self) -> None:

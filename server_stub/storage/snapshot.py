@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Final
 
 from ...protos import raftpb, snappb
-from .directories import DIRECTORY_MODE, FILE_MODE, sync_directory
+from ..system import move, sync_directory
+from .directories import DIRECTORY_MODE, FILE_MODE
 from .record import extend_crc
 
 KEPT_SNAPSHOTS: Final = 5
@@ -42,7 +43,7 @@ class SnapshotFiles:
         try:
             self.directory.mkdir(parents=True, exist_ok=True, mode=DIRECTORY_MODE)
             _write_durably(temporary, framed)
-            temporary.rename(path)
+            move(temporary, path)
             sync_directory(self.directory)
         except OSError as error:
             with suppress(OSError):
@@ -71,7 +72,7 @@ class SnapshotFiles:
 
 
 def _write_durably(path: Path, data: bytes) -> None:
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, FILE_MODE)
+    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, FILE_MODE)
     with os.fdopen(descriptor, "wb") as file:
         file.write(data)
         file.flush()

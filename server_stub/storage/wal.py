@@ -17,8 +17,9 @@ from typing import Final, Self
 from ...protos import raftpb, walpb
 from ..latencies import DISK_BOUNDS_SECONDS, Latencies
 from ..raft.large_data import LARGE_BYTES
+from ..system import sync_directory
 from .data_dir import TEMPORARY_SEGMENTS
-from .directories import DIRECTORY_MODE, sync_directory
+from .directories import DIRECTORY_MODE
 from .large_entries import EntryLost, LargeEntries
 from .record import RecordEncoder, RecordType
 from .segment import SEGMENT_BYTES, Segment, SegmentName, segments_of

@@ -11,8 +11,6 @@ entry is overwritten.
 
 from __future__ import annotations
 
-import errno
-import os
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -25,6 +23,7 @@ from google.protobuf.unknown_fields import UnknownFieldSet
 
 from ...protos import raftpb, walpb
 from ..raft.large_data import LARGE_BYTES
+from ..system import pread, skip_hole
 from .large_entries import LargeEntries
 from .record import BadRecord, RecordDecoder, RecordType
 from .segment import SegmentName, segments_of
@@ -187,28 +186,13 @@ def _read_segment(
 def _data_after(file: BinaryIO, offset: int) -> BadRecord | None:
     """Return an error if data other than zeros follows the last record, at ``offset``."""
     descriptor = file.fileno()
-    at = _next_written(descriptor, offset)
-    while block := os.pread(descriptor, _READ_BUFFER_BYTES, at):
+    # Most of the last segment is preallocated and unwritten. Reading it would dominate startup.
+    at = skip_hole(descriptor, offset)
+    while block := pread(descriptor, _READ_BUFFER_BYTES, at):
         if block != _ZEROS[: len(block)]:
             return BadRecord(offset, "zeros in place of a record", torn=True)
-        at = _next_written(descriptor, at + len(block))
+        at = skip_hole(descriptor, at + len(block))
     return None
-
-
-def _next_written(descriptor: int, offset: int) -> int:
-    """Return the next offset that may have data, according to the file system.
-
-    Most of the last segment is preallocated and unwritten. Reading it would dominate startup time.
-    """
-    if not hasattr(os, "SEEK_DATA"):
-        return offset
-    before = os.lseek(descriptor, 0, os.SEEK_CUR)
-    try:
-        return os.lseek(descriptor, offset, os.SEEK_DATA)
-    except OSError as error:
-        return os.fstat(descriptor).st_size if error.errno == errno.ENXIO else offset
-    finally:
-        os.lseek(descriptor, before, os.SEEK_SET)
 
 
 def _check_tail(
