@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Final, Literal, TypeAlias, get_args
 
 from ..client.arguments import revision
+from ..client.platforms import replace_file, state_directory
 from ..nesting import parse_json
 
 Role: TypeAlias = Literal[
@@ -94,7 +95,7 @@ class NotesFile:
         temporary = self.path.with_suffix(f".{os.getpid()}")
         try:
             temporary.write_text("".join(encoded), encoding="utf-8")
-            temporary.replace(self.path)
+            replace_file(temporary, self.path)
         except OSError as error:
             self._give_up(error)
             with suppress(OSError):
@@ -130,7 +131,4 @@ def _encode(line: Line) -> str:
 
 def notes_folder() -> Path:
     """Return the user's state directory for notes files."""
-    if os.name == "nt":
-        return Path(os.environ.get("LOCALAPPDATA") or Path.home()) / "etcd-pinwheel"
-    base = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
-    return Path(base) / "etcd-pinwheel"
+    return state_directory() / "etcd-pinwheel"

@@ -236,9 +236,9 @@ def _duration(request: Callable[[], object]) -> float:
     """Return the median duration of a request, in seconds."""
     elapsed = []
     for _ in range(SAMPLES):
-        started = time.monotonic()
+        started = time.perf_counter()
         request()
-        elapsed.append(time.monotonic() - started)
+        elapsed.append(time.perf_counter() - started)
     return median(elapsed)
 
 

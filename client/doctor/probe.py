@@ -32,14 +32,14 @@ class Port:
 
 def inspect_port(setup: ConnectionSetup) -> Port:
     """Connect as the client does and request ``/version``. May raise OSError or HTTPException."""
-    started = time.monotonic()
+    started = time.perf_counter()
     with socket.create_connection(setup.host_and_port, setup.connect_seconds) as connection:
         if setup.tls is None:
-            elapsed = time.monotonic() - started
+            elapsed = time.perf_counter() - started
             return Port(elapsed, certificate_days=None, **_version_info(setup, connection))
         setup.tls.set_alpn_protocols(["http/1.1"])
         with setup.tls.wrap_socket(connection, server_hostname=setup.server_name) as secured:
-            elapsed = time.monotonic() - started
+            elapsed = time.perf_counter() - started
             not_after = (secured.getpeercert() or {}).get("notAfter")
             days = None
             if isinstance(not_after, str):

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import errno
 import os
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final, Self
 
 from ..errors import InvalidArgument
+from ..platforms import OPEN_FILES_ARE_LOCKED, lock_file, replace_file, sync_directory
 
 _CREATE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL
 _OPEN_EXISTING: Final = os.O_WRONLY | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_NONBLOCK", 0)
@@ -20,8 +20,8 @@ _OPEN_EXISTING: Final = os.O_WRONLY | getattr(os, "O_NOFOLLOW", 0) | getattr(os,
 class PartialFile:
     """A file that is written as ``<path>.part`` and renamed to ``path`` when it is complete.
 
-    Only the owner can read the file. Use it in ``with``. Leaving the block without calling
-    :meth:`commit` removes the file.
+    Only the owner can read the file, except on Windows, where it inherits its directory's access
+    rights. Use it in ``with``. Leaving the block without calling :meth:`commit` removes the file.
 
     The writer always holds a lock on the file, so an unlocked file was left by a writer that died.
     On a file system without locks, two writers can remove each other's file. Each writer compares
@@ -61,27 +61,30 @@ class PartialFile:
             os.fsync(self._file.fileno())
             if not self._is_current(self._stat):
                 raise FileNotFoundError(errno.ENOENT, "removed by another process", str(self._part))
-            self._part.replace(self._path)
+            if OPEN_FILES_ARE_LOCKED:
+                self._file.close()
+            replace_file(self._part, self._path)
             self._committed = True
             self._file.close()
-        directory = os.open(self._path.parent, os.O_RDONLY)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)
+        sync_directory(self._path.parent)
 
     def discard(self) -> None:
         """Remove the file, unless it was committed."""
+        if OPEN_FILES_ARE_LOCKED:
+            self._close()
         if not self._committed and self._is_current(self._stat):
             self._part.unlink(missing_ok=True)
-        with suppress(OSError):  # the buffered data may not fit on a full disk
-            self._file.close()
+        self._close()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exc_info: object) -> None:
         self.discard()
+
+    def _close(self) -> None:
+        with suppress(OSError):  # the buffered data may not fit on a full disk
+            self._file.close()
 
     def _create(self) -> int | None:
         """Create and lock the file. Return None if another file interfered, to request a retry."""
@@ -102,6 +105,12 @@ class PartialFile:
 
     def _remove_leftover(self) -> None:
         """Remove a stale file. Raises FileExistsError if a writer still has it locked."""
+        if OPEN_FILES_ARE_LOCKED:
+            try:
+                self._part.unlink(missing_ok=True)
+            except PermissionError as held:
+                raise self._in_use() from held
+            return
         try:
             descriptor = os.open(self._part, _OPEN_EXISTING)
         except FileNotFoundError:
@@ -118,17 +127,16 @@ class PartialFile:
 
     def _lock(self, descriptor: int) -> None:
         """Lock the file until it is closed or the process dies."""
-        if sys.platform == "win32":
-            return
-        import fcntl
-
         try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock_file(descriptor)
         except BlockingIOError as held:
-            problem = "another snapshot is being written to this path"
-            raise FileExistsError(errno.EEXIST, problem, str(self._part)) from held
+            raise self._in_use() from held
         except OSError:  # not all file systems have locks
             return
+
+    def _in_use(self) -> FileExistsError:
+        problem = "another snapshot is being written to this path"
+        return FileExistsError(errno.EEXIST, problem, str(self._part))
 
     def _is_current(self, file: os.stat_result) -> bool:
         """Return whether ``<path>.part`` still refers to this open file."""

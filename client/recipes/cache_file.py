@@ -9,6 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from ..platforms import replace_file
+
 
 def read_cache_file(path: Path) -> dict[str, Any]:
     """Return the JSON object in a file. Raises OSError, ValueError or TypeError."""
@@ -35,11 +37,11 @@ def write_cache_file(path: Path, text: str) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     file, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:
-        with os.fdopen(file, "w", encoding="utf-8") as opened:
-            opened.write(text)
+        with os.fdopen(file, "wb") as opened:
+            opened.write(text.encode())
             opened.flush()
             os.fsync(opened.fileno())
-        Path(name).replace(path)
+        replace_file(Path(name), path)
     except BaseException:
         Path(name).unlink(missing_ok=True)
         raise

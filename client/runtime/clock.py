@@ -23,8 +23,7 @@ def sleep_aware_clock(platform: str, time: ModuleType) -> Callable[[], float]:
     - Linux: CLOCK_BOOTTIME is CLOCK_MONOTONIC plus the time suspended (clock_gettime(2)).
     - macOS: CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW include sleep (clock_gettime(3)). Python reads
       mach_absolute_time, which does not.
-    - Windows: ``time.monotonic`` includes sleep, whether it uses GetTickCount64 or
-      QueryPerformanceCounter.
+    - Windows: QueryPerformanceCounter, which ``time.perf_counter`` reads, includes sleep.
     """
     name = "CLOCK_MONOTONIC_RAW" if platform == "darwin" else "CLOCK_BOOTTIME"
     number = getattr(time, name, None)
@@ -38,7 +37,8 @@ def steady_clock(time: ModuleType) -> Callable[[], float]:
     for name in ("CLOCK_UPTIME_RAW", "CLOCK_MONOTONIC"):  # the latter includes sleep on macOS
         if (number := getattr(time, name, None)) is not None:
             return partial(time.clock_gettime, number)
-    return partial(time.monotonic)
+    # Before Python 3.13, time.monotonic advances every 15.6 ms on Windows, which hides latencies
+    return partial(time.perf_counter)
 
 
 monotonic = steady_clock(time)

@@ -8,20 +8,18 @@ Servers written in C, such as uWSGI, bypass those hooks, so every client call al
 from __future__ import annotations
 
 import atexit
-import mmap
 import os
 import threading
 from collections.abc import Callable
 from functools import partial
 from os import getpid
-from typing import Any, Final, TypeVar
+from typing import Final, TypeVar
 from weakref import WeakSet
+
+from ..platforms import page_wiped_on_fork
 
 T = TypeVar("T")
 Hook = TypeVar("Hook", bound=Callable[[], None])
-
-_WIPE_ON_FORK: Final = 18
-"""MADV_WIPEONFORK from madvise(2), available since Linux 4.14. Python has no constant for it."""
 
 
 class _Process:
@@ -70,16 +68,6 @@ def _for_each(objects: WeakSet[T], function: Callable[[T], None]) -> None:
         function(each)
 
 
-def _page() -> Any:
-    """Return a memory page that Linux zeroes in each forked child, or None if unsupported."""
-    try:
-        page = mmap.mmap(-1, mmap.PAGESIZE, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
-        page.madvise(_WIPE_ON_FORK)
-    except (AttributeError, OSError, ValueError):
-        return None
-    return page
-
-
 def notice() -> None:
     """Run the fork hooks if this process is a child that has not run them yet.
 
@@ -106,7 +94,7 @@ def _run_hooks() -> None:
             _mark[0] = 1
 
 
-_mark: Final = _page()
+_mark: Final = page_wiped_on_fork()
 """The first byte is 1, but 0 in a new child. Reading it is ten times faster than getpid()."""
 if _mark:
     _mark[0] = 1

@@ -29,6 +29,7 @@ from types import FrameType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
 from ..errors import InvalidArgument
+from ..platforms import send_sigint
 from . import forks, reentrancy
 from .helper_threads import HelperPool, Job, here
 from .threads import ClientThread, allows_daemon_threads
@@ -57,8 +58,11 @@ _DEFAULT: Final = signal.default_int_handler
 _FAULTS: Final = {"SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL"}
 """Signals that a Python function cannot handle."""
 _OTHERS: Final = tuple(
-    int(each) for each in signal.Signals if each != _SIGINT and each.name not in _FAULTS
+    int(each)
+    for each in signal.Signals
+    if each != _SIGINT and each.name.startswith("SIG") and each.name not in _FAULTS
 )
+"""The other signals. On Windows, the enum also has console events, such as CTRL_C_EVENT."""
 
 
 def _main_thread() -> int | None:
@@ -298,7 +302,7 @@ def _redeliver_interrupt() -> None:
     """Resend a deferred SIGINT, unless a wait has returned and raised it in the meantime."""
     time.sleep(REDELIVERY_SECONDS)
     if _claim_interrupt() and _state.main is not None:
-        signal.pthread_kill(_state.main, signal.SIGINT)
+        send_sigint(_state.main)
 
 
 @forks.in_child

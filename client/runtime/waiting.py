@@ -18,7 +18,9 @@ from types import TracebackType
 from typing import Any, ParamSpec, TypeVar
 
 from ..errors import InvalidArgument
+from ..platforms import MAX_WAIT_SECONDS
 from . import callbacks, reentrancy
+from .clock import monotonic
 from .flow import GRACE_SECONDS
 from .helper_threads import Job, locked
 from .interrupts import postponable as postponable
@@ -43,8 +45,12 @@ def running() -> object:
 
 def _acquire(lock: Any, seconds: float) -> bool:
     """Wait until another thread releases the lock. Return False on timeout."""
-    timeout = min(max(seconds, 0), threading.TIMEOUT_MAX)
-    got: bool = wait(lock.release, lock.acquire, timeout=timeout)
+    while seconds > MAX_WAIT_SECONDS:
+        started = monotonic()
+        if wait(lock.release, lock.acquire, timeout=MAX_WAIT_SECONDS):
+            return True
+        seconds -= monotonic() - started
+    got: bool = wait(lock.release, lock.acquire, timeout=max(seconds, 0))
     return got
 
 

@@ -8,6 +8,7 @@ from typing import Final, NoReturn
 
 from ..config import Config
 from ..endpoints import Endpoint
+from ..platforms import unix_family
 from .http2.proxy import connect_through
 from .http2.setup import ConnectionSetup, connection_setup
 
@@ -36,7 +37,7 @@ def read_version(config: Config, endpoint: Endpoint) -> str:
 def _connected(setup: ConnectionSetup) -> socket.socket:
     """Return a connected socket, wrapped in TLS if the endpoint uses it."""
     if setup.is_unix:
-        connection = socket.socket(socket.AF_UNIX)
+        connection = socket.socket(unix_family())
         connection.settimeout(setup.connect_seconds)
     else:
         connection = socket.create_connection(setup.host_and_port, setup.connect_seconds)

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 
 from ...operations.batching import Batch
 from ...operations.bulk import Operation, Outcome
 from ...operations.bulk_input import BulkInput
+from ...platforms import MAX_WAIT_SECONDS
 from ...runtime.background import STOP_SECONDS
 from ...runtime.helper_threads import Job
 from ...runtime.interrupts import wait
@@ -72,7 +73,8 @@ class SyncBatchSender:
 
     def wait(self) -> None:
         """Wait until a batch has ended. It may also return earlier."""
-        wait(partial(self._wakeups.put, None), self._wakeups.get)
+        with suppress(Empty):
+            wait(partial(self._wakeups.put, None), self._wakeups.get, timeout=MAX_WAIT_SECONDS)
 
     def ended(self) -> list[tuple[Batch, Outcome]]:
         """Remove and return the batches that have ended, except for those that were canceled."""

@@ -7,6 +7,7 @@ import concurrent.futures.thread  # noqa: F401, asyncio would import it during t
 import socket
 
 from ...channel.failure_reason import UNRESOLVED, cause
+from ...platforms import unix_family
 from .addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,
@@ -70,7 +71,7 @@ def _close(attempt: asyncio.Task[Wire]) -> None:
 
 async def _addresses(setup: ConnectionSetup) -> list[Address]:
     if setup.is_unix:
-        return [(socket.AF_UNIX, setup.address)]
+        return [(unix_family(), setup.address)]
     host, port = setup.host_and_port
     if found := numeric_addresses(host, port):
         return found

@@ -7,6 +7,8 @@ import select
 import socket
 from typing import Any
 
+from ...platforms import POLLIN, POLLOUT
+
 
 def new_poll() -> Any:
     """Return a ``select.poll`` object, or a :class:`SelectPoll` if that is unavailable."""
@@ -40,8 +42,8 @@ class SelectPoll:
 
     def poll(self, milliseconds: float) -> list[int]:
         """Return the ready descriptors, or an empty list on timeout."""
-        reads = [own for own, events in self._events.items() if events & select.POLLIN]
-        writes = [own for own, events in self._events.items() if events & select.POLLOUT]
+        reads = [own for own, events in self._events.items() if events & POLLIN]
+        writes = [own for own, events in self._events.items() if events & POLLOUT]
         readable, writable, _ = select.select(reads, writes, (), milliseconds / 1000)
         return [*readable, *writable]
 

@@ -17,7 +17,6 @@ Invariants:
 from __future__ import annotations
 
 import math
-import select
 import socket
 import sys
 import threading
@@ -27,6 +26,7 @@ from typing import Any, Final, Protocol
 
 from ....http2.client import PATIENCE_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
+from ...platforms import POLLIN, POLLOUT
 from ...runtime.clock import monotonic
 from ...runtime.helper_threads import locked
 from ...runtime.interrupts import wait
@@ -346,7 +346,7 @@ class SharedSocket:
     def _await_writable(self, is_blocked: bool) -> None:
         """Start or stop polling the socket for writability. Requires the lock."""
         self.http2.outbox.writable = not is_blocked
-        events = select.POLLIN | select.POLLOUT if is_blocked else select.POLLIN
+        events = POLLIN | POLLOUT if is_blocked else POLLIN
         self._poll.modify(self._socket, events)
         self._interrupt()
 
@@ -364,8 +364,8 @@ class SharedSocket:
 
     def _make_poll(self) -> Any:
         poll = new_poll()
-        poll.register(self._socket, select.POLLIN)
-        poll.register(self._woken, select.POLLIN)
+        poll.register(self._socket, POLLIN)
+        poll.register(self._woken, POLLIN)
         return poll
 
     def _interrupt(self) -> None:

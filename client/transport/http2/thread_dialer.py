@@ -13,6 +13,7 @@ from typing import Any, Final, cast
 
 from ....http2.client import GoAway
 from ...channel.failure_reason import SERVER_CLOSED, UNRESOLVED
+from ...platforms import unix_family
 from ...runtime.clock import monotonic
 from .addresses import (
     ATTEMPT_DELAY_SECONDS,
@@ -35,7 +36,7 @@ _POLL_SECONDS: Final = 0.1
 def addresses_of(setup: ConnectionSetup) -> list[Address]:
     """Resolve the addresses to dial, which may block indefinitely. Raises ConnectionError."""
     if setup.is_unix:
-        return [(socket.AF_UNIX, setup.address)]
+        return [(unix_family(), setup.address)]
     host, port = setup.host_and_port
     if found := numeric_addresses(host, port):
         return found

@@ -23,7 +23,9 @@ from tests.support.plugins.skips import not_applicable
 def platform_clocks(*names: str) -> Any:
     """Return a fake ``time`` module that has these clocks."""
     return SimpleNamespace(
-        monotonic=lambda: "monotonic", clock_gettime=lambda name: name, **{n: n for n in names}
+        perf_counter=lambda: "perf_counter",
+        clock_gettime=lambda name: name,
+        **{n: n for n in names},
     )
 
 
@@ -32,7 +34,7 @@ def platform_clocks(*names: str) -> Any:
     [
         ("linux", ["CLOCK_MONOTONIC", "CLOCK_MONOTONIC_RAW", "CLOCK_BOOTTIME"], "CLOCK_BOOTTIME"),
         ("darwin", ["CLOCK_MONOTONIC", "CLOCK_MONOTONIC_RAW"], "CLOCK_MONOTONIC_RAW"),
-        ("win32", [], "monotonic"),
+        ("win32", [], "perf_counter"),
         ("freebsd14", ["CLOCK_MONOTONIC"], "CLOCK_MONOTONIC"),
     ],
 )
