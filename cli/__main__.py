@@ -10,6 +10,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final
 
+from ..client.platforms import exit_by_sigint, prepare_standard_streams
 from ..extras import install
 
 _GC_THRESHOLD: Final = 100_000
@@ -20,14 +21,15 @@ def main() -> int:
     """Run the command line and return the exit code. After Ctrl-C, exit by SIGINT instead."""
     gc.set_threshold(_GC_THRESHOLD)
     open_missing_streams()
+    prepare_standard_streams()
     sys.excepthook = _print_crash
     try:
         exit_code = _run()
     except KeyboardInterrupt:  # during the imports
         exit_code = 128 + signal.SIGINT
     gc.freeze()  # saves the three collections that Python runs at shutdown
-    if exit_code == 128 + signal.SIGINT and os.name == "posix":
-        _exit_by_sigint()
+    if exit_code == 128 + signal.SIGINT:
+        exit_by_sigint()
     return exit_code
 
 
@@ -63,12 +65,6 @@ def _run() -> int:
         return 1
     with signal_wakeups():
         return run(sys.argv[1:], name_of(sys.argv[0]))
-
-
-def _exit_by_sigint() -> None:
-    """Exit by the signal itself, because a shell loop continues after a normal exit."""
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-    signal.raise_signal(signal.SIGINT)
 
 
 if __name__ == "__main__":

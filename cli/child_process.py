@@ -5,17 +5,13 @@ from __future__ import annotations
 import errno
 import os
 import subprocess
-import sys
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from ..client.keys import text_of
+from ..client.platforms import max_command_bytes, max_variable_bytes, resolve_command, variable_text
 from .exits import BadArguments, Failure
 from .output.quoting import quoted
 
-_LINUX_PAGES_PER_VARIABLE: Final = 32
-"""MAX_ARG_STRLEN in execve(2)."""
-_WINDOWS_MAX_VARIABLE_SIZE: Final = 32_767
 _MAX_SHOWN_KEY_BYTES: Final = 200
 
 
@@ -41,18 +37,17 @@ def start_command(
     """
     if any("\0" in word for word in command):  # only possible at an interactive prompt
         raise BadArguments("a command and its arguments cannot contain a NUL byte")
-    problem = _variable_problem(variables, _max_variable_bytes())
+    problem = _variable_problem(variables, max_variable_bytes())
     if problem is None:
-        decode = text_of if sys.platform == "win32" else os.fsdecode
-        environment = {**os.environ, **{name: decode(data) for name, data in variables.items()}}
+        environment = os.environ | {name: variable_text(data) for name, data in variables.items()}
         try:
-            return subprocess.Popen(command, env=environment, stdin=stdin)
+            return subprocess.Popen(resolve_command(command), env=environment, stdin=stdin)
         except OSError as error:
             if error.errno != errno.E2BIG:  # only the kernel knows exactly how it counts the total
                 raise
         problem = (
             "the arguments and the environment exceed the system's limit of"
-            f" {os.sysconf('SC_ARG_MAX'):,} bytes (ARG_MAX)"
+            f" {max_command_bytes():,} bytes (ARG_MAX)"
         )
     shown = quoted(key[:_MAX_SHOWN_KEY_BYTES]) + ("..." if len(key) > _MAX_SHOWN_KEY_BYTES else "")
     raise EnvironmentRejected(f"cannot run {command[0]} for key {shown}: {problem}")
@@ -69,13 +64,4 @@ def _variable_problem(variables: Mapping[str, bytes], max_bytes: int | None) -> 
                 f"{name} needs {size:,} bytes, and the limit for one environment variable is"
                 f" {max_bytes:,}"
             )
-    return None
-
-
-def _max_variable_bytes() -> int | None:
-    """Return the limit for one variable, or None if this system limits only the total."""
-    if sys.platform == "win32":
-        return _WINDOWS_MAX_VARIABLE_SIZE
-    if sys.platform == "linux":
-        return _LINUX_PAGES_PER_VARIABLE * os.sysconf("SC_PAGE_SIZE")
     return None

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import sys
 import unicodedata
 from collections.abc import Mapping
 from typing import Any, Final
 
 from ..client.arguments import is_text
+from ..client.platforms import has_terminal
 from ..escaping import escape_line
 from .exits import BadArguments
 from .output import stderr
@@ -152,7 +152,7 @@ def _first_invisible(password: str) -> str | None:
 
 def _prompt(prompt: str, error_without_terminal: str) -> str:
     """Read a password from the terminal without echo."""
-    if not _has_terminal():
+    if not has_terminal():
         raise BadArguments(error_without_terminal)
     import getpass
 
@@ -164,14 +164,3 @@ def _prompt(prompt: str, error_without_terminal: str) -> str:
         problem = f"the typed password is not {error.encoding}; check the terminal's encoding"
     stderr.notice()  # ends the prompt's line
     raise BadArguments(problem)
-
-
-def _has_terminal() -> bool:
-    """Return whether getpass would find a terminal. Without one, it echoes the password."""
-    if sys.platform == "win32":
-        return sys.stdin.isatty()
-    try:
-        os.close(os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY))
-    except OSError:
-        return False
-    return True

@@ -9,6 +9,8 @@ from contextlib import AbstractContextManager, contextmanager
 from types import FrameType
 from typing import Final, NoReturn, TypeAlias
 
+from ..client.platforms import periodic_wakeups
+
 _WAKEUP_INTERVAL_SECONDS: Final = 0.5
 
 SHUTDOWN_SIGNALS: Final = tuple(
@@ -23,22 +25,13 @@ class Terminated(KeyboardInterrupt):
     """The equivalent of KeyboardInterrupt for SIGTERM and SIGHUP."""
 
 
-@contextmanager
-def signal_wakeups() -> Iterator[None]:
+def signal_wakeups() -> AbstractContextManager[None]:
     """Ensure that signal handlers run within 0.5 s, even during a blocking call.
 
     If a signal arrives just before a blocking call, Python does not run its handler until the call
     returns. A periodic SIGALRM interrupts the call.
     """
-    if not hasattr(signal, "setitimer"):  # Windows
-        yield
-        return
-    signal.signal(signal.SIGALRM, lambda *_: None)
-    signal.setitimer(signal.ITIMER_REAL, _WAKEUP_INTERVAL_SECONDS, _WAKEUP_INTERVAL_SECONDS)
-    try:
-        yield
-    finally:
-        signal.setitimer(signal.ITIMER_REAL, 0)
+    return periodic_wakeups(_WAKEUP_INTERVAL_SECONDS)
 
 
 def terminable() -> AbstractContextManager[None]:

@@ -98,6 +98,7 @@ def _receive(connection: Any) -> int | WriteStats:
 
 def _run_worker(task: Task, connection: Any) -> None:
     """Run a task in a worker, sending key counts and then the statistics or an error message."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # not inherited on Windows
     warnings.simplefilter("ignore")  # the parent has already shown them
     try:
         connection.send(write(task, connection.send))

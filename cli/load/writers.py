@@ -65,21 +65,21 @@ async def _write(task: Task, report: Callable[[int], None]) -> WriteStats:
     value = bytes(task.value_bytes)
     async with AsyncClient(config=task.config) as etcd:
         await etcd.get(task.prefix, timeout=_WRITE_TIMEOUT_SECONDS)  # connect before timing starts
-        started, cpu_started = time.monotonic(), time.process_time()
+        started, cpu_started = time.perf_counter(), time.process_time()
         pacer = Pacer(task, started)
 
         async def run_writer() -> None:
-            while (delay := pacer.seconds_until_next(time.monotonic())) is not None:
+            while (delay := pacer.seconds_until_next(time.perf_counter())) is not None:
                 if delay:
                     await asyncio.sleep(delay)
                 key = task.prefix + random.randbytes(8).ljust(task.key_bytes, b"\0")
-                sent = time.monotonic()
+                sent = time.perf_counter()
                 try:
                     await etcd.put(key, value, timeout=_WRITE_TIMEOUT_SECONDS)
                 except EtcdError as error:
                     stats.errors[failure_reason(error)] += 1
                 else:
-                    stats.record_write(time.monotonic() - sent)
+                    stats.record_write(time.perf_counter() - sent)
 
         lags: list[float] = []
         monitor = asyncio.create_task(_monitor(stats, report, lags))
@@ -89,7 +89,7 @@ async def _write(task: Task, report: Callable[[int], None]) -> WriteStats:
             monitor.cancel()
             with suppress(asyncio.CancelledError):
                 await monitor
-        stats.elapsed_seconds = time.monotonic() - started
+        stats.elapsed_seconds = time.perf_counter() - started
         stats.cpu_utilization = (time.process_time() - cpu_started) / stats.elapsed_seconds
         stats.max_lag_seconds = max(lags, default=0.0)
         stats.lag_fraction = sum(lags) / stats.elapsed_seconds
@@ -99,7 +99,7 @@ async def _write(task: Task, report: Callable[[int], None]) -> WriteStats:
 async def _monitor(stats: WriteStats, report: Callable[[int], None], lags: list[float]) -> None:
     """Report progress periodically, and append each sample of event loop lag to ``lags``."""
     while True:
-        due = time.monotonic() + _SAMPLE_INTERVAL_SECONDS
+        due = time.perf_counter() + _SAMPLE_INTERVAL_SECONDS
         await asyncio.sleep(_SAMPLE_INTERVAL_SECONDS)
-        lags.append(time.monotonic() - due)
+        lags.append(time.perf_counter() - due)
         report(stats.writes)

@@ -12,6 +12,7 @@ from typing import IO, Any, Final
 from google.protobuf.message import Message
 
 from ...client.keys import bytes_of, text_of
+from ...client.platforms import is_broken_pipe
 from ...escaping import escape_json, escape_line, escape_text
 from ...protos import etcdserverpb as pb
 from ..exits import BAD_FEATURE, Failure, ReaderGone
@@ -125,8 +126,10 @@ class Output:
             self._stream.write(data)
             if not self._is_buffering:
                 self._stream.flush()
-        except BrokenPipeError:
-            raise ReaderGone from None
+        except OSError as error:
+            if is_broken_pipe(error):
+                raise ReaderGone from None
+            raise
 
     @contextmanager
     def _buffering(self) -> Iterator[None]:

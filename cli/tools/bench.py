@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import click
@@ -85,8 +84,6 @@ def failover(
     if ignored := sorted(typed - {"config"}):
         flag = f"--{ignored[0].replace('_', '-')}"
         raise BadArguments(f"{flag} does not apply: the benchmark starts its own clusters")
-    if os.name != "posix":
-        raise Failure("the benchmark pauses processes with SIGSTOP; on Windows, run it in WSL")
     try:
         from ...benchmarks.failover.benchmark import Benchmark
         from ...benchmarks.failover.clients import selected_policy

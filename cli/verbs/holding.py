@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import subprocess
 from collections.abc import Callable, Sequence
 from typing import TypeAlias
 
+from ...client.keys import text_of
+from ...client.platforms import exit_code_of
 from ...client.streams.keep_alive import LossReason
 from ...client.sync.lock import Leadership, Lock
 from ...protos.etcdserverpb import RangeRequest
@@ -36,7 +37,7 @@ def hold(session: Session, entry: Held, work: Callable[[Held], int] | None = Non
                 return work(entry)
             show(session, entry.key)
             entry.lost.wait()
-            raise Failure(f"{os.fsdecode(entry.key)} was lost: {entry.lost.reason}")
+            raise Failure(f"{text_of(entry.key)} was lost: {entry.lost.reason}")
     except KeyboardInterrupt:
         if is_held:
             return 0
@@ -76,4 +77,4 @@ def run_command(command: Sequence[str], lock: Held) -> int:
             process.terminate()
         lock.lost.add_callback(on_lost)
         code = process.wait()
-    return code if code >= 0 else 128 - code
+    return exit_code_of(code)

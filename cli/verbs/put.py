@@ -7,6 +7,7 @@ import sys
 import click
 
 from ...client.keys import bytes_of, text_of
+from ...client.platforms import END_OF_INPUT_KEYS
 from ...protos.etcdserverpb import PutRequest
 from ...protos.rpcs import KV_PUT
 from ..exits import BadArguments
@@ -75,7 +76,7 @@ def put_request(
 
 def _read_value() -> str:
     if sys.stdin.isatty():
-        stderr.notice("Enter the value, then press Ctrl-D:")
+        stderr.notice(f"Enter the value, then press {END_OF_INPUT_KEYS}:")
     value = sys.stdin.buffer.read()
     if not value:  # a script with missing input must not erase the value
         raise BadArguments("no value: standard input is empty; pass '' for an empty value")

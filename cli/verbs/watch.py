@@ -14,6 +14,7 @@ import click
 
 from ...client.errors import ClientClosed, Compacted, EtcdError, InvalidArgument
 from ...client.keys import bytes_of
+from ...client.platforms import wait_for_exit
 from ...protos.etcdserverpb import RangeRequest, WatchResponse
 from ...protos.mvccpb import Event
 from ...protos.rpcs import KV_RANGE
@@ -216,7 +217,7 @@ def _run_command(command: Sequence[str], event: Event, revision: int) -> None:
         return
     with process:
         try:
-            exit_code = process.wait()
+            exit_code = wait_for_exit(process)
         except KeyboardInterrupt:
             process.kill()
             raise

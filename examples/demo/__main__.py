@@ -17,10 +17,12 @@ import policies
 import screen
 from traffic import Traffic
 
+from etcd_pinwheel.client.platforms import prepare_standard_streams
 from etcd_pinwheel.testing import LocalCluster
 
 
 def main() -> None:
+    prepare_standard_streams()  # for colors in the Windows console
     parser = argparse.ArgumentParser(prog="demo", description="A guided tour of etcd-pinwheel.")
     parser.add_argument("--etcd", metavar="PATH", help="run the cluster on this etcd binary")
     binary = parser.parse_args().etcd
@@ -39,6 +41,7 @@ def main() -> None:
         seen.append(traffic.audit())
     screen.summary(seen)
     screen.title("Next: measure all four policies under three faults (under a minute)")
+    print("  pinwheel bench failover    # with the bench extra, or:")
     print("  make bench-failover")
 
 

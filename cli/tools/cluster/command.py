@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import signal
 import sys
 import time
@@ -14,6 +13,12 @@ from typing import Final
 
 import click
 
+from ....client.platforms import (
+    SHELL_EXPORT,
+    SHELL_VARIABLE,
+    enable_line_editing,
+    split_command_line,
+)
 from ....server_stub.local.cluster import LocalCluster
 from ....server_stub.local.errors import LocalMemberError
 from ...exits import BadArguments, Failure
@@ -134,7 +139,7 @@ class Shell:
             line = each.lstrip().removeprefix("pinwheel ")  # accept pasted command lines
             try:
                 if is_regular_command(line):
-                    code = self._run_regular(shlex.split(line))
+                    code = self._run_regular(split_command_line(line))
                     if code and not self._is_interactive:
                         return code
                     continue
@@ -155,10 +160,12 @@ class Shell:
         if self._out.form == "json":
             return
         self._out.line("The cluster is running. To connect from another terminal:\n")
-        self._out.line(f"  export ETCDCTL_ENDPOINTS={','.join(self._playground.endpoints)}")
-        self._out.line(
-            "  export ETCD_PINWHEEL_ENDPOINTS=$ETCDCTL_ENDPOINTS  # for the Python client"
+        name, endpoints = "ETCDCTL_ENDPOINTS", ",".join(self._playground.endpoints)
+        self._out.line(f"  {SHELL_EXPORT.format(name=name, value=endpoints)}")
+        copy = SHELL_EXPORT.format(
+            name="ETCD_PINWHEEL_ENDPOINTS", value=SHELL_VARIABLE.format(name=name)
         )
+        self._out.line(f"  {copy}  # for the Python client")
         self._out.line("  pinwheel put color blue\n")
         if self._is_interactive:
             self._out.line(
@@ -169,25 +176,11 @@ class Shell:
         if not self._is_interactive:
             yield from input_lines()
             return
-        self._enable_readline()
+        enable_line_editing(lambda line: completions(line, self._playground.names))
         with suppress(EOFError):
             while True:
                 yield input(_PROMPT)
         self._out.line()
-
-    def _enable_readline(self) -> None:
-        """Enable history, line editing and tab completion, if readline is available."""
-        try:
-            import readline
-        except ImportError:
-            return
-
-        def complete(_: str, number: int) -> str | None:
-            found = completions(readline.get_line_buffer(), self._playground.names)
-            return found[number] if number < len(found) else None
-
-        readline.set_completer(complete)
-        readline.parse_and_bind("tab: complete")
 
     def _run_regular(self, words: list[str]) -> int:
         """Run a regular command against this cluster. Ctrl-C interrupts only that command."""

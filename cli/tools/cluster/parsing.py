@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Final
 
+from ....client.platforms import END_OF_INPUT_KEYS
 from .view import DOWN, FOLLOWER, LEADER, LEARNER, PAUSED, RUNNING, MemberView, has_quorum
 
 VERBS: Final = {
@@ -24,7 +25,7 @@ VERBS: Final = {
     "log": ("MEMBER", "Show the end of a member's log."),
     "wait": ("[SECONDS]", "Wait for SECONDS, or until Ctrl-C."),
     "help": ("", "Show this help."),
-    "quit": ("", "Stop the cluster (or press Ctrl-C or Ctrl-D)."),
+    "quit": ("", f"Stop the cluster (or press Ctrl-C or {END_OF_INPUT_KEYS})."),
 }
 """The arguments and help text of each command."""
 ALIASES: Final = {"": "status", "?": "help", "cut": "partition", "exit": "quit", "restart": "start"}

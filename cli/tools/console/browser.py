@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 import threading
 import webbrowser
 from collections.abc import Iterator
@@ -12,6 +11,8 @@ from html import escape
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
+
+from ....client.platforms import ALWAYS_HAS_DESKTOP
 
 REDIRECT_PAGE: Final = """<!doctype html>
 <meta charset="utf-8">
@@ -38,6 +39,6 @@ def opened(url: str) -> Iterator[None]:
 
 def is_available() -> bool:
     """Return whether a graphical browser is likely. A text browser would take over the terminal."""
-    if os.name == "nt" or sys.platform == "darwin":
+    if ALWAYS_HAS_DESKTOP:
         return True
     return any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")))

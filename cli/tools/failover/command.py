@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import signal
 import sys
-from contextlib import suppress
 from dataclasses import asdict
 from shutil import get_terminal_size
 from textwrap import fill
@@ -21,7 +20,7 @@ from ...flags import DURATION, Verb
 from ...output import stderr
 from ...output.quoting import one_line
 from ...session import Session, with_session
-from ...signals import Terminated
+from ...signals import Terminated, handling
 from ..screen import COLUMNS, truncate, wants_json
 from .load import READ, Load, Plan, Results
 
@@ -100,12 +99,15 @@ def failover(
 
 async def _measure(load: Load, plan: Plan) -> Results:
     loop = asyncio.get_running_loop()
-    for number, error in ((signal.SIGINT, KeyboardInterrupt), (signal.SIGTERM, Terminated)):
-        with suppress(NotImplementedError, RuntimeError, ValueError):
-            loop.add_signal_handler(number, _stop, load, error)
+
+    def stop(number: int, _: object) -> None:
+        error = KeyboardInterrupt if number == signal.SIGINT else Terminated
+        loop.call_soon_threadsafe(_stop, load, error)
+
     progress = asyncio.create_task(_show_progress(load, plan))
     try:
-        return await load.run()
+        with handling({signal.SIGINT: stop, signal.SIGTERM: stop}):
+            return await load.run()
     finally:
         progress.cancel()
         if sys.stderr.isatty():

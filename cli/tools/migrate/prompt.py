@@ -5,6 +5,8 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 
+from ....client.platforms import discard_typed_input
+
 
 def wait_for_enter(show_prompt: Callable[[], None]) -> bool:
     """Show a prompt and wait for Enter. Return False at the end of the input.
@@ -12,18 +14,6 @@ def wait_for_enter(show_prompt: Callable[[], None]) -> bool:
     Keys that were pressed before the prompt, during a long wait for example, confirm nothing.
     """
     if sys.stdin and sys.stdin.isatty():
-        _discard_typed_input()
+        discard_typed_input()
     show_prompt()
     return bool(sys.stdin and sys.stdin.readline())
-
-
-def _discard_typed_input() -> None:
-    if sys.platform == "win32":
-        import msvcrt
-
-        while msvcrt.kbhit():
-            msvcrt.getwch()
-    else:
-        import termios
-
-        termios.tcflush(sys.stdin, termios.TCIFLUSH)

@@ -22,13 +22,13 @@ PRINT_VALUE = "import os; print('got', os.environ['ETCD_WATCH_VALUE']); raise Sy
 
 @pytest.fixture
 def small_limit(monkeypatch):
-    monkeypatch.setattr(child_process, "_max_variable_bytes", lambda: 100)
+    monkeypatch.setattr(child_process, "max_variable_bytes", lambda: 100)
 
 
 @not_applicable(sys.platform != "linux", "only Linux has this limit")
 def test_the_limit_is_the_kernels():
     command = (*PYTHON, "")
-    largest = b"x" * (child_process._max_variable_bytes() - len("A=\0"))
+    largest = b"x" * (child_process.max_variable_bytes() - len("A=\0"))
     assert start_command(command, {"A": largest}, key=b"k", stdin=None).wait() == 0
     with pytest.raises(EnvironmentRejected, match="limit for one environment variable"):
         start_command(command, {"A": largest + b"x"}, key=b"k", stdin=None)

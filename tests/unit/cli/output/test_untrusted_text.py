@@ -151,7 +151,7 @@ def test_progress(open_terminal):
 
 def test_password_prompts(open_terminal, monkeypatch):
     monkeypatch.setattr(sys, "stdin", open_terminal())
-    monkeypatch.setattr(passwords, "_has_terminal", lambda: True)
+    monkeypatch.setattr(passwords, "has_terminal", lambda: True)
     monkeypatch.setattr("getpass.getpass", lambda prompt: prompt)
     assert passwords.ask(UNTRUSTED) == f"{ESCAPED}: "
 

@@ -22,7 +22,7 @@ def typed(monkeypatch):
 
     def type_them(*answers):
         waiting = iter(answers)
-        monkeypatch.setattr(passwords, "_has_terminal", lambda: True)
+        monkeypatch.setattr(passwords, "has_terminal", lambda: True)
         monkeypatch.setattr("getpass.getpass", lambda _prompt: next(waiting))
 
     return type_them
@@ -112,7 +112,7 @@ def test_blank_line_is_not_skipped_for_a_login(piped):
 
 
 def test_password_file_without_the_flag(piped, monkeypatch):
-    monkeypatch.setattr(passwords, "_has_terminal", lambda: False)
+    monkeypatch.setattr(passwords, "has_terminal", lambda: False)
     piped(b"s3cret\n")
     with pytest.raises(BadArguments, match="pass --interactive=false"):
         passwords.ask_twice("alice")
@@ -171,7 +171,7 @@ def test_a_script_answers_the_questions(piped):
 
 def test_nobody_answers(monkeypatch):
     """As in a job without an input."""
-    monkeypatch.setattr(passwords, "_has_terminal", lambda: False)
+    monkeypatch.setattr(passwords, "has_terminal", lambda: False)
     with pytest.raises(BadArguments, match="no terminal"):
         passwords.ask("Password")
 
