@@ -47,18 +47,22 @@ class OpenLoop:
         ``began`` is the time, on the monotonic clock, that those of the calls count from. If the
         loop is cancelled, calls that have waited for long count as unanswered.
         """
-        self._began = began
+        # Before Python 3.13, time.monotonic advances every 15.6 ms on Windows, and asyncio's timers
+        # fire early by up to that much.
+        self._began = began - time.monotonic() + time.perf_counter()
         async with asyncio.TaskGroup() as calls:
             for number in range(max(1, round(seconds / self._every_seconds))):
                 due = self._first_seconds + number * self._every_seconds
                 await asyncio.sleep(due - self._now)
+                while (early := due - self._now) > 0:  # noqa: ASYNC110
+                    await asyncio.sleep(early)
                 if stopped.is_set():
                     break
                 calls.create_task(self._make(number, due))
 
     @property
     def _now(self) -> float:
-        return time.monotonic() - self._began
+        return time.perf_counter() - self._began
 
     async def _make(self, number: int, due: float) -> None:
         self.late_seconds = max(self.late_seconds, self._now - due)

@@ -22,6 +22,7 @@ from etcd_pinwheel import ConfigError
 from etcd_pinwheel.benchmarks.failover import faults
 from etcd_pinwheel.benchmarks.failover.benchmark import RESULTS_FILE, Benchmark
 from etcd_pinwheel.benchmarks.failover.plan import EVERY_MS, Plan, make_plan
+from etcd_pinwheel.client.platforms import prepare_standard_streams
 
 QUICK_FAULTS = ("kill-follower", "kill-leader", "hang", "partition")
 
@@ -118,5 +119,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
+    prepare_standard_streams()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     sys.exit(main())

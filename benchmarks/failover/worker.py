@@ -167,15 +167,18 @@ class Parent:
         self.may_audit = asyncio.Event()
         # A custom policy that prints must not corrupt the protocol.
         self._stdout, sys.stdout = sys.stdout, sys.stderr
-        threading.Thread(target=self._listen, daemon=True).start()
+        # On Windows, a pending read of standard input blocks the loading of extension modules.
+        commands = os.dup(sys.stdin.fileno())
+        with open(os.devnull, "rb") as empty:
+            os.dup2(empty.fileno(), sys.stdin.fileno())
+        threading.Thread(target=self._listen, args=[commands], daemon=True).start()
 
     def send(self, word: str) -> None:
         print(word, file=self._stdout, flush=True)
 
-    def _listen(self) -> None:
-        # Unbuffered, because a daemon thread that holds the lock of sys.stdin aborts shutdown.
-        with open(sys.stdin.fileno(), "rb", buffering=0, closefd=False) as stdin:
-            for line in stdin:
+    def _listen(self, descriptor: int) -> None:
+        with open(descriptor, "rb", buffering=0) as commands:
+            for line in commands:
                 word, _, when = line.decode().strip().partition(" ")
                 self._loop.call_soon_threadsafe(self._receive, word, when)
         os._exit(1)  # the parent was killed

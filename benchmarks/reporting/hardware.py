@@ -14,7 +14,8 @@ from pathlib import Path
 
 def machine() -> dict[str, str]:
     """Describe the machine and the versions, with the date."""
-    loads = ", ".join(f"{load:.1f}" for load in os.getloadavg())
+    averages = os.getloadavg() if hasattr(os, "getloadavg") else ()
+    loads = ", ".join(f"{load:.1f}" for load in averages) or "unknown"
     return {
         "date": datetime.now(UTC).strftime("%Y-%m-%d %H:%M UTC"),
         "cpu": f"{os.cpu_count()} x {processor()}",
