@@ -4,6 +4,7 @@
 """
 
 import socket
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from functools import cache
@@ -31,7 +32,8 @@ def face(request):
 
 @pytest.fixture
 def transport(pytestconfig, monkeypatch):
-    name = "grpcio" if "grpcio" in pytestconfig.getoption("variant") else "http2"
+    only_grpcio = sys.platform == "win32"
+    name = "grpcio" if only_grpcio or "grpcio" in pytestconfig.getoption("variant") else "http2"
     monkeypatch.setenv("ETCD_PINWHEEL_TRANSPORT", name)
     return name
 

@@ -29,6 +29,7 @@ INPUTS = (Path(__file__), ROOT / "pyproject.toml", ROOT / "constraints.txt")
 DLL_OVERRIDES = (
     "mscoree,mshtml=",  # Wine would offer to download Mono and Gecko
     "winemenubuilder.exe=",  # it writes to the user's home directory
+    "winebus.sys,wineusb.sys=",  # no test needs devices
     "wbemprox=",  # the WMI queries of the platform module crash Wine 8
     "ucrtbase=n,b",  # Microsoft's C runtime comes with Python; numpy crashes Wine's
 )
@@ -104,7 +105,8 @@ class Windows:
         print(f"Installing Windows Python {self.version} into {self.home}.", flush=True)
         stamp.unlink(missing_ok=True)
         self._create_prefix()
-        self._install_python()
+        if not self.python.exists():
+            self._install_python()
         self._install_dependencies()
         # This builds matplotlib's font cache, which would otherwise count against a test's timeout.
         self.run(self.python, "-c", "import matplotlib.figure")
