@@ -1,7 +1,7 @@
 """A pickle names the module that defined its class, which may have moved or been renamed since.
 
 ``pickles-68782b6.json`` has that release's protocol 0 pickle of each public class, function, error
-table and enum member that it could pickle. test_68782b6_files.py covers results and errors.
+table and enum member that it could pickle. test_stored_files.py covers results and errors.
 """
 
 import json

@@ -35,6 +35,7 @@ SAID = {
     "what_went_wrong.py": "certainly not written:",
     "demo": "0 missed, in order, none twice",
     "operations/configuration_centre.py": "follows to 500",
+    "operations/dynamic_configuration.py": "follows to 500",
     "operations/registry.py": "put",
     "operations/two_sites.py": "behind by 0 revisions",
     "recipes/changing_settings.py": "hello\ngood morning\n",
@@ -178,10 +179,10 @@ def test_a_former_integration_page_runs_when_its_code_changes(
     old: str, new: str, runs: bool, tmp_path: Path
 ) -> None:
     page = "integrations/fastapi.md"
-    text = integration_pages("68782b6")[page]
+    text = integration_pages(RELEASES[0])[page]
     assert old in text
     docs = write_files({page: text.replace(old, new, 1)}, tmp_path)
-    assert ("68782b6" in releases_with_changed_pages([page], docs)) is runs
+    assert (RELEASES[0] in releases_with_changed_pages([page], docs)) is runs
 
 
 @pytest.mark.parametrize(

@@ -1,13 +1,13 @@
-"""Access to ``stored-68782b6.tar.xz``, the data that release 68782b6 wrote.
+"""Access to ``stored-<release>.tar.xz``, the data that each release since 68782b6 wrote.
 
-Never regenerate the archive with a later release. It contains:
+Never regenerate an archive with a later release. Each contains:
 
 - ``cluster/``: the voters a, b and c and the learner d, with authentication enabled. Member c was
   killed with SIGKILL and missed the last writes. Member d started from the leader's snapshot.
 - ``backup.db``: a snapshot of that cluster.
 - ``standby/``: a member that a mirror copied ``shop/`` to. It lacks the last three changes.
 - ``files/``: pickles, cache files, a TOML configuration and the console's notes.
-- ``expected.json``: what 68782b6 itself read from all of this.
+- ``expected.json``: what the release itself read from all of this.
 
 The write-ahead logs are stored as sparse files, so extracting a fresh copy takes milliseconds.
 """
@@ -30,7 +30,6 @@ from tests.support.paths import PROMISES
 
 from .stored import members_on, unpack
 
-ARCHIVE = "stored-68782b6.tar.xz"
 TIMEOUT_SECONDS = 30
 ROOT_USER = {"username": "root", "password": "root-password"}
 CLERK = {"username": "clerk", "password": "clerk-password"}
@@ -41,17 +40,20 @@ WEB_INSTANCES = [
 """The ID, address, metadata and weight of each instance of the service ``web``."""
 
 
-def _read_expected() -> dict[str, Any]:
-    with tarfile.open(PROMISES / ARCHIVE) as archive:
-        return json.load(archive.extractfile("expected.json"))
+class Archive:
+    """The data of one release, and the contents of its ``expected.json``."""
+
+    def __init__(self, release: str) -> None:
+        self._name = f"stored-{release}.tar.xz"
+        with tarfile.open(PROMISES / self._name) as archive:
+            self.expected = json.load(archive.extractfile("expected.json"))
+
+    def extract(self, directory: Path) -> Path:
+        """Extract a fresh copy of the data, and return its directory."""
+        return unpack(self._name, directory)
 
 
-EXPECTED = _read_expected()
-
-
-def extract(directory: Path) -> Path:
-    """Extract a fresh copy of the data, and return its directory."""
-    return unpack(ARCHIVE, directory)
+ARCHIVES = {release: Archive(release) for release in ("68782b6", "99e7d28")}
 
 
 @contextmanager
@@ -61,7 +63,8 @@ def running_cluster(data: Path, *, processes: bool = False) -> Iterator[dict[str
     The stored peer URLs are Unix sockets relative to the working directory, so a process can run
     only one such cluster at a time.
     """
-    peer_urls = {name: urls[0] for name, _, urls, _ in EXPECTED["members"]}
+    members = json.loads((data / "expected.json").read_bytes())["members"]
+    peer_urls = {name: urls[0] for name, _, urls, _ in members}
     with (
         chdir(data / "cluster"),
         members_on(data / "cluster", peer_urls, processes=processes) as endpoints,

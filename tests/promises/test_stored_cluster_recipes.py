@@ -1,4 +1,4 @@
-"""Clients continue from the jobs, locks, services and settings that 68782b6 stored.
+"""Clients continue from the jobs, locks, services and settings that a release stored.
 
 The tests share one member of the stored cluster. Each test changes only its own keys.
 """
@@ -11,12 +11,13 @@ from pathlib import Path
 import pytest
 
 from etcd_pinwheel import Client, KratosLayout, WaitTimedOut
-from tests.support.promises.stored_68782b6 import (
-    EXPECTED,
+from tests.support.plugins.skips import skip_as_not_applicable
+from tests.support.promises.stored_clusters import (
+    ARCHIVES,
     TIMEOUT_SECONDS,
     WEB_INSTANCES,
+    Archive,
     describe,
-    extract,
     instances_of,
     root_client,
     running_alone,
@@ -26,8 +27,8 @@ TAKE = {"ttl": 30, "timeout": TIMEOUT_SECONDS}
 
 
 @pytest.fixture(scope="module")
-def data(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return extract(tmp_path_factory.mktemp("stored"))
+def data(stored: Archive, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return stored.extract(tmp_path_factory.mktemp("stored"))
 
 
 @pytest.fixture(scope="module")
@@ -42,10 +43,10 @@ def etcd(endpoint: str) -> Iterator[Client]:
         yield client
 
 
-def test_jobs_keep_their_order_and_payloads(etcd: Client) -> None:
+def test_jobs_keep_their_order_and_payloads(stored: Archive, etcd: Client) -> None:
     queue = etcd.queue("mixed")
     assert queue.count() == 5
-    ids = EXPECTED["job_ids"]
+    ids = stored.expected["job_ids"]
     with queue.take(**TAKE) as job:
         assert (job.id, job.attempts, job.json()) == (ids[0], 1, 7)
     with queue.take(**TAKE) as job:
@@ -69,7 +70,15 @@ def test_a_job_keeps_its_attempt_count(name: str, etcd: Client) -> None:
     assert (queue.count(), queue.failed.count()) == (0, 1)
 
 
-def test_dead_letter_jobs_can_be_requeued(etcd: Client) -> None:
+def test_a_unique_job_is_not_queued_again(stored: Archive, etcd: Client) -> None:
+    if stored is ARCHIVES["68782b6"]:
+        skip_as_not_applicable("this release had no unique jobs")
+    queue = etcd.queue("unique")
+    assert queue.put("report", dedup_key="user-1") == stored.expected["unique_id"]
+    assert queue.count() == 1
+
+
+def test_dead_letter_jobs_can_be_requeued(stored: Archive, etcd: Client) -> None:
     queue = etcd.queue("mails")
     assert (queue.count(), queue.failed.count()) == (0, 2)
     failures = []
@@ -77,7 +86,7 @@ def test_dead_letter_jobs_can_be_requeued(etcd: Client) -> None:
         with queue.failed.take(**TAKE) as job:
             failures.append((job.id, job.failed_after, job.last_error))
             job.requeue()
-    first, second = EXPECTED["failed_ids"]
+    first, second = stored.expected["failed_ids"]
     assert failures == [
         (first, 2, "ConnectionError: attempt 2 was refused"),
         (second, 1, "no such user"),
@@ -86,11 +95,13 @@ def test_dead_letter_jobs_can_be_requeued(etcd: Client) -> None:
         assert (job.json(), job.attempts) == ({"to": "team@example.org"}, 1)
 
 
-def test_a_crashed_worker_holds_its_job_until_its_lease_ends(etcd: Client) -> None:
+def test_a_crashed_worker_holds_its_job_until_its_lease_ends(stored: Archive, etcd: Client) -> None:
     queue = etcd.queue("orphans")
     with pytest.raises(WaitTimedOut):
         queue.take(ttl=30, timeout=0.5).open()
-    (lease,) = [row[-1] for row in EXPECTED["keys"] if row[0].startswith("orphans.queue/claims/")]
+    (lease,) = [
+        row[-1] for row in stored.expected["keys"] if row[0].startswith("orphans.queue/claims/")
+    ]
     etcd.leases.revoke(lease)
     with queue.take(**TAKE) as job:
         assert (job.text, job.attempts) == ("half done", 2)
@@ -121,16 +132,18 @@ def test_services_are_discovered(etcd: Client) -> None:
         assert [(each.address, each.weight) for each in api.instances] == [("192.0.2.9:9000", 2)]
 
 
-def test_revoking_a_lease_deletes_its_keys(etcd: Client) -> None:
+def test_revoking_a_lease_deletes_its_keys(stored: Archive, etcd: Client) -> None:
     assert etcd.count("leased/", prefix=True) == 2
-    etcd.leases.revoke(EXPECTED["lease"])
+    etcd.leases.revoke(stored.expected["lease"])
     assert etcd.count("leased/", prefix=True) == 0
 
 
-def test_a_canary_continues_and_can_be_promoted_and_rolled_back(etcd: Client) -> None:
+def test_a_canary_continues_and_can_be_promoted_and_rolled_back(
+    stored: Archive, etcd: Client
+) -> None:
     releases = etcd.releases("billing", env="prod")
-    assert describe(releases.history(), EXPECTED["history"]) == EXPECTED["history"]
-    assert describe(releases.trials(), EXPECTED["trials"]) == EXPECTED["trials"]
+    assert describe(releases.history(), stored.expected["history"]) == stored.expected["history"]
+    assert describe(releases.trials(), stored.expected["trials"]) == stored.expected["trials"]
     (ended,) = releases.get(3).ended_trials
     assert (ended.release, dict(ended.labels), ended.percent) == (2, {"zone": "b"}, 25)
     assert releases.current().number == 3
@@ -138,7 +151,7 @@ def test_a_canary_continues_and_can_be_promoted_and_rolled_back(etcd: Client) ->
     options = {"env": "prod", "labels": {"zone": "a"}, "resolve": str, "report": False}
     for instance in (f"web-{number}" for number in range(12)):
         with etcd.settings("billing", instance=instance, **options) as settings:
-            expected = 40 if instance in EXPECTED["on_trial"] else 30
+            expected = 40 if instance in stored.expected["on_trial"] else 30
             assert settings.current.db.pool_size == expected, instance
 
     releases.promote(4, based_on=3)

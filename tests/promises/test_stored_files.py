@@ -1,4 +1,4 @@
-"""Pickles, cache files and TOML configuration that 68782b6 wrote are still readable."""
+"""Pickles, cache files and TOML configuration that a release wrote are still readable."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ import pytest
 
 import etcd_pinwheel
 from etcd_pinwheel import Client, Config, balancers
-from tests.support.promises.stored_68782b6 import (
-    EXPECTED,
+from tests.support.promises.stored_clusters import (
+    ARCHIVES,
     WEB_INSTANCES,
+    Archive,
     describe,
-    extract,
     instances_of,
 )
 
 
 @pytest.fixture(scope="module")
-def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return extract(tmp_path_factory.mktemp("stored")) / "files"
+def files(stored: Archive, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return stored.extract(tmp_path_factory.mktemp("stored")) / "files"
 
 
 @pytest.fixture
@@ -34,10 +34,15 @@ def offline() -> Iterator[Client]:
             yield etcd
 
 
-@pytest.mark.parametrize("name", EXPECTED["pickles"])
-def test_a_pickle_loads(name: str, files: Path) -> None:
+@pytest.mark.parametrize(
+    ("stored", "name"),
+    [(release, name) for release, each in ARCHIVES.items() for name in each.expected["pickles"]],
+    indirect=["stored"],
+    scope="module",
+)
+def test_a_pickle_loads(stored: Archive, name: str, files: Path) -> None:
     value = pickle.loads((files / "pickles" / f"{name}.pickle").read_bytes())
-    expected = EXPECTED["pickles"][name]
+    expected = stored.expected["pickles"][name]
     assert type(value) is (getattr(etcd_pinwheel, name, None) or getattr(balancers, name))
     assert describe(value, expected) == expected
     # These fail if a field was added since the release and unpickling leaves it unset

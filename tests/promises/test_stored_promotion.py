@@ -1,25 +1,24 @@
-"""The cluster that 68782b6 wrote accepts a membership change and survives SIGKILL afterwards."""
+"""The cluster that a release wrote accepts a membership change and survives SIGKILL afterwards."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
 import pytest
-
-from etcd_pinwheel import EtcdError
 from tests.support.promises.stored_68782b6 import (
     all_keys,
-    extract,
     root_client,
     running_cluster,
     voters,
 )
+
+from etcd_pinwheel import EtcdError
 from tests.support.waiting import eventually
 
 
 @pytest.mark.process
-def test_a_promotion_and_a_write_survive_sigkill(tmp_path: Path) -> None:
-    data = extract(tmp_path)
+def test_a_promotion_and_a_write_survive_sigkill(stored: Archive, tmp_path: Path) -> None:
+    data = stored.extract(tmp_path)
     with running_cluster(data, processes=True) as cluster, root_client(voters(cluster)) as etcd:
         (learner,) = [member for member in etcd.members.list() if member.learner]
         eventually(lambda: etcd.members.promote(learner.id), ignoring=EtcdError)

@@ -1,4 +1,4 @@
-"""The data directories and the snapshot that 68782b6 wrote still serve all their data.
+"""The data directories and the snapshot that a release wrote still serve all their data.
 
 The tests share one cluster and one restored snapshot, so they must not change any key. The
 shortest stored lease expires 120 seconds after a cluster starts.
@@ -23,14 +23,13 @@ from etcd_pinwheel.console import console
 from etcd_pinwheel.server_stub.__main__ import main
 from tests.support.console.asgi_browser import Browser
 from tests.support.promises.stored import members_on
-from tests.support.promises.stored_68782b6 import (
+from tests.support.promises.stored_clusters import (
     CLERK,
-    EXPECTED,
     ROOT_USER,
     TIMEOUT_SECONDS,
+    Archive,
     all_keys,
     describe,
-    extract,
     root_client,
     running_alone,
     running_cluster,
@@ -38,20 +37,18 @@ from tests.support.promises.stored_68782b6 import (
 )
 from tests.support.waiting import eventually, eventually_async
 
-REVISION = EXPECTED["revision"]
-BEFORE_KILL = EXPECTED["before_kill"]
 DAY_SECONDS = 86400
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
-    with running_cluster(extract(tmp_path_factory.mktemp("cluster"))) as endpoints:
+def cluster(stored: Archive, tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
+    with running_cluster(stored.extract(tmp_path_factory.mktemp("cluster"))) as endpoints:
         yield endpoints
 
 
 @pytest.fixture(scope="module")
-def snapshot(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
-    data = extract(tmp_path_factory.mktemp("snapshot"))
+def snapshot(stored: Archive, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
+    data = stored.extract(tmp_path_factory.mktemp("snapshot"))
     target = [f"--data-dir={data / 'restored'}", "--name=restored"]
     assert main(["restore", str(data / "backup.db"), *target]) == 0
     with members_on(data, {"restored": None}) as endpoints:
@@ -59,7 +56,7 @@ def snapshot(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
 
 
 @pytest.fixture(params=["cluster", "snapshot"])
-def endpoints(request: pytest.FixtureRequest) -> list[str]:
+def endpoints(stored: Archive, request: pytest.FixtureRequest) -> list[str]:
     """The voters of the cluster, or the member that was restored from the snapshot."""
     found = request.getfixturevalue(request.param)
     return voters(found) if request.param == "cluster" else found
@@ -71,27 +68,32 @@ def etcd(endpoints: list[str]) -> Iterator[Client]:
         yield client
 
 
-def test_keys(etcd: Client) -> None:
-    assert all_keys(etcd) == EXPECTED["keys"]
-    assert etcd.get("secret").revision == REVISION
+def test_keys(stored: Archive, etcd: Client) -> None:
+    assert all_keys(etcd) == stored.expected["keys"]
+    assert etcd.get("secret").revision == stored.expected["revision"]
 
 
-def test_hash(etcd: Client, endpoints: list[str]) -> None:
+def test_hash(stored: Archive, etcd: Client, endpoints: list[str]) -> None:
     def hashes() -> set[int]:
-        return {etcd.maintenance.hash_kv(each, revision=REVISION).hash for each in endpoints}
+        return {
+            etcd.maintenance.hash_kv(each, revision=stored.expected["revision"]).hash
+            for each in endpoints
+        }
 
-    assert eventually(hashes, ignoring=EtcdError) == {EXPECTED["hash"]}
+    assert eventually(hashes, ignoring=EtcdError) == {stored.expected["hash"]}
 
 
-def test_earlier_revisions(etcd: Client) -> None:
-    assert all_keys(etcd, revision=BEFORE_KILL["revision"]) == BEFORE_KILL["keys"]
-    assert etcd.get("shop/1", revision=EXPECTED["compacted"]).text == "value 61"
+def test_earlier_revisions(stored: Archive, etcd: Client) -> None:
+    before_kill = stored.expected["before_kill"]
+    assert all_keys(etcd, revision=before_kill["revision"]) == before_kill["keys"]
+    assert etcd.get("shop/1", revision=stored.expected["compacted"]).text == "value 61"
     with pytest.raises(Compacted):
-        etcd.get("shop/1", revision=EXPECTED["compacted"] - 1)
+        etcd.get("shop/1", revision=stored.expected["compacted"] - 1)
 
 
-def test_watch_history(etcd: Client) -> None:
-    with etcd.watch("shop/", prefix=True, start_revision=BEFORE_KILL["revision"] + 1) as watch:
+def test_watch_history(stored: Archive, etcd: Client) -> None:
+    before_kill = stored.expected["before_kill"]
+    with etcd.watch("shop/", prefix=True, start_revision=before_kill["revision"] + 1) as watch:
         events = [watch.next_event(timeout=TIMEOUT_SECONDS) for _ in range(3)]
     assert [(event.type.name, event.kv.key) for event in events] == [
         ("PUT", b"shop/4"),
@@ -100,20 +102,20 @@ def test_watch_history(etcd: Client) -> None:
     ]
 
 
-def test_leases(etcd: Client) -> None:
-    assert sorted(etcd.leases.list()) == EXPECTED["leases"]
-    lease = etcd.leases.time_to_live(EXPECTED["lease"], keys=True)
+def test_leases(stored: Archive, etcd: Client) -> None:
+    assert sorted(etcd.leases.list()) == stored.expected["leases"]
+    lease = etcd.leases.time_to_live(stored.expected["lease"], keys=True)
     assert lease.granted_ttl == DAY_SECONDS
     assert lease.ttl > DAY_SECONDS // 2
     assert sorted(lease.keys) == [b"leased/1", b"leased/2"]
 
 
-def test_users_and_roles(etcd: Client) -> None:
+def test_users_and_roles(stored: Archive, etcd: Client) -> None:
     assert etcd.auth.status().enabled
     assert sorted(etcd.auth.users()) == ["clerk", "no-password", "root"]
     assert sorted(etcd.auth.roles()) == ["root", "shop"]
     assert etcd.auth.roles_of("clerk") == ("shop",)
-    permissions = EXPECTED["permissions"]
+    permissions = stored.expected["permissions"]
     assert describe(etcd.auth.permissions_of("shop"), permissions) == permissions
 
 
@@ -134,33 +136,34 @@ def test_a_wrong_password_is_rejected(endpoints: list[str]) -> None:
         etcd.get("shop/1")
 
 
-def test_membership(cluster: dict[str, str]) -> None:
+def test_membership(stored: Archive, cluster: dict[str, str]) -> None:
     with root_client(voters(cluster)) as etcd:
         members = [[m.name, m.id, list(m.peer_urls), m.learner] for m in etcd.members.list()]
-        assert sorted(members) == EXPECTED["members"]
-        assert etcd.get_prefix("secret").header.cluster_id == EXPECTED["cluster_id"]
+        assert sorted(members) == stored.expected["members"]
+        assert etcd.get_prefix("secret").header.cluster_id == stored.expected["cluster_id"]
 
 
-def local_keys(member: Client) -> list[list[object]]:
+def local_keys(stored: Archive, member: Client) -> list[list[object]]:
     """Read a member's own copy of the keys, once it has caught up."""
     return eventually(
-        lambda: all_keys(member, serializable=True, revision=REVISION), ignoring=EtcdError
+        lambda: all_keys(member, serializable=True, revision=stored.expected["revision"]),
+        ignoring=EtcdError,
     )
 
 
 @pytest.mark.parametrize("name", ["a", "b", "c"])
-def test_each_voter_has_all_keys(name: str, cluster: dict[str, str]) -> None:
+def test_each_voter_has_all_keys(stored: Archive, name: str, cluster: dict[str, str]) -> None:
     with root_client(cluster[name]) as member:
-        assert local_keys(member) == EXPECTED["keys"]
+        assert local_keys(stored, member) == stored.expected["keys"]
 
 
-def test_the_learner_has_all_keys(cluster: dict[str, str]) -> None:
+def test_the_learner_has_all_keys(stored: Archive, cluster: dict[str, str]) -> None:
     """A learner does not serve Authenticate, so it is read while authentication is disabled."""
     with root_client(cluster["a"]) as etcd:
         etcd.auth.disable()
     try:
         with Client(cluster["d"], timeout=TIMEOUT_SECONDS) as learner:
-            assert local_keys(learner) == EXPECTED["keys"]
+            assert local_keys(stored, learner) == stored.expected["keys"]
     finally:
         with Client(cluster["a"], timeout=TIMEOUT_SECONDS) as etcd:
             etcd.auth.enable()
@@ -169,28 +172,29 @@ def test_the_learner_has_all_keys(cluster: dict[str, str]) -> None:
                 assert eventually(voter.auth.status, ignoring=EtcdError).enabled
 
 
-def test_the_killed_member_recovers_alone(tmp_path: Path) -> None:
+def test_the_killed_member_recovers_alone(stored: Archive, tmp_path: Path) -> None:
     """Without peers, no other member can supply what this one fails to read."""
-    with running_alone(extract(tmp_path), "c") as endpoint, root_client(endpoint) as etcd:
-        assert all_keys(etcd, revision=BEFORE_KILL["revision"]) == BEFORE_KILL["keys"]
+    with running_alone(stored.extract(tmp_path), "c") as endpoint, root_client(endpoint) as etcd:
+        before_kill = stored.expected["before_kill"]
+        assert all_keys(etcd, revision=before_kill["revision"]) == before_kill["keys"]
         assert etcd.get("shop/new") is None, "it was written after the kill"
 
 
 @pytest.fixture
-def standby(tmp_path: Path) -> Iterator[Client]:
+def standby(stored: Archive, tmp_path: Path) -> Iterator[Client]:
     """A client of the mirror's destination."""
     with (
-        members_on(extract(tmp_path) / "standby", {"standby": None}) as endpoints,
+        members_on(stored.extract(tmp_path) / "standby", {"standby": None}) as endpoints,
         Client(endpoints, timeout=TIMEOUT_SECONDS) as client,
     ):
         yield client
 
 
-def test_a_stopped_mirror_reports_its_progress(standby: Client) -> None:
-    assert all_keys(standby) == EXPECTED["standby"]
+def test_a_stopped_mirror_reports_its_progress(stored: Archive, standby: Client) -> None:
+    assert all_keys(standby) == stored.expected["standby"]
     progress = standby.stop_mirror("copy/")
-    assert (progress.cluster_id, progress.prefix) == (EXPECTED["cluster_id"], b"shop/")
-    assert progress.revision == EXPECTED["mirror_revision"]
+    assert (progress.cluster_id, progress.prefix) == (stored.expected["cluster_id"], b"shop/")
+    assert progress.revision == stored.expected["mirror_revision"]
     assert progress.keys == standby.count("copy/", prefix=True)
     assert progress.synced_at
 
@@ -207,11 +211,11 @@ def test_a_mirror_resumes(cluster: dict[str, str], standby: Client) -> None:
 
 
 async def test_the_console_reads_its_notes(
-    cluster: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    stored: Archive, cluster: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The response is searched as text, because its layout is not a stable interface."""
-    monkeypatch.setenv("XDG_STATE_HOME", str(extract(tmp_path) / "files" / "state"))
-    timestamps = [str(each).encode() for each in EXPECTED["note_times"].values()]
+    monkeypatch.setenv("XDG_STATE_HOME", str(stored.extract(tmp_path) / "files" / "state"))
+    timestamps = [str(each).encode() for each in stored.expected["note_times"].values()]
     async with AsyncClient(list(cluster.values()), timeout=TIMEOUT_SECONDS, **ROOT_USER) as etcd:
         browser = Browser(console(etcd))
 
