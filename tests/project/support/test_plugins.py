@@ -1,6 +1,7 @@
 """The pytest plugins that decide which tests run and which skips are failures."""
 
 import re
+from itertools import product
 
 import pytest
 
@@ -81,6 +82,19 @@ def test_a_test_that_runs_per_release_leaves_uvloop_to_those_runs(pytester, run)
     default = run("matrix", "--collect-only", "-q", pytester.makepyfile(source)).stdout.str()
     assert re.findall(r"\[\w+-(\w+)-", default) == ["sync", "async"]
     assert "--variant=etcd,uvloop," in (ROOT / "Makefile").read_text()
+
+
+def test_one_variant_runs_each_of_the_tests_own_values_once(cases):
+    chosen = cases("--one-variant")
+    assert sorted(case.rpartition("-")[2] for case in chosen) == ["kill", "pause"]
+    assert cases("--one-variant") == chosen
+
+
+def test_one_variant_spreads_tests_over_servers_apis_and_transports(pytester, run):
+    file = pytester.makepyfile("".join(MATRIX.format(name=f"test_{n}") for n in range(30)))
+    output = run("matrix", "--collect-only", "-q", "--one-variant", file).stdout.str()
+    expected = product(["etcd", "ours"], ["sync", "async"], ["http2", "grpcio"])
+    assert set(re.findall(r"\[(\w+)-(\w+)-(\w+)-", output)) == set(expected)
 
 
 def test_the_subset_is_chosen_after_filtering(cases):

@@ -3,9 +3,13 @@
 Many of these tests are parametrized over servers, client APIs, transports and balancers. The full
 product takes hours, so by default a test runs a subset in which every value occurs at least once.
 The subset depends only on the test's parameters, never on its name or location.
+
+With ``--one-variant``, a test runs on a single combination. A hash of its name picks the
+combination, so the choice is the same in every run and the suite as a whole uses all of them.
 """
 
 from collections import Counter, defaultdict
+from hashlib import sha256
 
 import pytest
 
@@ -19,6 +23,11 @@ def pytest_addoption(parser):
         "--all-combinations",
         action="store_true",
         help="run process tests with every server, client API, transport and balancer",
+    )
+    group.addoption(
+        "--one-variant",
+        action="store_true",
+        help="run each process test in one fixed combination, which differs between tests",
     )
     group.addoption(
         "--variant",
@@ -38,23 +47,28 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         if hasattr(item, "callspec") and item.get_closest_marker("process"):
             tests[item.parent, item.originalname].append(item)
-    variant = config.getoption("variant")
-    unused = {case for cases in tests.values() for case in set(cases) - choose(cases, variant)}
+    unused = {case for cases in tests.values() for case in set(cases) - choose(cases, config)}
     config.hook.pytest_deselected(items=[item for item in items if item in unused])
     items[:] = [item for item in items if item not in unused]
 
 
-def choose(cases, variant):
+def choose(cases, config):
     """Return the cases of one test that run."""
-    if not variant:
-        columns = columns_of(cases[0])
-        if ("face",) in columns and any(case.get_closest_marker("per_release") for case in cases):
-            # `make releases` runs this test on uvloop, which would take a third case here
-            cases = [case for case in cases if case.callspec.params["face"] != "uvloop"] or cases
-        return cover(cases, columns)
-    closest_first = sorted(cases, key=lambda case: -matches(case, variant))
-    own_columns = {names for names in columns_of(cases[0]) if not AXES.issuperset(names)}
-    return cover(closest_first, own_columns)
+    columns = columns_of(cases[0])
+    own_columns = {names for names in columns if not AXES.issuperset(names)}
+    if variant := config.getoption("variant"):
+        return cover(sorted(cases, key=lambda case: -matches(case, variant)), own_columns)
+    if config.getoption("one_variant"):
+        return cover(sorted(cases, key=fixed_rank), own_columns)
+    if ("face",) in columns and any(case.get_closest_marker("per_release") for case in cases):
+        # `make prove-releases` runs this test on uvloop, which would take a third case here
+        cases = [case for case in cases if case.callspec.params["face"] != "uvloop"] or cases
+    return cover(cases, columns)
+
+
+def fixed_rank(case):
+    """Order cases pseudorandomly. uvloop comes last, so that both APIs get an equal share."""
+    return "uvloop" in case.callspec.id, sha256(case.name.encode()).digest()
 
 
 def matches(case, variant):
