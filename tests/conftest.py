@@ -16,8 +16,10 @@ from tests.support.real_etcds import CURRENT  # noqa: E402
 
 pytest_plugins = [
     "pytester",
+    "tests.support.plugins.builds",
     "tests.support.plugins.clients",
     "tests.support.plugins.matrix",
+    "tests.support.plugins.programs",
     "tests.support.plugins.scheduling",
     "tests.support.plugins.servers",
     "tests.support.plugins.skips",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.wheels import ROOT, build, build_wheel, copy_source, installed_files
+from tests.support.wheels import ROOT, build, copy_source, installed_files
 
 
 def test_pyproject_lists_every_package():
@@ -17,14 +17,15 @@ def test_pyproject_lists_every_package():
     assert listed == sorted({".".join(module.parent.parts) for module in modules})
 
 
-def test_the_wheel_has_all_of_the_package_and_nothing_else(tmp_path):
-    with zipfile.ZipFile(build_wheel(tmp_path)) as wheel:
+def test_the_wheel_has_all_of_the_package_and_nothing_else(wheel_file):
+    with zipfile.ZipFile(wheel_file) as wheel:
         names = {name for name in wheel.namelist() if ".dist-info/" not in name}
     assert names == {f"etcd_pinwheel/{name}" for name in installed_files()}
     assert {"etcd_pinwheel/py.typed", "etcd_pinwheel/protos/descriptors.binpb"} <= names
     assert not [name for name in names if Path(name).name.startswith(("test_", "conftest"))]
 
 
+@pytest.mark.timeout(0)  # the test is a build
 @pytest.mark.parametrize("missing", ["balancers", "client/transport", "protos/__init__.py"])
 def test_the_build_fails_if_a_package_is_missing(tmp_path, missing):
     path = copy_source(tmp_path / "source") / missing

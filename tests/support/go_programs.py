@@ -31,5 +31,5 @@ def built(name: str, folder: Path, sources: Path = SOURCES) -> Path:
         "GOFLAGS": "-buildvcs=false",
     }
     command = ["go", "build", "-o", folder / name, sources / f"{name}.go"]
-    subprocess.run(command, env=environ, check=True, timeout=100)
+    subprocess.run(command, env=environ, check=True)
     return folder / name

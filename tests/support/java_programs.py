@@ -56,13 +56,12 @@ def built_over_grpc(source: Path, folder: Path) -> list[str]:
         f"--java_out=lite:{made}",  # cuts the compile time to a third
         f"--grpc-java_out=lite:{made}",
     )
-    subprocess.run(["protoc", f"-I{ROOT / 'src'}", *options, *protos], check=True, timeout=30)
+    subprocess.run(["protoc", f"-I{ROOT / 'src'}", *options, *protos], check=True)
     path = ":".join(map(str, NEEDED))
     classes = folder / "classes"
     options = ("-proc:none", "-J-XX:TieredStopAtLevel=1")  # skip the optimizing JIT
     subprocess.run(
         ["javac", *options, "-cp", path, "-d", classes, source, *made.rglob("*.java")],
         check=True,
-        timeout=100,
     )
     return ["java", "-cp", f"{classes}:{path}", source.stem]

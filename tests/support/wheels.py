@@ -43,7 +43,6 @@ def build(source: Path, output: Path, kind: str = "wheel") -> Path:
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
-        timeout=100,
     )
     (built,) = output.glob("*.whl" if kind == "wheel" else "*.tar.gz")
     return built

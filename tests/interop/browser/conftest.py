@@ -10,6 +10,7 @@ from playwright.sync_api import expect, sync_playwright
 from tests.support.console.fixtures import etcd, own_notes, served, shared
 from tests.support.console.served_console import steady_cluster
 from tests.support.node_packages import with_packages
+from tests.support.plugins.builds import prebuilt
 
 __all__ = ["etcd", "own_notes", "served", "shared"]
 
@@ -76,15 +77,18 @@ def open_page(chromium, served):
     assert [each for each in problems if not any(text in each for text in expected)] == []
 
 
+@prebuilt
+def axe_script(directory):
+    return (with_packages(directory, "axe-core@4.14.1") / "axe-core" / "axe.min.js").read_text()
+
+
 @pytest.fixture(scope="session")
-def axe(tmp_path_factory):
+def axe(axe_script):
     """Return a function that runs axe on a page and returns the violations."""
-    folder = with_packages(tmp_path_factory.mktemp("axe"), "axe-core@4.14.1")
-    script = (folder / "axe-core" / "axe.min.js").read_text()
 
     def found(page):
         if not page.evaluate("() => 'axe' in window"):
-            page.evaluate(script)
+            page.evaluate(axe_script)
         page.evaluate(SETTLED)
         result = page.evaluate("() => axe.run({resultTypes: ['violations']})")
         return [

@@ -9,6 +9,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.support.cli.running_console import console
+from tests.support.plugins.builds import prebuilt
 from tests.support.wheels import build_wheel
 
 pytestmark = pytest.mark.process
@@ -16,16 +17,22 @@ pytestmark = pytest.mark.process
 MARK = "/* from the wheel */"
 
 
-@pytest.fixture
-def served(tmp_path, monkeypatch):
-    """The demo, outside the checkout. A mark in one file proves that the wheel's copy is served."""
-    installed = tmp_path / "installed"
+@prebuilt
+def marked_installation(directory):
+    """The installed wheel. A mark in one file proves that this copy is served."""
+    installed = directory / "installed"
     pip = [sys.executable, "-m", "pip", "install", "--no-deps", "--no-index", "--no-compile"]
-    subprocess.run([*pip, "-t", installed, build_wheel(tmp_path)], check=True, capture_output=True)
+    subprocess.run([*pip, "-t", installed, build_wheel(directory)], check=True, capture_output=True)
     with (installed / "etcd_pinwheel" / "console" / "page" / "ui.js").open("a") as file:
         file.write(MARK)
+    return installed
+
+
+@pytest.fixture
+def served(marked_installation, tmp_path, monkeypatch):
+    """The demo, outside the checkout."""
     monkeypatch.chdir(tmp_path)
-    with console("--demo", PYTHONPATH=str(installed), TMPDIR=str(tmp_path)) as running:
+    with console("--demo", PYTHONPATH=str(marked_installation), TMPDIR=str(tmp_path)) as running:
         yield running
         running.process.terminate()
         running.process.wait(20)

@@ -15,6 +15,7 @@ import pytest
 from etcd_pinwheel.server_stub.bbolt.reader import BboltReader
 from etcd_pinwheel.server_stub.bbolt.writer import BboltWriter
 from tests.support.go_programs import built, needs_go
+from tests.support.plugins.builds import prebuilt
 
 Bolt = Callable[..., None]
 
@@ -23,14 +24,22 @@ pytestmark = [
 ]
 
 
+@prebuilt
+def bolt_program(directory: Path) -> Path:
+    return built("bolt", directory)
+
+
 @pytest.fixture(scope="module")
-def bolt(tmp_path_factory: pytest.TempPathFactory) -> Bolt:
+def bolt(bolt_program: Path) -> Bolt:
     """Run the program, which fails if it finds damage."""
-    program = built("bolt", tmp_path_factory.mktemp("go"))
 
     def run(*words: object) -> None:
         ended = subprocess.run(
-            [program, *map(str, words)], capture_output=True, text=True, timeout=60, check=False
+            [bolt_program, *map(str, words)],
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
         )
         assert ended.returncode == 0, ended.stderr
 

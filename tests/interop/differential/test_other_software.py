@@ -20,12 +20,11 @@ from typing import Any, Protocol
 import pytest
 
 from etcd_pinwheel import Client
-from tests.support.go_programs import built, needs_etcd_for_go
+from tests.support.go_programs import needs_etcd_for_go
 from tests.support.lockstep.etcdctl import ENVIRONMENT, ETCDCTL, Background
 from tests.support.lockstep.pages import fetch
 from tests.support.lockstep.pair import Pair
 from tests.support.lockstep.remote import Remote
-from tests.support.node_packages import with_etcd3
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # it imports eventlet, whose libraries warn of each other
@@ -105,16 +104,11 @@ def test_etcd3gw(pair: Pair) -> None:
     assert etcd == ours
 
 
-@pytest.fixture
-def node_packages(tmp_path: Path) -> Path:
-    return with_etcd3(tmp_path)
-
-
-def test_etcd3_for_node(pair: Pair, node_packages: Path) -> None:
+def test_etcd3_for_node(pair: Pair, node_etcd3: Path) -> None:
     def run(side: Remote) -> str:
         return subprocess.run(
             ["node", HERE / "node/client.js", side.endpoint],
-            env={**os.environ, "NODE_PATH": str(node_packages)},
+            env={**os.environ, "NODE_PATH": str(node_etcd3)},
             stdout=subprocess.PIPE,
             text=True,
             timeout=SECONDS,
@@ -184,11 +178,6 @@ class Etcdctl:
         assert self._process.wait() == 0
 
 
-@pytest.fixture(scope="module")
-def go_reader(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return built("reader", tmp_path_factory.mktemp("go"))
-
-
 class GoMutex:
     """A program with etcd's own package for Go."""
 
@@ -212,28 +201,10 @@ class GoMutex:
 Start = Callable[[Remote, ThreadPoolExecutor], Caller]
 
 
-@pytest.fixture(
-    params=[
-        "without Go",
-        pytest.param(
-            "with Go",
-            marks=[
-                needs_etcd_for_go,
-            ],
-        ),
-    ]
-)
-def kinds(request: pytest.FixtureRequest) -> list[Start]:
-    """All ways to wait for a lock."""
-    found: list[Start] = [Recipe, Etcdctl, OverJson]
-    if request.param == "with Go":
-        program = request.getfixturevalue("go_reader")
-        found.append(lambda side, _: GoMutex(program, side))
-    return found
-
-
-def test_all_clients_wait_in_one_queue(pair: Pair, kinds: list[Start]) -> None:
+@needs_etcd_for_go
+def test_all_clients_wait_in_one_queue(pair: Pair, go_reader: Path) -> None:
     """In order; one that dies while it waits is skipped once its lease has ended."""
+    kinds: list[Start] = [Recipe, Etcdctl, OverJson, lambda side, _: GoMutex(go_reader, side)]
     side = pair.ours
     with (
         ThreadPoolExecutor() as pool,

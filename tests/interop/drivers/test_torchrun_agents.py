@@ -16,13 +16,14 @@ import pytest
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 from tests.support.drivers import pages, torch_environment
+from tests.support.plugins.builds import prebuilt
 from tests.support.real_etcds import ETCD, release
 from tests.support.waiting import eventually
 
 pytestmark = [
     pytest.mark.process,
     pytest.mark.real_etcd,
-    pytest.mark.timeout(600),  # the first one installs torch
+    pytest.mark.timeout(600),
 ]
 
 PATIENCE_SECONDS = 90
@@ -31,12 +32,17 @@ HEARTBEATS = "--rdzv-conf=keep_alive_interval=2,keep_alive_max_attempt=7"
 TRAINING = re.compile(r"^rank (\d) of 2 trains in process (\d+)$", re.MULTILINE)
 
 
-@pytest.fixture(scope="module")
-def variables() -> dict[str, str]:
+@prebuilt
+def torch_programs(_directory):
     try:
-        return torch_environment.variables()
+        return torch_environment.programs()
     except torch_environment.TorchUnavailable as error:
         pytest.skip(str(error))
+
+
+@pytest.fixture(scope="module")
+def variables(torch_programs) -> dict[str, str]:
+    return torch_environment.variables(torch_programs)
 
 
 class Worker(NamedTuple):

@@ -26,6 +26,7 @@ from tests.support.frameworks.containers import (
 )
 from tests.support.frameworks.pages import Page
 from tests.support.frameworks.programs import SOON, get
+from tests.support.plugins.builds import prebuilt
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
@@ -77,14 +78,15 @@ def test_the_manifests_fit_each_other() -> None:
         assert spec["selector"]["matchLabels"] == spec["template"]["metadata"]["labels"]
 
 
-@pytest.fixture(scope="module")
-def image(tmp_path_factory: pytest.TempPathFactory) -> Image:
+@prebuilt
+def image(directory: Path) -> Image:
     if reason := why_not():
         pytest.skip(reason)
-    context = tmp_path_factory.mktemp("context")
+    context = directory / "context"
+    context.mkdir()
     DOCKER.write_files(context)
     copy_clone(context / "etcd-pinwheel")
-    return Image(tmp_path_factory.mktemp("image") / "root", DOCKER.files["Dockerfile"], context)
+    return Image(directory / "root", DOCKER.files["Dockerfile"], context)
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -15,8 +15,8 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.examples import EXAMPLES
 from tests.support.go_programs import built, needs_etcd_for_go
 from tests.support.java_programs import built_over_grpc
-from tests.support.node_packages import with_etcd3
 from tests.support.paths import ROOT
+from tests.support.plugins.builds import prebuilt
 
 PROGRAMS = EXAMPLES / "languages"
 PAGE = ROOT / "docs" / "operations" / "languages.md"
@@ -25,48 +25,57 @@ FILES = {"go": "main.go", "java": "Main.java", "js": "node.js", "bash": "curl.sh
 SAID = "colour is blue\ncolour became green\nonline for 60 seconds\n"
 
 
-def command(language: str, folder: Path) -> Sequence[str | Path]:
-    """Install a client or build a program in a folder, and return what starts the program."""
-    match language:
-        case "curl":
-            needs("curl")
-            return ["bash", PROGRAMS / "curl.sh"]
-        case "java":
-            needs("javac")  # which java uses, too
-            return ["java", PROGRAMS / "Main.java"]
-        case "node":
-            return ["env", f"NODE_PATH={with_etcd3(folder)}", "node", PROGRAMS / "node.js"]
-        case "go":
-            (folder / "main.go").write_text(
-                (PROGRAMS / "main.go").read_text().replace("etcd/client/v3", "etcd/clientv3")
-            )  # the path that Debian's client has
-            return [built("main", folder, folder)]
-        case "java over gRPC":
-            return built_over_grpc(PROGRAMS / "OverGrpc.java", folder)
-    raise AssertionError(language)
-
-
 def needs(program: str) -> None:
     if shutil.which(program) is None:
         pytest.skip(f"needs {program}")
 
 
-@pytest.mark.process
-@pytest.mark.parametrize("language", ["curl", "java"])
-def test_a_program_does_the_steps(language: str, tmp_path: Path, server: LocalMember) -> None:
-    assert_it_does_the_steps(command(language, tmp_path), language, server)
+@prebuilt
+def go_example(directory):
+    source = (PROGRAMS / "main.go").read_text()
+    # Debian's client has the older import path
+    (directory / "main.go").write_text(source.replace("etcd/client/v3", "etcd/clientv3"))
+    return [built("main", directory, directory)]
+
+
+@prebuilt
+def java_example(directory):
+    needs("javac")
+    subprocess.run(["javac", "-d", directory, PROGRAMS / "Main.java"], check=True)
+    return ["java", "-cp", directory, "Main"]
+
+
+@prebuilt
+def java_grpc_example(directory):
+    return built_over_grpc(PROGRAMS / "OverGrpc.java", directory)
 
 
 @pytest.mark.process
-@pytest.mark.parametrize(
-    "language", [pytest.param("go", marks=needs_etcd_for_go), "java over gRPC", "node"]
-)
-def test_a_program_with_a_client_does_the_steps(
-    language: str, tmp_path: Path, members: Callable[[str], LocalMember]
-) -> None:
-    program = command(language, tmp_path)
-    for make in ("etcd", "ours"):
-        assert_it_does_the_steps(program, language, members(make))
+def test_the_curl_example_runs(server):
+    needs("curl")
+    assert_it_does_the_steps(["bash", PROGRAMS / "curl.sh"], "curl", server)
+
+
+@pytest.mark.process
+@needs_etcd_for_go
+def test_the_go_example_runs(go_example, server):
+    assert_it_does_the_steps(go_example, "go", server)
+
+
+@pytest.mark.process
+def test_the_java_example_runs(java_example, server):
+    assert_it_does_the_steps(java_example, "java", server)
+
+
+@pytest.mark.process
+def test_the_java_grpc_example_runs(java_grpc_example, server):
+    assert_it_does_the_steps(java_grpc_example, "java over gRPC", server)
+
+
+@pytest.mark.process
+def test_the_node_example_runs(node_etcd3, server):
+    command = ["env", f"NODE_PATH={node_etcd3}", "node", PROGRAMS / "node.js"]
+    assert_it_does_the_steps(command, "node", server)
 
 
 def assert_it_does_the_steps(

@@ -11,6 +11,7 @@ import pytest
 
 from benchmarks.peers import PYTHON_ETCD3, Peer, interpreter
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.plugins.builds import prebuilt
 
 pytestmark = pytest.mark.process
 
@@ -60,8 +61,13 @@ def test_a_program_prints_the_same() -> None:
     assert printed(sys.executable, program).splitlines() == PRINTED.read_text().splitlines()
 
 
-def test_that_is_what_python_etcd3_prints() -> None:
-    assert printed(interpreter(ORIGINAL), TOUR.read_text()) == PRINTED.read_text()
+@prebuilt
+def original_python(_directory):
+    return interpreter(ORIGINAL)
+
+
+def test_that_is_what_python_etcd3_prints(original_python) -> None:
+    assert printed(original_python, TOUR.read_text()) == PRINTED.read_text()
 
 
 def test_a_library_that_imports_etcd3_runs_unchanged() -> None:

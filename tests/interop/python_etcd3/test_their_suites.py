@@ -21,6 +21,7 @@ import pytest
 from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.server_stub.local import LocalCluster
 from tests.support.paths import ROOT
+from tests.support.plugins.builds import prebuilt
 from tests.support.real_etcds import ETCD, ETCDCTL, ETCDUTL
 
 HERE = Path(__file__).parent
@@ -67,6 +68,11 @@ def fetch(requirement: str, folder: Path) -> Path:
         files.extractall(folder, filter="data")
     (tests,) = folder.glob("*/tests")
     return tests.parent
+
+
+@prebuilt
+def etcd3_sources(directory):
+    return {requirement: fetch(requirement, directory / requirement) for requirement in SOURCES}
 
 
 def write_programs(folder: Path, cluster: LocalCluster) -> None:
@@ -118,12 +124,12 @@ def run_suite(tests: Path, binary: Path | None, folder: Path) -> str:
 
 @pytest.mark.process
 @pytest.mark.timeout(600)
-def test_their_tests_pass(tmp_path: Path) -> None:
+def test_their_tests_pass(etcd3_sources, tmp_path: Path) -> None:
     """All four runs are one test: they sleep most of the time, and would each hold a worker."""
     with ThreadPoolExecutor(4) as pool:
         runs = {}
         for number, requirement in enumerate(SOURCES):
-            tests = fetch(requirement, tmp_path / str(number)) / "tests"
+            tests = etcd3_sources[requirement] / "tests"
             for make, binary in (("etcd", ETCD), ("ours", None)):
                 folder = tmp_path / f"{number}-{make}"
                 runs[requirement, make] = pool.submit(run_suite, tests, binary, folder)
@@ -163,8 +169,8 @@ def takes(function: Callable[..., object], theirs: ast.arguments) -> bool:
 
 
 @pytest.mark.parametrize("requirement", SOURCES)
-def test_every_public_name_is_there_with_its_arguments(requirement: str, tmp_path: Path) -> None:
-    modules = sorted((fetch(requirement, tmp_path) / "etcd3").glob("[a-z]*.py"))
+def test_every_public_name_is_there_with_its_arguments(requirement: str, etcd3_sources) -> None:
+    modules = sorted((etcd3_sources[requirement] / "etcd3").glob("[a-z]*.py"))
     assert len(modules) == 9
     found = set()
     for path in modules:

@@ -7,22 +7,28 @@ from pathlib import Path
 
 from tests.support.node_packages import with_packages
 from tests.support.paths import ROOT
+from tests.support.plugins.builds import prebuilt
 
 HERE = Path(__file__).parent
 
 
-def test_typescript_accepts_it(tmp_path):
+@prebuilt
+def page_tools(directory):
+    return with_packages(directory, "typescript@5.9.3", "prettier@3.10.3")
+
+
+def test_typescript_accepts_it(page_tools):
     """It finds names that do not exist, and arguments that make no sense."""
-    compiler = with_packages(tmp_path, "typescript@5.9.3") / "typescript" / "bin" / "tsc"
+    compiler = page_tools / "typescript" / "bin" / "tsc"
     command = ["node", compiler, "--project", HERE / "tsconfig.json"]
     told = subprocess.run(command, capture_output=True, text=True, cwd=ROOT, check=False).stdout
     errors = [line for line in told.splitlines() if "error TS" in line]
     assert [line for line in errors if "console/page/vendor/" not in line] == []
 
 
-def test_all_of_it_has_one_format(tmp_path):
+def test_all_of_it_has_one_format(page_tools):
     """``npx prettier`` with the same arguments, and ``--write``, formats it."""
-    prettier = with_packages(tmp_path, "prettier@3.10.3") / "prettier" / "bin" / "prettier.cjs"
+    prettier = page_tools / "prettier" / "bin" / "prettier.cjs"
     pages = ["console/page/**/*.{js,css}", "!console/page/vendor/**"]
     command = ["node", prettier, "--config", HERE / "prettier.json", "--list-different", *pages]
     told = subprocess.run(command, capture_output=True, text=True, cwd=ROOT, check=False)

@@ -13,6 +13,7 @@ from benchmarks.peers import AETCD, PYTHON_ETCD3_MASTER, Peer, interpreter
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.paths import ROOT
+from tests.support.plugins.builds import prebuilt
 
 PAGE = ROOT / "docs" / "integrations" / "other-clients.md"
 
@@ -68,8 +69,12 @@ def test_our_names_run(tmp_path: Path) -> None:
             assert eval(f"etcd.{code}", names) is not None, code
 
 
+@prebuilt
+def other_clients_python(_directory):
+    return interpreter(ALL)
+
+
 @pytest.mark.process
-def test_their_names_exist() -> None:
-    python = interpreter(ALL)
+def test_their_names_exist(other_clients_python) -> None:
     for name, made in CLIENTS.items():
-        subprocess.run([python, "-c", FIND, made, *columns()[name]], check=True)
+        subprocess.run([other_clients_python, "-c", FIND, made, *columns()[name]], check=True)

@@ -17,6 +17,7 @@ from benchmarks.peers import AETCD, ETCD3AIO, PYTHON_ETCD3, Peer, interpreter
 from etcd_pinwheel import Client, WaitTimedOut
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.paths import ROOT
+from tests.support.plugins.builds import prebuilt
 
 PAGE = ROOT / "docs" / "index.md"
 PROGRAM = Path(__file__).with_name("other_client.py")
@@ -42,10 +43,19 @@ def runs(client: Peer, code: str) -> bool:
     return subprocess.run(command, check=False, capture_output=True).returncode == 0
 
 
+def with_current_protobuf(client: Peer) -> Peer:
+    return Peer(client.name, f"{client.distribution}-alone", client.requirements[:1])
+
+
+@prebuilt
+def client_environments(_directory):
+    for client in CLIENTS.values():
+        interpreter(client)
+        interpreter(with_current_protobuf(client))
+
+
 def imports_with_current_protobuf(client: Peer) -> bool:
-    (package, *_) = client.requirements
-    as_users_install_it = Peer(client.name, f"{client.distribution}-alone", (package,))
-    return runs(as_users_install_it, f"import {client.distribution}")
+    return runs(with_current_protobuf(client), f"import {client.distribution}")
 
 
 def takes_several_endpoints(client: Peer) -> bool:
@@ -121,7 +131,7 @@ PROPERTIES: dict[str, Callable[[Peer], bool]] = {
 
 
 @pytest.mark.process
-@pytest.mark.timeout(900)  # environments are made
+@pytest.mark.usefixtures("client_environments")
 @pytest.mark.parametrize("name", CLIENTS)
 def test_the_comparison_in_the_readme(name: str) -> None:
     rows = [

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.plugins.builds import prebuilt
 from tests.support.plugins.skips import not_applicable
 
 pytestmark = [
@@ -32,7 +33,8 @@ EXPECTED = {"TestStore": {"PASS": 378}, "TestCacher": {"PASS": 352, "SKIP": 4}}
 MAX_REPORT_LINES = 200
 
 
-def build(directory: Path) -> Path:
+@prebuilt
+def storage_tests(directory: Path) -> Path:
     """Build the test binary. Unoptimized code without debug information compiles faster."""
     binary = directory / "storage.test"
     flags = ["-mod=readonly", "-vet=off", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"]
@@ -81,13 +83,10 @@ def failure_report(output: str) -> str:
     return "\n".join(lines[:MAX_REPORT_LINES] or output.splitlines()[-MAX_REPORT_LINES:])
 
 
-def test_kubernetes_storage_tests_pass(tmp_path: Path) -> None:
-    # A single pytest test, because each xdist worker would build the binary again.
-    binary = build(tmp_path)
+def test_kubernetes_storage_tests_pass(storage_tests: Path) -> None:
     with ThreadPoolExecutor(len(EXPECTED)) as pool:
-        runs = {test: pool.submit(run, binary, test) for test in EXPECTED}
+        runs = {test: pool.submit(run, storage_tests, test) for test in EXPECTED}
     results = {test: future.result() for test, future in runs.items()}
-    binary.unlink()  # 55 MB, and pytest keeps recent temporary directories
 
     if reports := [
         f"{test} exited with status {result.returncode}:\n{failure_report(result.stdout)}"

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.wheels import build, copy_source, installed_files
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = pytest.mark.timeout(0)  # each test is an installation, whose time depends on caches
 
 UV = str(Path(sys.executable).with_name("uv"))
 PROGRAM = """

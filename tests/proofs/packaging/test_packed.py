@@ -13,6 +13,7 @@ import pytest
 
 import etcd_pinwheel
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.plugins.builds import prebuilt
 
 PACKAGE = Path(etcd_pinwheel.__file__).parent
 PROGRAM = Path(__file__).with_name("packed_program.py")
@@ -53,19 +54,22 @@ def test_a_program_uses_a_zip_file(archive: Path) -> None:
     assert_it_works([sys.executable, PROGRAM], archive, PYTHONPATH=str(archive))
 
 
-@pytest.mark.process
-@pytest.mark.timeout(600)
-def test_a_frozen_program(tmp_path: Path) -> None:
+@prebuilt
+def frozen_program(directory: Path) -> Path:
     """PyInstaller finds the package's hook by itself."""
     excluded = [f"--exclude-module={name}" for name in NOT_NEEDED.split()]
     subprocess.run(
         [sys.executable, "-m", "PyInstaller", "--log-level=ERROR", *excluded, PROGRAM],
-        cwd=tmp_path,
-        env={**os.environ, "PYINSTALLER_CONFIG_DIR": str(tmp_path)},
+        cwd=directory,
+        env={**os.environ, "PYINSTALLER_CONFIG_DIR": str(directory)},
         check=True,
     )
-    built = tmp_path / "dist" / PROGRAM.stem
-    assert_it_works([built / PROGRAM.stem], built)
+    return directory / "dist" / PROGRAM.stem / PROGRAM.stem
+
+
+@pytest.mark.process
+def test_a_frozen_program(frozen_program: Path) -> None:
+    assert_it_works([frozen_program], frozen_program.parent)
 
 
 def assert_it_works(command: Sequence[str | Path], home: Path, **environ: str) -> None:

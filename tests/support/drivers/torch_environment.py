@@ -1,12 +1,10 @@
 """A CPU-only PyTorch in a separate environment under ``.venvs/``.
 
-It is conda-forge's build, because PyPI's Linux wheel needs the CUDA libraries. Run this module to
-create the environment ahead of the tests.
+It is conda-forge's build, because PyPI's Linux wheel needs the CUDA libraries.
 """
 
 from __future__ import annotations
 
-import fcntl
 import os
 import shutil
 import subprocess
@@ -32,11 +30,9 @@ def programs() -> Path:
     """Return the directory of ``torchrun`` and ``python``, creating it if necessary."""
     ENVIRONMENTS.mkdir(exist_ok=True)
     contents, made_from = "\n".join([*PACKAGES, *REQUIREMENTS]), HOME / "made-from.txt"
-    with (ENVIRONMENTS / "torch.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # other workers may need it concurrently
-        if not made_from.exists() or made_from.read_text() != contents:
-            _create()
-            made_from.write_text(contents)
+    if not made_from.exists() or made_from.read_text() != contents:
+        _create()
+        made_from.write_text(contents)
     return HOME / "bin"
 
 
@@ -48,22 +44,18 @@ def _create() -> None:
     channel = ["--override-channels", "--channel=conda-forge"]
     try:
         command = [*create, *channel, *PACKAGES]
-        subprocess.run(command, check=True, capture_output=True, text=True, timeout=300)
+        subprocess.run(command, check=True, capture_output=True, text=True)
         install(HOME / "bin" / "python", REQUIREMENTS)
     except (subprocess.SubprocessError, OSError) as error:
         raise TorchUnavailable(f"torch could not be installed: {reason(error)}") from error
 
 
-def variables() -> dict[str, str]:
+def variables(bin_directory: Path) -> dict[str, str]:
     """Return environment variables with which torch finds this package and uses only loopback."""
     ours = ROOT / "src", sysconfig.get_path("purelib")
     return os.environ | {
-        "PATH": os.pathsep.join([str(programs()), os.environ["PATH"]]),
+        "PATH": os.pathsep.join([str(bin_directory), os.environ["PATH"]]),
         "PYTHONPATH": os.pathsep.join(map(str, ours)),
         "PET_LOCAL_ADDR": "127.0.0.1",
         "GLOO_SOCKET_IFNAME": "lo0" if sys.platform == "darwin" else "lo",
     }
-
-
-if __name__ == "__main__":
-    print(programs())

@@ -17,7 +17,7 @@ from grpc_health.v1 import health, health_pb2_grpc
 
 from etcd_pinwheel import Client, WaitTimedOut
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.go_programs import built, needs_etcd_for_go
+from tests.support.go_programs import needs_etcd_for_go
 from tests.support.waiting import eventually
 
 SOON = 30.0
@@ -28,16 +28,11 @@ pytestmark = [
 ]
 
 
-@pytest.fixture(scope="module")
-def reader(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return built("reader", tmp_path_factory.mktemp("go"))
-
-
 @pytest.fixture
-def go(reader: Path, server: LocalMember) -> Callable[..., subprocess.Popen[str]]:
+def go(go_reader: Path, server: LocalMember) -> Callable[..., subprocess.Popen[str]]:
     def start(*arguments: str) -> subprocess.Popen[str]:
         what, name = arguments
-        command = [str(reader), what, server.endpoint, name]
+        command = [str(go_reader), what, server.endpoint, name]
         pipe = subprocess.PIPE
         return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
 
