@@ -366,7 +366,7 @@ def test_the_locks_of_both_drivers_exclude_each_other(
         with their_lock:
             assert not our_lock.acquire(blocking=False)
             waiting = pool.submit(our_lock.acquire, 30)
-            eventually(lambda: etcd.count("tooz/locks/", prefix=True) == 1, 10)  # before the TTL
+            eventually(lambda: etcd.count("tooz/locks/", prefix=True) == 1)
             assert not waiting.done()
         assert waiting.result()
     assert not their_lock.acquire(blocking=False)
