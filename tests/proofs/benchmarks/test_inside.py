@@ -26,7 +26,9 @@ def test_a_small_run(make: str, monkeypatch: pytest.MonkeyPatch) -> None:
     # The benchmark needs one leader throughout, even if a member stalls
     stable = partial(LocalCluster, "--election-timeout=5000")
     monkeypatch.setattr("benchmarks.inside.run.LocalCluster", stable)
-    for typical in measure(ETCD if make == "etcd" else None, calls=12):
+    results = list(measure(ETCD if make == "etcd" else None, calls=12))
+    assert results
+    for typical in results:
         assert sorted(typical.at) == list(typical.at)
         assert 0 < typical.at[0] < typical.at[-1] < typical.total
 

@@ -29,6 +29,7 @@ from tests.support.consistency.model import (
     apply,
 )
 from tests.support.consistency.watching import check_watch
+from tests.support.steps import count_steps
 
 KEYS = [b"a", b"b", b"c"]
 
@@ -83,7 +84,8 @@ def test_valid_histories_are_accepted(seed: int) -> None:
 @pytest.mark.parametrize("seed", range(5))
 def test_a_long_history_is_checked_quickly(seed: int) -> None:
     history, _ = make_history(seed, count=5000, lost=0.01)
-    explain(history, {}, 1)
+    # About 90 lines per operation in a short history. A quadratic search would need thousands.
+    assert count_steps(lambda: explain(history, {}, 1)) < 200 * len(history)
 
 
 def stored(value: bytes, created: int, modified: int, version: int) -> Stored:

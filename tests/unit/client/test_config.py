@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import codecs
+import gc
+import threading
+import weakref
 from collections.abc import Callable
 from decimal import Decimal
 from pathlib import Path
@@ -130,8 +133,13 @@ def test_clients_take_all_of_them(
 
 
 def test_a_client_that_was_never_used_needs_no_closing() -> None:
-    Client("a:1")
-    AsyncClient("a:1")
+    threads = set(threading.enumerate())
+    clients = [Client("a:1"), AsyncClient("a:1")]
+    assert set(threading.enumerate()) <= threads
+    references = [weakref.ref(client) for client in clients]
+    del clients
+    gc.collect()  # a ResourceWarning would fail the test
+    assert [reference() for reference in references] == [None, None]
 
 
 @pytest.mark.parametrize(

@@ -93,3 +93,4 @@ def test_exactly_once_finds_out_which_writes_were_carried_out(
                 assert found is None
         if any(told.values()):
             return
+    pytest.fail("the store never ran out of space")

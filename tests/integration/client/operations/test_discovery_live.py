@@ -158,11 +158,12 @@ async def test_closing_ends_discovery_in_asyncio(server: LocalMember) -> None:
 def test_closing_does_not_wait_for_a_resolver(connect: Connect) -> None:
     asked, answering = threading.Semaphore(0), threading.Event()
     names: list[str] = []
+    released: list[bool] = []
 
     def resolve(name: str) -> list[SrvRecord]:
         names.append(name)
         asked.release()
-        answering.wait(WAIT_SECONDS)
+        released.append(answering.wait(WAIT_SECONDS))
         return []
 
     before = set(threading.enumerate())
@@ -171,8 +172,8 @@ def test_closing_does_not_wait_for_a_resolver(connect: Connect) -> None:
         client.get("k", timeout=0.05)
     assert asked.acquire(timeout=WAIT_SECONDS)
     client.close()
-    assert not answering.is_set()
     answering.set()
+    assert eventually(lambda: released) == [True], "close() waited until the resolver gave up"
     left = [each for each in set(threading.enumerate()) - before if not is_executor_thread(each)]
     eventually(lambda: not any(thread.is_alive() for thread in left), WAIT_SECONDS)
     assert len(names) == 1, "the second list is not looked up any more"

@@ -189,6 +189,8 @@ def test_a_watch_can_be_created_in_the_loop_over_another(etcd: Any) -> None:
                 etcd.put("v", "2")
                 assert values(inner, 1) == [b"2"]
             break
+        else:
+            pytest.fail("the outer watch ended without an event")
 
 
 def test_a_watch_continues_after_a_wait_timed_out(etcd: Any) -> None:
@@ -403,9 +405,11 @@ async def test_a_cancelled_wait_loses_nothing(server: LocalMember) -> None:
 async def test_iterating_batches_in_asyncio(server: LocalMember) -> None:
     async with AsyncClient([server.endpoint]) as client, client.watch("w") as watch:
         revision = (await client.put("w", "1")).revision
+        seen = []
         async for batch in watch.batches():
-            assert (batch.revision, len(batch.events)) == (revision, 1)
+            seen.append((batch.revision, len(batch.events)))
             await watch.close()
+        assert seen == [(revision, 1)]
 
 
 def test_a_watch_on_another_stream_holds_up_no_progress(etcd: Any) -> None:

@@ -171,9 +171,7 @@ async def test_a_silent_member_is_lost_and_an_idle_one_is_not(make, proxy):
     proxies = proxy(a), proxy(b)
     await joined(a, b)
     since, received = a.peers.connected_since(B), a.peers.traffic[B].received_bytes
-    await eventually_async(
-        lambda: a.peers.traffic[B].received_bytes > received + 100
-    )  # signs of life
+    await eventually_async(lambda: a.peers.traffic[B].received_bytes > received + 100)
     assert a.peers.connected_since(B) == since
     assert a.receiver.messages == []
     for each in proxies:

@@ -155,7 +155,7 @@ def test_closing_ends_a_call_that_waits_for_the_function() -> None:
         try:
             with Client("127.0.0.1:1", token=slow) as etcd:
                 waiting = pool.submit(etcd.get, "k", timeout=20)
-                slow.began.wait(20)
+                assert slow.began.wait(20)
             with pytest.raises(ClientClosed):
                 waiting.result()
             assert slow.returned == 0
@@ -168,7 +168,7 @@ async def test_so_it_does_in_asyncio() -> None:
     try:
         async with AsyncClient("127.0.0.1:1", token=slow) as etcd:
             waiting = asyncio.ensure_future(etcd.get("k", timeout=20))
-            await asyncio.to_thread(slow.began.wait, 20)
+            assert await asyncio.to_thread(slow.began.wait, 20)
         with pytest.raises(ClientClosed):
             await waiting
         assert slow.returned == 0

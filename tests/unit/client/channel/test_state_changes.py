@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable
 from random import Random
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import structlog
@@ -260,8 +261,9 @@ def test_nobody_is_asked_for_standings_unless_somebody_listens(
 ) -> None:
     monkeypatch.setattr(events, "wanted", lambda: False)
     balancer = Scripted()
-    balancer.standings = None  # type: ignore[method-assign, assignment]
+    balancer.standings = Mock()
     Channel(balancer, Runtime(), lambda: NOW).set_endpoints([Endpoint("a")])
+    balancer.standings.assert_not_called()
 
 
 def test_a_listener_may_look_at_the_endpoints(logged: list[dict[str, Any]]) -> None:

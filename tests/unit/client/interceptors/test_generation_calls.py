@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable
+from contextlib import closing
 from random import Random
 from typing import Any
 
@@ -19,6 +20,8 @@ from etcd_pinwheel import (
     Unauthenticated,
 )
 from etcd_pinwheel.balancers.api import Failure
+from etcd_pinwheel.balancers.pinned_multi import PinnedMulti
+from etcd_pinwheel.balancers.pinned_single import PinnedSingle
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
@@ -318,13 +321,33 @@ def test_a_transaction_that_only_reads(policy: str, attempts: int) -> None:
     assert len(stage.sent) == attempts
 
 
-@pytest.mark.parametrize("policy", PINNED)
+@pytest.mark.parametrize(
+    ("policy", "kind", "option", "has_option"),
+    [
+        ("pinned_multi", PinnedMulti, 'on_error = "switch"', lambda made: made._switches),
+        (
+            "pinned_single",
+            PinnedSingle,
+            "dial_timeout_seconds = 7",
+            lambda made: made.hold_seconds == 7,
+        ),
+    ],
+    ids=PINNED,
+)
 def test_it_is_chosen_by_name_in_a_file_and_in_the_environment(
-    policy: str, tmp_path: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    option = {"pinned_multi": 'on_error = "switch"', "pinned_single": "dial_timeout_seconds = 5"}
+    policy, kind, option, has_option, tmp_path, monkeypatch
+):
+    def balancer_of(client):
+        with closing(client):
+            return client._caller.channel._balancer
+
     file = tmp_path / "client.toml"
-    file.write_text(f'balancer = "{policy}"\n[balancer_options]\n{option[policy]}\n')
-    Client(config=Config.from_toml(file)).close()
+    file.write_text(f'balancer = "{policy}"\n[balancer_options]\n{option}\n')
+    from_file = balancer_of(Client(config=Config.from_toml(file)))
+    assert isinstance(from_file, kind)
+    assert has_option(from_file)
+
     monkeypatch.setenv("ETCD_PINWHEEL_BALANCER", policy)
-    Client().close()
+    from_environment = balancer_of(Client())
+    assert isinstance(from_environment, kind)
+    assert not has_option(from_environment)

@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator
 from contextvars import ContextVar
 from functools import partial
+from queue import SimpleQueue
 from types import SimpleNamespace
 from typing import Any, NoReturn
 
@@ -183,6 +184,7 @@ def test_a_handler_that_raises_does_not_wait_for_what_cannot_be_ended(on_alarm: 
 def test_a_second_signal_does_not_wait_for_cleanup(on_alarm: Any) -> None:
     on_alarm(reach_limit)
     main, at_last = threading.get_ident(), threading.Event()
+    released: SimpleQueue[bool] = SimpleQueue()
 
     def work() -> None:
         signal.pthread_kill(main, signal.SIGALRM)
@@ -190,12 +192,12 @@ def test_a_second_signal_does_not_wait_for_cleanup(on_alarm: Any) -> None:
             sleep(SOON)
         finally:
             signal.pthread_kill(main, signal.SIGALRM)
-            at_last.wait(SOON)
+            released.put(at_last.wait(SOON))
 
     with pytest.raises(TimeLimit):
         shielded(work)()
-    assert not at_last.is_set()
     at_last.set()
+    assert released.get(timeout=SOON), "the caller waited until the cleanup gave up"
 
 
 def test_a_handler_can_call_shielded_code(on_alarm: Any) -> None:

@@ -179,7 +179,7 @@ async def test_a_copy_that_is_cancelled_ends_without_a_file(
     monkeypatch.setattr(served.member.backend, "write_to", slow)
     before = set(served.settings.snap_path.iterdir())
     copying = asyncio.create_task(served.member.state_transfer.export())
-    await asyncio.to_thread(began.wait, PATIENCE_SECONDS)
+    assert await asyncio.to_thread(began.wait, PATIENCE_SECONDS)
     for _ in range(times):
         copying.cancel()
         await asyncio.sleep(0)

@@ -62,9 +62,8 @@ class Gate:
 @pytest.fixture
 async def gate(served: Served, monkeypatch: pytest.MonkeyPatch) -> Gate:
     core = served.member.raft
-    await eventually_async(
-        lambda: core._saved_commit == core.commit_index
-    )  # else a tick will save it
+    # Otherwise, a later tick would save the commit index.
+    await eventually_async(lambda: core._saved_commit == core.commit_index)
     return Gate(served.member.wal, monkeypatch)
 
 

@@ -30,8 +30,11 @@ def store(request: pytest.FixtureRequest) -> WatchableStore:
 
 @pytest.mark.parametrize("revision", EXTREMES)
 def test_reads_and_compactions(store: WatchableStore, revision: int) -> None:
-    with suppress(Refused):
+    if revision <= 0:  # the current revision
         assert store.range(b"a", b"z", revision=revision).count == 3
+    else:
+        with pytest.raises(Refused, match="future revision"):
+            store.range(b"a", b"z", revision=revision)
     with suppress(Refused):
         store.hash_by_revision(revision)
     with suppress(Refused):

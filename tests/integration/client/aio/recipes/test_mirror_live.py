@@ -11,7 +11,15 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import Client, ClientClosed, InvalidArgument, NotSent, WaitTimedOut, put
+from etcd_pinwheel import (
+    Client,
+    ClientClosed,
+    EtcdError,
+    InvalidArgument,
+    NotSent,
+    WaitTimedOut,
+    put,
+)
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.waiting import eventually
 
@@ -164,7 +172,7 @@ def test_a_hung_member_does_not_block_readers(
         with paused(own_server):
             assert mirror["a/x"] == "1"
             with pytest.raises(
-                Exception, match=r"not answered|no response|sent|in time|timed out|Deadline"
+                EtcdError, match=r"not answered|no response|sent|in time|timed out|Deadline"
             ):
                 mirror.sync(timeout=0.2)
         etcd.put("a/x", "2", timeout=SOON)

@@ -109,6 +109,7 @@ def test_a_third_client_waits_for_the_next_round(etcd: Any) -> None:
     leave.set()
     for thread in threads:
         thread.join(SOON)
+        assert not thread.is_alive()
     assert {order.get(), order.get()} == {"one", "two"}
 
 
@@ -225,6 +226,7 @@ def test_a_worker_outlives_its_lease_while_it_waits(etcd: Any, direct: Client) -
     direct.queue("jobs").put("x")
     assert results.get(timeout=SOON) == "x"
     worker.join(SOON)
+    assert not worker.is_alive()
     with etcd.lease(ttl=6) as shared:  # its loss is noticed when it is renewed
         direct.leases.revoke(shared.id)
         assert shared.lost.wait(SOON)
@@ -290,11 +292,13 @@ def test_closing_does_not_wait_for_a_callback_that_blocks(
 ) -> None:
     client, called, goes_on = Client(server.endpoint), threading.Event(), threading.Event()
     mirror = client.mirror("a/").open()
-    mirror.add_callback(lambda _: (called.set(), goes_on.wait(SOON)))
+    released: SimpleQueue[bool] = SimpleQueue()
+    mirror.add_callback(lambda _: (called.set(), released.put(goes_on.wait(SOON))))
     direct.put("a/x", "1")
     assert called.wait(SOON)
     client.close(timeout=0)
     goes_on.set()
+    assert released.get(timeout=SOON), "close() waited until the callback gave up"
 
 
 def test_addresses_that_others_have_registered(etcd: Any, direct: Client) -> None:
