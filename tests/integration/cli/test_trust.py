@@ -76,6 +76,7 @@ def test_an_alert_is_a_sign_of_tls(guarded_etcd):
         assert front.heard == b""
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize("meet", [reset, say_nothing])
 def test_fronts_that_know_no_tls(guarded_etcd, meet):
     """Scripts went through them when the flag did not try TLS."""

@@ -209,6 +209,7 @@ def test_complaint_105_whether_it_is_connected_can_be_told(
     assert "refused" in down.reason.lower()
 
 
+@pytest.mark.timing
 def test_complaint_111_every_call_has_a_deadline_and_may_have_its_own(
     own_server: LocalMember, connect: Any, paused: Any
 ) -> None:

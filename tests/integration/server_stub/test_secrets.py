@@ -84,6 +84,7 @@ async def storm(endpoint: str) -> int:
     return sum("authentication failed" in str(each) for each in answers)
 
 
+@pytest.mark.timing
 def test_a_storm_of_logins_does_not_stop_heartbeats() -> None:
     """Each takes tens of milliseconds of a processor, so the leader is busy for seconds."""
     with secured("--bcrypt-cost=10", "--election-timeout=3000", size=3, make="ours") as cluster:

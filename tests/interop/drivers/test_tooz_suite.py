@@ -26,6 +26,7 @@ SKIPPED = {
 }
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize(
     "binary",
     [pytest.param(ETCD, id="etcd", marks=pytest.mark.real_etcd), pytest.param(None, id="ours")],

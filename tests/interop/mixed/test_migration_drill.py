@@ -95,6 +95,7 @@ def writing(endpoints):
         thread.join()
 
 
+@pytest.mark.timing
 @pytest.mark.timeout(300)
 def test_migration_to_etcd_and_back_has_no_downtime(newest):
     with ExitStack() as stack:

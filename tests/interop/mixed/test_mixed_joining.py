@@ -139,6 +139,7 @@ def test_a_founder_of_3_4_that_starts_later_gets_no_entry():
         cluster.close()
 
 
+@pytest.mark.timing
 @pytest.mark.timeout(300)
 def test_300_megabytes_are_converted_both_ways_while_others_are_served(newest):
     flags = (*STEADY, *short_log(newest))

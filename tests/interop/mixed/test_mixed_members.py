@@ -52,6 +52,7 @@ def in_both_roles(cluster, **login):
         yield leader, follower
 
 
+@pytest.mark.timing
 def test_leases_are_renewed_through_a_follower_and_expire(etcd):
     with LocalCluster(*STEADY, binaries=[None, etcd]) as cluster:
         for _, follower in in_both_roles(cluster):
@@ -94,6 +95,7 @@ def test_a_follower_passes_on_promotions_and_their_refusals(etcd):
                 root.auth.disable()
 
 
+@pytest.mark.timing
 def test_users_are_the_same_everywhere(etcd):
     flags = (*STEADY, "--bcrypt-cost=4", "--auto-compaction-retention=1s")
     with LocalCluster(*flags, binaries=[None, etcd]) as cluster:

@@ -130,6 +130,7 @@ PROPERTIES: dict[str, Callable[[Peer], bool]] = {
 }
 
 
+@pytest.mark.timing
 @pytest.mark.process
 @pytest.mark.usefixtures("client_environments")
 @pytest.mark.parametrize("name", CLIENTS)

@@ -20,6 +20,7 @@ from tests.support.real_etcds import ETCD
 pytestmark = pytest.mark.skipif(shutil.which("tcpdump") is None, reason="tcpdump is not installed")
 
 
+@pytest.mark.timing
 @pytest.mark.process
 @pytest.mark.parametrize("make", ["etcd", "ours"])
 def test_a_small_run(make: str, monkeypatch: pytest.MonkeyPatch) -> None:

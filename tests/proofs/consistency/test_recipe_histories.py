@@ -264,6 +264,7 @@ def test_a_barrier_opens_once_for_all(cluster: LocalCluster, etcd: Client, seed:
     assert len(passed) == 5
 
 
+@pytest.mark.timing
 @each_seed
 def test_views_are_never_empty(cluster: LocalCluster, etcd: Client, seed: int) -> None:
     addresses = {f"10.0.0.{number}:80" for number in range(5)}

@@ -47,6 +47,7 @@ def test_a_cluster_that_loses_a_member(doctor, make):
         assert f"{victim.name} is down or unreachable. 2 of 3 voters are left" in text
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize("connect_timeout", [0.2, 30], ids=["connect first", "call first"])
 def test_a_hung_member_gets_one_explanation_whichever_timeout_expires(make, connect_timeout):
     with LocalMember(binary=BINARIES[make]) as member:

@@ -124,6 +124,7 @@ def test_a_killed_pin_is_left_at_once(policy: str, cluster: LocalCluster, connec
     assert (standing.ejected_until is not None) == (policy == "pinned_single")
 
 
+@pytest.mark.timing
 def test_multi_a_pin_that_hangs_stays_the_pin(cluster: LocalCluster, connect: Connect) -> None:
     """Its known weakness."""
     client = connect(cluster.endpoints, balancer="pinned_multi", keepalive_time=None)
@@ -138,6 +139,7 @@ def test_multi_a_pin_that_hangs_stays_the_pin(cluster: LocalCluster, connect: Co
     assert set(counts(client)) == {pin}
 
 
+@pytest.mark.timing
 def test_multi_moves_on_errors_if_asked(cluster: LocalCluster, connect: Connect) -> None:
     client = connect(
         cluster.endpoints, balancer="pinned_multi", balancer_options={"on_error": "switch"}
@@ -153,6 +155,7 @@ def test_multi_moves_on_errors_if_asked(cluster: LocalCluster, connect: Connect)
         assert client.get("k", timeout=SOON).value == b"v"
 
 
+@pytest.mark.timing
 def test_single_a_call_that_times_out_switches(cluster: LocalCluster, connect: Connect) -> None:
     client = connect(
         cluster.endpoints, balancer="pinned_single", balancer_options=LONG_HOLD, keepalive_time=None
@@ -168,6 +171,7 @@ def test_single_a_call_that_times_out_switches(cluster: LocalCluster, connect: C
         assert pin_of(client) != pin
 
 
+@pytest.mark.timing
 def test_single_a_member_that_is_well_again_is_refused_for_the_hold_time(
     cluster: LocalCluster, connect: Connect
 ) -> None:
@@ -183,6 +187,7 @@ def test_single_a_member_that_is_well_again_is_refused_for_the_hold_time(
     assert client.endpoints[pin].standing.reason == "unhealthy"
 
 
+@pytest.mark.timing
 def test_single_a_watch_stays_on_the_connection_that_all_others_have_left(
     cluster: LocalCluster, connect: Connect
 ) -> None:
@@ -249,6 +254,7 @@ def test_a_member_is_asked_directly_even_where_no_connection_is_kept(
     assert len(answered) == 3
 
 
+@pytest.mark.timing
 def test_single_pings_find_a_pin_that_hangs_for_a_watch_alone(connect: Connect) -> None:
     with real_etcds() as cluster:
         _find_a_pin_that_hangs(cluster, connect)

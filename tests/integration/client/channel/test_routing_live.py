@@ -108,6 +108,7 @@ def test_writes_go_to_the_leader_or_around_it(stable, connect):
         assert known_leader(client) is None
 
 
+@pytest.mark.timing
 def test_behind_one_address_writes_are_held_while_there_is_no_quorum(stable, connect):
     member = followers(stable)[0]
     client = connected(connect, member.endpoint, timeout=SOON)

@@ -13,6 +13,7 @@ from etcd_pinwheel.client.error_handler.classification import MAY_HAVE_BEEN_APPL
 from etcd_pinwheel.server_stub.local import LocalMember
 
 
+@pytest.mark.timing
 @pytest.mark.process
 def test_a_write_to_a_member_that_hangs(
     own_server: LocalMember,

@@ -106,8 +106,10 @@ def test_where_no_etcd_is_nothing_is_sent_and_the_reason_is_told(
 
 
 def test_a_name_that_does_not_resolve(connect: Connect) -> None:
-    with pytest.raises(NotSent, match=r"(?i)no\.such\.host\.invalid.*(resol|lookup)"):
-        connect(["no.such.host.invalid:1"], timeout=2.0).get("k")
+    with connect(["no.such.host.invalid:1"], timeout=2.0) as client:
+        wait_for_reason(client)
+        with pytest.raises(NotSent, match=r"(?i)no\.such\.host\.invalid.*(resol|lookup)"):
+            client.get("k")
 
 
 def test_a_grpc_server_that_is_no_etcd(connect: Connect) -> None:
@@ -201,6 +203,7 @@ def test_a_member_that_stays_dead(own_server: LocalMember, connect: Connect) -> 
         client.maintenance.status(own_server.endpoint, timeout=30)
 
 
+@pytest.mark.timing
 def test_a_write_to_a_member_that_hangs_has_an_unknown_outcome(
     own_server: LocalMember, connect: Connect, paused: Any
 ) -> None:
@@ -217,6 +220,7 @@ def test_a_write_to_a_member_that_hangs_has_an_unknown_outcome(
     assert client.get("k", timeout=30).version <= 2
 
 
+@pytest.mark.timing
 def test_a_write_whose_member_is_killed_under_it_is_sent_once(
     own_server: LocalMember, connect: Connect, paused: Any
 ) -> None:

@@ -131,6 +131,7 @@ class Load:
         assert set(told) <= {*self.acknowledged, *self.unknown}, "done, though said not to be"
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize(("policy", "face"), TURNS, indirect=["face"])
 def test_no_leader_and_one_again(policy: str, cluster: LocalCluster, connect: Connect) -> None:
     stage = Stage(cluster)

@@ -102,6 +102,7 @@ def test_revoking_calls_no_callback(etcd: Any) -> None:
     assert observed == []
 
 
+@pytest.mark.timing
 def test_a_lease_is_lost_before_it_expires_on_the_server(
     proxy: FaultProxy, connect: Connect, direct: Client
 ) -> None:
@@ -117,6 +118,7 @@ def test_a_lease_is_lost_before_it_expires_on_the_server(
         proxy.heal()
 
 
+@pytest.mark.timing
 def test_renewals_leave_a_stalled_endpoint_in_time(
     server: LocalMember, proxy: FaultProxy, connect: Connect, direct: Client
 ) -> None:

@@ -149,6 +149,7 @@ def test_a_keep_alive_with_a_wrong_password_ends_at_once(connect: Connect) -> No
             alice.leases.keep_alive_once(5, timeout=SOON)
 
 
+@pytest.mark.timing
 def test_a_keep_alive_whose_tokens_are_all_rejected_retries_with_backoff(
     connect: Connect, face: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

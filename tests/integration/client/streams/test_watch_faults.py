@@ -156,6 +156,7 @@ def test_an_outage_may_last_forever_or_up_to_max_outage(
         assert values(next_one, 3) == expected
 
 
+@pytest.mark.timing
 def test_a_stalled_connection_is_detected(
     server: LocalMember, proxy: FaultProxy, connect: Connect, direct: Client
 ) -> None:

@@ -98,6 +98,7 @@ def test_calls_go_on_while_a_proxy_closes_its_connections(between: str, connect:
         list(pool.map(work, range(8)))
 
 
+@pytest.mark.timing
 def test_a_connection_that_was_cut_while_idle_fails_no_call(between: str, connect: Connect) -> None:
     client = connect([between], timeout=SOON)
     for number in range(3):
@@ -112,6 +113,7 @@ def be_silent() -> None:
     threading.Event().wait(1.3)
 
 
+@pytest.mark.timing
 def test_a_watch_survives_a_proxy_that_cuts_silent_streams(between: str, connect: Connect) -> None:
     client = connect([between], timeout=SOON)
     with client.watch("w") as watch:

@@ -18,6 +18,7 @@ import uvloop
 from etcd_pinwheel import Client, NotSent
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign
+from tests.support.client.failing import wait_for_reason
 from tests.support.client.forwarder import Forwarder
 from tests.support.faults.scripted_server import black_hole, frame
 from tests.support.plugins.servers import BINARIES, QUICK
@@ -90,9 +91,11 @@ def test_a_member_that_wants_another_certificate_is_the_reason(
     )
     with LocalMember(QUICK, *flags, binary=BINARIES[make], client_scheme="https") as member:
         url, ca = f"https://{member.endpoint}", authority.certificate_file
-        with pytest.raises(NotSent) as caught:
-            connect([url], ca=ca, timeout=1.0).put("k", "v")
-        assert caught.value.reasons[url]
+        with connect([url], ca=ca, timeout=1.0) as client:
+            wait_for_reason(client)
+            with pytest.raises(NotSent) as caught:
+                client.put("k", "v")
+        assert "no reason known" not in caught.value.reasons[url]
         own_files = {"cert": mine.certificate_file, "key": mine.key_file}
         connect([url], ca=ca, **own_files).put("k", "v", timeout=SOON)
 

@@ -74,6 +74,7 @@ def test_learner_auto_promote() -> None:
         assert not learner.status().is_learner
 
 
+@pytest.mark.timing
 def test_standby_failover_replaces_a_dead_voter() -> None:
     """So another voter may fail, and the dead one returns as a learner in reserve."""
     flags = ("--strict-reconfig-check=false", "--standby-failover=2s", *PROMPT)
@@ -97,6 +98,7 @@ def test_standby_failover_replaces_a_dead_voter() -> None:
             assert dead.name in voters(etcd), "it was the next in reserve"
 
 
+@pytest.mark.timing
 def test_standby_failover_needs_a_quorum() -> None:
     flags = ("--strict-reconfig-check=false", "--standby-failover=2s", *PROMPT)
     with LocalCluster(*flags, size=2) as cluster:
@@ -141,6 +143,7 @@ def test_force_new_cluster_continues_with_one_member() -> None:
             member.close()
 
 
+@pytest.mark.timing
 def test_voters_that_hang_are_replaced() -> None:
     """A follower, then the leader: each returns as a learner, without an election."""
     flags = ("--strict-reconfig-check=false", "--standby-failover=6s", *PROMPT)

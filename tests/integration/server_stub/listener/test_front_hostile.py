@@ -212,6 +212,7 @@ async def test_metadata_over_the_limit_refuses_only_the_call(serve: Any, raw: An
     assert (await client.trailers(3))["grpc-status"] == "0"
 
 
+@pytest.mark.timing
 async def test_headers_that_are_never_complete(serve: Any, raw: Any) -> None:
     served = await serve(head_seconds=2.0)
     client = await raw(served)
@@ -232,6 +233,7 @@ async def test_a_connection_without_a_request_is_closed(serve: Any, raw: Any, se
     assert client.reader.at_eof()
 
 
+@pytest.mark.timing
 async def test_a_connection_may_idle_after_its_settings(serve: Any, raw: Any) -> None:
     client = await raw(await serve(head_seconds=2.0))
     await client.round_trip()

@@ -16,6 +16,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 
+@pytest.mark.timing
 def test_a_learner_joins_and_is_promoted(start: Start) -> None:
     cluster = start(partitions=True)
     put(cluster[0], b"before")

@@ -31,6 +31,7 @@ def test_an_isolated_leader_is_replaced(start: Start, resets: bool) -> None:
     assert leader.status().leader_id == cluster.wait_for_leader().status().member_id
 
 
+@pytest.mark.timing
 def test_members_that_are_far_apart(start: Start) -> None:
     cluster = start(partitions=True)
     leader = cluster.wait_for_leader()

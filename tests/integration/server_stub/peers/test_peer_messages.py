@@ -165,6 +165,7 @@ async def test_lost_streams_are_opened_again(make, proxy):
         b.receiver.messages.clear()
 
 
+@pytest.mark.timing
 async def test_a_silent_member_is_lost_and_an_idle_one_is_not(make, proxy):
     options = {"limits": PeerLimits(connect_seconds=0.5), "election_timeout_seconds": 0}
     a, b = await make(A, **options), await make(B, **options)

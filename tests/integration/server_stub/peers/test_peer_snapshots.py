@@ -73,6 +73,7 @@ async def test_a_snapshot_arrives_complete(pair, database, size):
     assert min(a.peers.traffic[B].sent_bytes, b.peers.traffic[A].received_bytes) >= size
 
 
+@pytest.mark.timing
 async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(make, small_database):
     a, b = await joined(await make(A, limits=QUICK), await make(B))
     held = Held(b)
@@ -87,6 +88,7 @@ async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(make, small_da
     assert a.peers.traffic[B].sending_snapshots == 0
 
 
+@pytest.mark.timing
 async def test_a_receiver_that_falls_silent_is_given_up(make, proxy, small_database):
     a, b = await make(A, limits=QUICK, election_timeout_seconds=0), await make(B)
     proxies, held = (proxy(a), proxy(b)), Held(b)

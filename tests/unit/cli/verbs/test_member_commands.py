@@ -15,6 +15,7 @@ def cluster(monkeypatch):
         yield started
 
 
+@pytest.mark.timing
 def test_move_leader_and_endpoint_status(pinwheel, cluster):
     """``--cluster`` finds all members from one endpoint, and a dead member is reported."""
     before = pinwheel("endpoint", "status", "--cluster", "-w", "json").json

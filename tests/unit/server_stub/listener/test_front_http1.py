@@ -210,6 +210,7 @@ async def test_slow_headers_and_bodies_time_out(serve: Any, http1: Any) -> None:
         trickler.cancel()
 
 
+@pytest.mark.timing
 async def test_an_idle_connection_is_closed(serve: Any, http1: Any) -> None:
     client = await http1(await serve(idle_seconds=0.1))
     client.writer.write(b"GET /hello HTTP/1.1\r\nhost: x\r\n\r\n")

@@ -53,6 +53,7 @@ async def test_slow_pings_are_allowed_with_a_stream(serve: Any, raw: Any) -> Non
     assert await client.ends() is not None
 
 
+@pytest.mark.timing
 async def test_a_silent_client_is_pinged_and_disconnected(serve: Any, raw: Any) -> None:
     served = await serve(keepalive_interval_seconds=0.05, keepalive_timeout_seconds=0.1)
     client = await raw(served)

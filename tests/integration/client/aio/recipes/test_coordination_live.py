@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -228,16 +229,14 @@ def test_many_workers_do_each_job_once(etcd: Any, in_background: Any) -> None:
 
     def work_on() -> None:
         with etcd.lease(ttl=60) as lease:
-            while True:
-                try:
-                    with queue.take(lease=lease, timeout=SHORT) as job:
-                        done.append(job.text)
-                except WaitTimedOut:
-                    return
+            while len(done) < 40:
+                with suppress(WaitTimedOut), queue.take(lease=lease, timeout=SHORT) as job:
+                    done.append(job.text)
 
     for worker in [in_background(work_on) for _ in range(4)]:
         worker.result(SOON)
     assert sorted(map(int, done)) == list(range(40))
+    assert queue.count() == 0
 
 
 def test_misuse_of_queues(etcd: Any) -> None:

@@ -59,6 +59,7 @@ def test_one_of_three_machines_does_it(
     assert direct.get(f"{DONE}2000-01-01")
 
 
+@pytest.mark.timing
 def test_another_machine_takes_over_from_one_that_has_died(
     etcd: Any, server: LocalMember, direct: Client, work: Callable[[Any], Any]
 ) -> None:
@@ -100,6 +101,7 @@ def test_work_that_lost_its_turn_begins_again(
     assert len(turns) == 2
 
 
+@pytest.mark.timing
 def test_work_that_ends_while_etcd_is_away_is_not_repeated(
     own_server: LocalMember,
     connect: Callable[..., Any],

@@ -106,6 +106,7 @@ def test_it_comes_back_after_somebody_deleted_its_key(
         becomes(web, {WEB: False})
 
 
+@pytest.mark.timing
 def test_it_comes_back_after_the_store_was_restored(make: str, connect: Callable[..., Any]) -> None:
     """The views show the last known instances meanwhile (alibaba/nacos#4470)."""
     with LocalMember(QUICK, binary=BINARIES[make]) as member:
@@ -126,6 +127,7 @@ def test_it_comes_back_after_the_store_was_restored(make: str, connect: Callable
             assert "deleted" not in told
 
 
+@pytest.mark.timing
 def test_it_comes_back_after_a_pause(
     own_server: LocalMember,
     connect: Callable[..., Any],

@@ -153,6 +153,7 @@ def test_cache_file_is_saved_if_the_client_closes_first(
     assert copied(path) == ["a", "b"]
 
 
+@pytest.mark.timing
 @pytest.mark.process
 def test_rejection_after_starting_from_the_cache_file_is_reported(
     tmp_path: Path, logged: list[dict[str, Any]]
