@@ -61,6 +61,9 @@ def periodic_wakeups(seconds: float) -> Iterator[None]:
 
 # Sockets
 
+HAS_DEV_FD: Final = not _WINDOWS
+"""Whether ``/dev/fd`` lists the descriptors of this process."""
+
 # Windows has no poll, and never selects the transport that uses these
 POLLIN: Final[int] = getattr(select, "POLLIN", 1)
 POLLOUT: Final[int] = getattr(select, "POLLOUT", 4)

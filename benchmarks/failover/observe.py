@@ -13,17 +13,26 @@ from typing import Any
 import structlog
 
 from ...client.aio.client import AsyncClient
+from ...client.channel.endpoint_view import ConnectivityState
+from ...client.platforms import HAS_DEV_FD
 from ...client.runtime import events
 from .recording import ClientEvent, EndpointState, Sample
 
 
 class Sockets:
-    """Counts this process's TCP connections to each endpoint."""
+    """Counts this process's TCP connections to each endpoint.
 
-    def __init__(self, endpoints: Sequence[str], now: Callable[[], float]) -> None:
+    Windows lists only the connections of the whole machine, which can take long enough to disturb
+    the load. There, each endpoint that the client reports as connected counts as one connection.
+    """
+
+    def __init__(
+        self, etcd: AsyncClient, endpoints: Sequence[str], now: Callable[[], float]
+    ) -> None:
         self.samples: list[Sample] = []
+        self._etcd = etcd
         self._now = now
-        self._ports = {int(each.rpartition(":")[2]): each for each in endpoints}
+        self._ports = {_port_of(each): each for each in endpoints}
 
     def sample(self) -> None:
         """Count the connections, and record the counts if they changed."""
@@ -32,7 +41,17 @@ class Sockets:
             self.samples.append(Sample(self._now(), counts))
 
     def _count(self) -> dict[str, int]:
-        return dict(Counter(self._ports[port] for port in _peer_ports() if port in self._ports))
+        ports = _peer_ports() if HAS_DEV_FD else _reported_ports(self._etcd)
+        return dict(Counter(self._ports[port] for port in ports if port in self._ports))
+
+
+def _port_of(endpoint: str) -> int:
+    return int(endpoint.rpartition(":")[2])
+
+
+def _reported_ports(etcd: AsyncClient) -> Iterator[int]:
+    views = etcd.endpoints.items()
+    return (_port_of(url) for url, view in views if view.state is ConnectivityState.READY)
 
 
 def _peer_ports() -> Iterator[int]:

@@ -49,7 +49,9 @@ def run_fault(
     """
     try:
         with (
-            tempfile.TemporaryDirectory(prefix="failover-") as directory,
+            tempfile.TemporaryDirectory(
+                prefix="failover-", ignore_cleanup_errors=True
+            ) as directory,
             _testbed(fault, binary) as testbed,
         ):
             return _Run(fault, testbed, repeat, every_ms).measure(clients, Path(directory))

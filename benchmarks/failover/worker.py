@@ -234,7 +234,7 @@ async def work(job: Job) -> None:
     tasks = tasks or await load.open_streams()
     parent.send(READY)
     load.began = await parent.begins_at
-    sockets, states = Sockets(job.endpoints, load.now), EndpointStates(etcd, load.now)
+    sockets, states = Sockets(etcd, job.endpoints, load.now), EndpointStates(etcd, load.now)
     sampling = asyncio.create_task(sample(sockets, states))
     await asyncio.sleep(load.began - time.monotonic())
     if load.loops:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from ...server_stub import system
 from .clients import ClientSpec
 from .job import AUDIT, BEGIN, DONE, READY, STOP, Job
 from .recording import Recording
@@ -80,8 +81,7 @@ class WorkerProcess:
 
     def close(self) -> None:
         """Kill the worker if it is still running."""
-        self._process.kill()
-        self._process.wait()
+        system.kill(self._process)
         for stream in (self._process.stdin, self._process.stdout):
             if stream is not None:
                 with suppress(OSError):
@@ -116,7 +116,6 @@ class WorkerProcess:
     def _fail(self, what: str) -> None:
         if self._failure:
             return
-        self._process.kill()
-        self._process.wait()
+        system.kill(self._process)
         lines = self._stderr.read_text(errors="replace").strip().splitlines()
         self._failure = f"the client {what}" + (f": {lines[-1]}" if lines else "")
