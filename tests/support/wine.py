@@ -30,11 +30,14 @@ DLL_OVERRIDES = (
     "mscoree,mshtml=",  # Wine would offer to download Mono and Gecko
     "winemenubuilder.exe=",  # it writes to the user's home directory
     "winebus.sys,wineusb.sys=",  # no test needs devices
+    "mountmgr.sys=",  # it makes os.stat, and so every import, four times slower
     "wbemprox=",  # the WMI queries of the platform module crash Wine 8
     "ucrtbase=n,b",  # Microsoft's C runtime comes with Python; numpy crashes Wine's
 )
 PRNG_LIBRARY = "LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n"
 """Forwards the one function that grpcio and Rust extensions need and Wine 8 lacks."""
+CREATE_VENV = "import shutil, venv; shutil.copy2 = shutil.copy; venv.create('venv')"
+"""Avoids CopyFile2, which Wine 8 lacks."""
 LINUX_VARIABLES = ("PYTHON", "PIP_", "VIRTUAL_ENV", "TMPDIR", "DISPLAY", "WAYLAND_DISPLAY", "WINE")
 
 
@@ -137,7 +140,7 @@ class Windows:
             *("micromamba", "create", "--yes", "--quiet", "--prefix", base, "--platform=win-64"),
             *("--override-channels", "--channel=conda-forge", f"python={self.version}"),
         )
-        self.run(base / "python.exe", "-m", "venv", "--without-pip", "venv", cwd=self.home)
+        self.run(base / "python.exe", "-c", CREATE_VENV, cwd=self.home)
 
     def _install_dependencies(self):
         _run(
