@@ -142,21 +142,18 @@ def settings() -> dict[str, Any]:
     return {"balancer": "health_aware", "timeout": 10.0, "reconnect_backoff_max": 0.5}
 
 
-@pytest.mark.timing
 def test_a_killed_follower_costs_no_read(cluster: LocalCluster, connect: Connect) -> None:
     member = follower(cluster)
     client = connect(cluster.endpoints, **settings())
     play(client, member.kill, member.restart, member.endpoint)
 
 
-@pytest.mark.timing
 def test_a_paused_member(cluster: LocalCluster, connect: Connect) -> None:
     member = follower(cluster)
     client = connect(cluster.endpoints, **settings())
     play(client, member.pause, member.resume, member.endpoint)
 
 
-@pytest.mark.timing
 def test_a_member_cut_off_from_its_peers(cluster: LocalCluster, connect: Connect) -> None:
     """It answers still, and does not know for a while that it has no leader."""
     member = follower(cluster)
@@ -164,7 +161,6 @@ def test_a_member_cut_off_from_its_peers(cluster: LocalCluster, connect: Connect
     play(client, lambda: cluster.isolate(member), cluster.heal, member.endpoint)
 
 
-@pytest.mark.timing
 def test_a_member_behind_a_black_hole(cluster: LocalCluster, connect: Connect) -> None:
     cluster.wait_for_leader()
     with ExitStack() as stack:

@@ -68,7 +68,6 @@ ROOTS_CALLS: dict[str, Callable[[Any], Any]] = {
 }
 
 
-@pytest.mark.timing
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 @pytest.mark.parametrize("name", [*FIRST_CALLS, *ROOTS_CALLS])
 def test_the_first_call_of_a_client(

@@ -189,7 +189,6 @@ def test_a_watch(fault: Fault, policy: str, moves: bool, stage: Stage, connect: 
     client.close()
 
 
-@pytest.mark.timing
 @pytest.mark.parametrize(("fault", "policy", "moves", "face"), cells(LEASES), indirect=["face"])
 def test_a_lease(fault: Fault, policy: str, moves: bool, stage: Stage, connect: Connect) -> None:
     client = connect(stage.endpoints, **settings_of(policy))
