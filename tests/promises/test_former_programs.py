@@ -35,7 +35,7 @@ SAID = {
     "what_went_wrong.py": "certainly not written:",
     "demo": "0 missed, in order, none twice",
     "operations/configuration_centre.py": "follows to 500",
-    "operations/dynamic_configuration.py": "follows to 500",
+    "operations/dynamic_configuration.py": "updated to 500",
     "operations/registry.py": "put",
     "operations/two_sites.py": "behind by 0 revisions",
     "recipes/changing_settings.py": "hello\ngood morning\n",

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from tests.support.promises.stored_68782b6 import (
+    Archive,
     all_keys,
     root_client,
     running_cluster,
