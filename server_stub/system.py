@@ -15,7 +15,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, Final, Literal
@@ -265,21 +265,24 @@ def socket_error_text(error: OSError) -> str:
     return os.strerror(error.errno)
 
 
-def uses_port(pid: int, port: int) -> bool:
-    """Return whether a process is known to have an IPv4 TCP socket with this local port."""
+def owner_of_port(port: int, pids: Iterable[int]) -> int | None:
+    """Return the process in ``pids`` that has a connection from ``port``, or None. Linux only.
+
+    psutil could find it on other systems, but may block an event loop for too long.
+    """
     if sys.platform == "linux":
         with suppress(OSError):
             rows = map(str.split, Path("/proc/net/tcp").read_text("ascii").splitlines())
-            sockets = {f"socket:[{row[9]}]" for row in rows if row[1].endswith(f":{port:04X}")}
-            for link in Path(f"/proc/{pid}/fd").iterdir():
-                with suppress(OSError):  # closed in the meantime
-                    if os.readlink(link) in sockets:
-                        return True
-    else:
-        with suppress(ImportError), _unless_gone():
-            found = (each for process in _tree(pid) for each in process.net_connections("tcp4"))
-            return any(each.laddr[1:] == (port,) for each in found)
-    return False
+            wanted = {f"socket:[{row[9]}]" for row in rows if row[1].endswith(f":{port:04X}")}
+            return next((pid for pid in pids if wanted.intersection(_open_files(pid))), None)
+    return None
+
+
+def _open_files(pid: int) -> Iterator[str]:
+    with suppress(OSError):
+        for link in Path(f"/proc/{pid}/fd").iterdir():
+            with suppress(OSError):  # closed in the meantime
+                yield os.readlink(link)
 
 
 # Processes

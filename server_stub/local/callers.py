@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
 from typing import Final
-
-from ..system import uses_port
 
 UNKNOWN: Final = 0
 """The ID of a caller that does not identify itself, such as etcd's connection prober."""
@@ -32,8 +29,3 @@ def caller_id(first: bytes) -> int | None:
         return None if len(first) < _MAX_HEAD_BYTES else UNKNOWN
     header = _SERVER_FROM.search(first)
     return int(header[1], 16) if header else UNKNOWN
-
-
-def owner_of_port(port: int, pids: Iterable[int]) -> int | None:
-    """Return the process in ``pids`` that has a connection from ``port``, or None."""
-    return next((pid for pid in pids if uses_port(pid, port)), None)

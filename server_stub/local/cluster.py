@@ -52,7 +52,7 @@ class LocalCluster(Startable):
         binary: The path of an etcd executable to run for every member. Implies ``processes``.
         partitions: Route peer traffic through proxies. ``partition``, ``isolate``, ``cut``,
             ``delay``, ``heal`` and ``bytes_sent`` require this. Clients still connect directly.
-            With peer TLS, it works only with subprocess members.
+            With peer TLS, it works only with subprocess members on Linux.
         peer_scheme: ``"http"``, or ``"https"`` for peer TLS.
         environment: Additional environment variables for every member.
         own_groups: Put each subprocess in a separate process group, so that it does not receive

@@ -11,7 +11,8 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 
-from .callers import UNKNOWN, caller_id, owner_of_port
+from ..system import owner_of_port
+from .callers import UNKNOWN, caller_id
 from .loop_thread import LoopThread
 from .proxy import Connection, Proxy
 

@@ -5,15 +5,17 @@ from __future__ import annotations
 import os
 import socket
 import struct
+import sys
 import time
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
-from etcd_pinwheel.server_stub.local.callers import UNKNOWN, caller_id, owner_of_port
+from etcd_pinwheel.server_stub.local.callers import UNKNOWN, caller_id
 from etcd_pinwheel.server_stub.local.loop_thread import LoopThread
 from etcd_pinwheel.server_stub.local.network import Network
+from etcd_pinwheel.server_stub.system import owner_of_port
 from tests.support.plugins.skips import skip_as_not_applicable
 from tests.support.waiting import eventually
 
@@ -57,8 +59,8 @@ class TestCallers:
         assert caller_id(first) == UNKNOWN
 
     def test_are_identified_by_their_process(self) -> None:
-        if not os.path.exists("/proc/net/tcp"):
-            skip_as_not_applicable("only Linux tells")
+        if sys.platform != "linux" or not os.path.exists("/proc/net/tcp"):
+            skip_as_not_applicable("needs Linux's /proc")
         with (
             socket.create_server(("127.0.0.1", 0)) as server,
             socket.create_connection(server.getsockname()) as client,
@@ -249,8 +251,8 @@ def test_an_unknown_caller_is_blocked_if_all_are(between: Between) -> None:
 
 
 def test_an_unknown_caller_is_identified_by_its_process(echo: Any) -> None:
-    if not os.path.exists("/proc/net/tcp"):
-        skip_as_not_applicable("only Linux tells")
+    if sys.platform != "linux" or not os.path.exists("/proc/net/tcp"):
+        skip_as_not_applicable("needs Linux's /proc")
     loop = LoopThread("network")
     network = Network(loop, dict, lambda: {os.getpid(): "a"})
     between = Between(network, network.add("b", echo.port))
