@@ -44,6 +44,7 @@ CAN_REUSE_ADDRESS: Final = sys.platform != "win32"
 """Whether SO_REUSEADDR is safe. On Windows, it binds a port even if a server listens on it."""
 
 _OPEN_FILES: Final = 10_240  # the highest soft limit that every macOS accepts
+_NETSTAT: Final = Path("/proc/self/net/netstat")
 _SELECT_SOCKETS: Final = 512
 _POLL_SECONDS: Final = 0.05
 _REPLACE_RETRIES: Final = 40
@@ -193,7 +194,7 @@ def open_file_count() -> int:
 def network_bytes() -> tuple[int, ...]:
     """Return the bytes received and sent in this network namespace, or () if unavailable."""
     try:
-        lines = Path("/proc/self/net/netstat").read_text("ascii").splitlines()
+        lines = _NETSTAT.read_text("ascii").splitlines()
         names, numbers = (line.split() for line in lines if line.startswith("IpExt:"))
         found = dict(zip(names, numbers, strict=True))
         return int(found["InOctets"]), int(found["OutOctets"])

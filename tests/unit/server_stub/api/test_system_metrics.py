@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_pinwheel.server_stub.api import metrics
+from etcd_pinwheel.server_stub import system
 
 HEAD, NUMBERS = "IpExt: InNoRoutes InOctets OutOctets", "IpExt: 0 12 34"
 
@@ -30,5 +30,5 @@ def test_traffic_of_the_system(
     file = tmp_path / "netstat"
     if lines is not None:
         file.write_text("\n".join(lines))
-    monkeypatch.setattr(metrics, "_NETSTAT", file)
-    assert metrics._octets() == octets
+    monkeypatch.setattr(system, "_NETSTAT", file)
+    assert system.network_bytes() == octets
