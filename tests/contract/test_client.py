@@ -53,17 +53,17 @@ def test_close_with_zero_timeout_leaves_leases_to_expire(etcd, direct):
 
 @pytest.fixture
 def signaled():
-    """An event that the application's own SIGUSR1 handler sets."""
+    """An event that the application's own SIGTERM handler sets."""
     event = asyncio.Event()
-    previous = signal.signal(signal.SIGUSR1, lambda *_: event.set())
+    previous = signal.signal(signal.SIGTERM, lambda *_: event.set())
     yield event
-    signal.signal(signal.SIGUSR1, previous)
+    signal.signal(signal.SIGTERM, previous)
 
 
 def test_close_on_signal(server, signaled):
     with Client([server.endpoint]) as etcd:
-        etcd.close_on_signal(signal.SIGUSR1, drain=0)
-        signal.raise_signal(signal.SIGUSR1)
+        etcd.close_on_signal(signal.SIGTERM, drain=0)
+        signal.raise_signal(signal.SIGTERM)
         assert signaled.is_set()
         with pytest.raises(ClientClosed):
             etcd.get("k")
@@ -71,8 +71,8 @@ def test_close_on_signal(server, signaled):
 
 async def test_close_on_signal_async(server, signaled):
     async with AsyncClient([server.endpoint]) as etcd:
-        etcd.close_on_signal(signal.SIGUSR1, drain=0)
-        signal.raise_signal(signal.SIGUSR1)
+        etcd.close_on_signal(signal.SIGTERM, drain=0)
+        signal.raise_signal(signal.SIGTERM)
         await asyncio.wait_for(signaled.wait(), DEADLINE)
         with pytest.raises(ClientClosed):
             await etcd.get("k")
