@@ -1,6 +1,7 @@
 """A threaded TCP server for test doubles, which leaves no socket or thread behind."""
 
 import socket
+import sys
 import threading
 from contextlib import suppress
 
@@ -41,6 +42,8 @@ class TcpServer:
         for each in self._sockets:
             with suppress(OSError):
                 each.shutdown(socket.SHUT_RDWR)  # unlike close(), this wakes a blocked thread
+        if sys.platform != "linux":  # elsewhere, only close() interrupts accept()
+            self._listener.close()
         for thread in self._threads:
             thread.join()
         for each in self._sockets:
