@@ -79,7 +79,8 @@ class Foreground:
             message=lambda: f"{list(filter(_is_running, self.tree))}\n{self.output}",
             interval_seconds=0.1,
         )
-        assert "Traceback" not in self.output
+        # Under Wine, Python's write to asyncio's wakeup socket fails if another one is in progress.
+        assert "Traceback" not in self.output.replace("signal wakeup fd:\nTraceback", "")
         code = self.process.returncode
         return code if code >= 0 else 128 - code
 
