@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from collections.abc import Callable
 from concurrent.futures import Executor
 from dataclasses import replace
@@ -47,6 +48,8 @@ _APPLIED_AT_ONCE: Final = 4
 """The number of entries to apply between two checks of the clock."""
 GATHERING_SECONDS: Final = 0.01
 """The time limit for batching proposals, so that a stalled disk or member delays no other."""
+_CLOCK_RESOLUTION: Final = time.get_clock_info("monotonic").resolution
+"""How early asyncio may run a timer, in seconds. It is 16 ms on Windows before Python 3.13."""
 _EXPECTED: Final = (BackendError, LogLost, WalFailed, UnknownRequest)
 MAX_WAITING: Final = 1024
 """The maximum number of queued proposal messages from peers. Raft may drop the excess."""
@@ -327,7 +330,7 @@ class Consensus:
             was_gathering = self.is_gathering  # may expire after the turn has held proposals back
             self._turn()
             if was_gathering or self.is_gathering:  # peers may stay silent for a while
-                self._loop.call_later(GATHERING_SECONDS, self.wake)
+                self._loop.call_later(GATHERING_SECONDS + _CLOCK_RESOLUTION, self.wake)
 
     async def _install_snapshot(self, ready: Ready) -> None:
         while self.replica.is_applying:  # a slow entry from before the snapshot
