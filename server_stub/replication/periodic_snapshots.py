@@ -67,8 +67,11 @@ class PeriodicSnapshots:
             self._files.save(snapshot)
         wal.save_commit(metadata.index)
         wal.save_snapshot(metadata.index, metadata.term, metadata.conf_state)
-        if self._max_wals:
-            wal.release_to(metadata.index, self._max_wals)
-        self._files.release(self._max_snapshots)
+        try:
+            if self._max_wals:
+                wal.release_to(metadata.index, self._max_wals)
+            self._files.release(self._max_snapshots)
+        except PermissionError as error:  # Windows cannot delete a file that a backup is reading
+            log.warning("cannot purge an old file; retrying after the next snapshot: %s", error)
         fields = {"snapshot-index": metadata.index, "term": metadata.term}
         log.info("saved snapshot to disk", extra=fields)
