@@ -35,7 +35,8 @@ def ensure_certificate(
     if _is_valid(certificate_file, key_file):
         return
     named = (host.rpartition("/")[2] for host in hosts)  # etcdctl verifies a socket's base name
-    certificate, key = _generate((*_LOCAL_HOSTS, socket.gethostname(), *named), years)
+    own = filter(str.isascii, [socket.gethostname()])  # Windows allows names that X.509 does not
+    certificate, key = _generate((*_LOCAL_HOSTS, *own, *named), years)
     # Create each level of <data-dir>/fixtures/client separately, so that all get the mode.
     directory = certificate_file.parent
     for each in (directory.parent.parent, directory.parent, directory):
