@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import gc
 import os
+import stat
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
 from etcd_pinwheel.protos import raftpb
@@ -195,15 +197,16 @@ def snapshot(sender: int, to: int, index: int = 7) -> Message:
     )
 
 
-def open_sockets() -> set[str]:
-    found = set()
-    for each in os.listdir("/proc/self/fd"):
-        try:
-            target = os.readlink(f"/proc/self/fd/{each}")
-        except OSError:
-            continue
-        if target.startswith("socket:") or ".partial" in target:
-            found.add(target)
+def open_sockets() -> set[Any]:
+    """Identify this process's sockets, and its open files that are deleted or partial."""
+    found = {file.path for file in psutil.Process().open_files() if ".partial" in file.path}
+    for descriptor in range(1024):  # a new descriptor gets the lowest free number
+        with suppress(OSError):
+            status = os.fstat(descriptor)
+            if stat.S_ISSOCK(status.st_mode) or (
+                stat.S_ISREG(status.st_mode) and not status.st_nlink
+            ):
+                found.add((descriptor, status.st_ino))
     return found
 
 

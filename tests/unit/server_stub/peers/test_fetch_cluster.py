@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import errno
+import socket
 from collections.abc import AsyncIterator
 from contextlib import closing
 from socket import create_server
@@ -15,6 +17,7 @@ from etcd_pinwheel.server_stub.peers import (
     PeerUnreachable,
     fetch_cluster,
 )
+from tests.support.plugins.skips import skip_as_not_applicable
 from tests.support.server_stub.peers import CLUSTER, A, B, answering
 
 
@@ -53,7 +56,7 @@ async def test_no_url_answers(quiet: str) -> None:
     urls = ["http://127.0.0.1:1", "ftp://x", quiet]
     with pytest.raises(PeerUnreachable) as caught:
         await fetch_cluster(urls, None, 60, PeerLimits(connect_seconds=600))
-    assert "http://127.0.0.1:1: [Errno 111]" in str(caught.value)
+    assert f"http://127.0.0.1:1: [Errno {errno.ECONNREFUSED}]" in str(caught.value)
     assert "ftp://x: not a valid peer URL" in str(caught.value)
     assert "no response within 60 s" in str(caught.value)
     with pytest.raises(PeerUnreachable, match="no URL"):
@@ -61,6 +64,10 @@ async def test_no_url_answers(quiet: str) -> None:
 
 
 async def test_connections_come_from_the_chosen_address() -> None:
+    try:
+        socket.create_server(("127.0.0.9", 0)).close()
+    except OSError:
+        skip_as_not_applicable("this system has only one loopback address")
     callers: asyncio.Queue[str] = asyncio.Queue()
 
     async def note(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -14,6 +14,7 @@ from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.storage import backend as backend_module
 from etcd_pinwheel.server_stub.storage.backend import BackendError, LmdbBackend, map_size_for
 from etcd_pinwheel.server_stub.storage.lmdb_file import LmdbFile
+from tests.support.plugins.skips import not_applicable
 
 KEY = Bucket.KEY
 
@@ -349,6 +350,7 @@ def test_appended_keys_fill_their_pages(backend: LmdbBackend) -> None:
 
 
 class TestScans:
+    @not_applicable(not Path("/proc/self/smaps").exists(), "only Linux reports memory per map")
     def test_do_not_keep_the_file_in_memory(
         self, path: Path, backend: LmdbBackend, monkeypatch: pytest.MonkeyPatch
     ) -> None:

@@ -10,7 +10,9 @@ import pytest
 
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.storage.backend import BackendError, LmdbBackend
+from etcd_pinwheel.server_stub.system import MAP_EXTENDS_FILE
 from tests.support.permissions import enforced_permissions
+from tests.support.plugins.skips import not_applicable
 
 
 @pytest.fixture
@@ -52,6 +54,7 @@ def test_a_read_only_directory(path: Path) -> None:
         LmdbBackend(path)
 
 
+@not_applicable(not Path("/proc/self").exists(), "needs a read-only file system")
 def test_a_read_only_file_system() -> None:
     with pytest.raises(BackendError, match="cannot be opened"):
         LmdbBackend(Path("/proc/self/member/snap/db"))
@@ -73,6 +76,7 @@ def test_a_file_cut_short(path: Path) -> None:
 
 
 @pytest.mark.process
+@not_applicable(MAP_EXTENDS_FILE, "the file is never shorter than its pages")
 def test_a_file_that_lacks_only_free_pages(path: Path) -> None:
     """LMDB does not write trailing pages that it allocated and freed in one transaction."""
     seed = itertools.count(1)
