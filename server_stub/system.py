@@ -4,6 +4,9 @@ No other server module tests the platform. psutil and filelock are imported on u
 ``LocalMember`` that runs a real etcd on Linux or macOS does not need the ``server`` extra.
 """
 
+# basedpyright checks all platforms at once, and does not match a conditional import to its uses.
+# pyright: reportPossiblyUnboundVariable=false
+
 from __future__ import annotations
 
 import asyncio
