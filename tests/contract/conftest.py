@@ -98,4 +98,8 @@ def clusters():
 @pytest.fixture
 def cluster(clusters, make):
     """A three-process cluster that a module's tests share. Killed members are restarted."""
+    # Wine 8 can leak the listening sockets of a process that is killed during select().
+    if sys.platform == "win32" and not all(member.is_alive for member in clusters(make)):
+        clusters(make).close()
+        clusters.cache_clear()
     return clusters(make).start()
