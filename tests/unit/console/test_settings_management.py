@@ -63,7 +63,7 @@ def test_an_upload_is_parsed_like_the_file_on_disk(tmp_path, name, data, options
         ("app.json", b'{"a": 1,}', "content", "line 1 has a trailing comma"),
         ("app.yaml", b"- 1", "content", "the top level must be a mapping"),
         ("app.yaml", b"a: .nan", "content", "a is nan"),
-        ("app.json", b"[" * 1000, "content", "nesting exceeds the limit"),
+        ("app.json", b"[" * 1000 + b"]" * 1000, "content", "nesting exceeds the limit"),
     ],
 )
 def test_a_rejection_names_the_cause_and_the_field_that_fixes_it(name, data, field, cause):
