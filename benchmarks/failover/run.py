@@ -88,6 +88,9 @@ def _testbed(fault: Fault, binary: Path | None) -> Iterator[Testbed]:
             testbed.proxies = {
                 member.name: stack.enter_context(FaultProxy(member.endpoint)) for member in cluster
             }
+        # A member's first metrics request imports modules. On a slow machine that can cause an
+        # election, which must be over before the faulted member is chosen by its role.
+        testbed.names()
         testbed.wait_until_healthy()
         if fault.prefill_mb:
             testbed.fill(fault.prefill_mb)

@@ -163,7 +163,7 @@ class _Status:
     is_leader: bool
 
 
-def _status(member: AnyMember, timeout_seconds: float = 5.0) -> _Status:
+def _status(member: AnyMember, timeout_seconds: float = REQUEST_SECONDS) -> _Status:
     """Read a member's id and role from its metrics, independently of the client under test."""
     opener = build_opener(ProxyHandler({}))  # ignores http_proxy
     with opener.open(f"http://{member.endpoint}/metrics", timeout=timeout_seconds) as response:
