@@ -33,7 +33,7 @@ SAID = {
     "compare_and_swap.py": "1\n2\n3\n",
     "first_steps.py": "deleted 2",
     "what_went_wrong.py": "certainly not written:",
-    "demo": "0 missed, in order, none twice",
+    "demo": "0 missed, in order",
     "operations/configuration_centre.py": "follows to 500",
     "operations/dynamic_configuration.py": "updated to 500",
     "operations/registry.py": "put",

@@ -5,15 +5,15 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from tests.support.promises.stored_68782b6 import (
+
+from etcd_pinwheel import EtcdError
+from tests.support.promises.stored_clusters import (
     Archive,
     all_keys,
     root_client,
     running_cluster,
     voters,
 )
-
-from etcd_pinwheel import EtcdError
 from tests.support.waiting import eventually
 
 

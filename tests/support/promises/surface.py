@@ -186,7 +186,8 @@ class Reader:
         table: Table = {name: signature}
         for number, overload in enumerate(get_overloads(inspect.unwrap(method)), 1):
             called = self._spelling.signature(overload, names, bound=is_bound)
-            table[f"{name}{OVERLOAD}{number}"] = called
+            prefix = "async " if inspect.iscoroutinefunction(overload) else ""
+            table[f"{name}{OVERLOAD}{number}"] = prefix + called
         returned = evaluate(inspect.signature(method).return_annotation, names)
         if self._is_private(returned) and returned not in path:
             its_class = self._class(returned, path)

@@ -17,7 +17,7 @@ HEAD: Final = """
 # mypy: disable-error-code=type-arg
 import abc, datetime, enum, os, pathlib, random, signal
 import grpc, opentelemetry.trace, prometheus_client.registry
-import starlette.applications, starlette.requests
+import starlette.applications, starlette.requests, tenacity
 from collections.abc import *
 from types import *
 from typing import *
@@ -29,6 +29,8 @@ from etcd_pinwheel.server_stub import local
 """
 UNKNOWN: Final = "errors.Code"
 """``client.errors`` imports this name but does not export it to type checkers."""
+NOT_EXPORTED: Final = ("errors.escape_line", "local.lazy_attributes")
+"""Functions that a public module imports for its own use."""
 
 
 def typed_program(surface: Table) -> str:
@@ -42,6 +44,8 @@ def typed_program(surface: Table) -> str:
             continue
         for name, row in surface.get(module, {}).items():
             written = prefix_of(module) + name
+            if written in NOT_EXPORTED:
+                continue
             if isinstance(row, dict):
                 lines += [f"def _(it: {written}) -> None:", *_uses("it", row, written)]
                 if constructor := row.get("()"):
