@@ -52,8 +52,9 @@ def test_nothing_secret_is_written(tmp_path: Path) -> None:
         login = {"name": "root", "password": second}
         token = post(f"{member.client_url}/v3/auth/authenticate", login)["token"]
         assert post(f"{member.client_url}/v3/kv/range", {"key": "YQ=="}, token)["header"]
-        with pytest.raises(urllib.error.HTTPError, match="401"):
+        with pytest.raises(urllib.error.HTTPError, match="401") as rejected:
             post(f"{member.client_url}/v3/kv/range", {"key": "YQ=="}, token + "0")
+        rejected.value.close()
     files = [path for path in tmp_path.rglob("*") if path.is_file()]
     written = {path.name: path.read_bytes() for path in files}
     assert b"Authenticate" in written["log"] or b"ready to serve" in written["log"]

@@ -60,7 +60,8 @@ do(client.close())
 NO_IMPORTS = """
 class NoMore:
     def find_spec(self, name, path=None, target=None):
-        late.append(name)
+        if name != "_colorize":  # Python 3.15's traceback module tries it, and works without it
+            late.append(name)
         raise ImportError(f"{name} is not there any more")
 
 late = []
