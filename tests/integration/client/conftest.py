@@ -13,7 +13,7 @@ __all__ = ["forge", "on_alarm", "pytest_asyncio_loop_factories"]
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects by marker
 def pytest_collection_modifyitems(items):
-    """Mark the tests of this folder that `make releases` repeats."""
+    """Mark the tests of this folder that `make prove-releases` repeats."""
     for item in items:
         markers = {marker.name for marker in item.iter_markers()}
         depends_on_release = "real_etcd" in markers and "release_independent" not in markers

@@ -132,8 +132,8 @@ def test_a_learner_is_promoted_and_becomes_the_leader():
             until(console, lambda view: ["lead", learner.name] in view["may"])
             status, done = console.ask("api/overview/lead", {"member": learner.name})
             assert (status, done["said"]) == (200, ["overview.did-lead", learner.name])
-            # The event is recorded after all members have responded, so it may follow the picture
-            view = until(console, lambda view: view["lately"])
+            # Members respond one by one, so the event and the picture change in either order
+            view = until(console, lambda view: view["lately"] and view["picture"]["leader"])
             assert view["picture"]["leader"] == learner.name
             assert view["lately"][0]["text"] == ["overview.took-over", learner.name]
             action, fields = done["undo"]

@@ -115,6 +115,7 @@ FLOODS: dict[str, tuple[Callable[[Any], Callable[[], bytes]], bytes]] = {
 }
 
 
+@pytest.mark.timing  # a starved client stays below the rate limit
 @pytest.mark.parametrize(("begin", "reason"), FLOODS.values(), ids=FLOODS)
 async def test_floods(
     serve: Any, raw: Any, begin: Any, reason: bytes, caplog: pytest.LogCaptureFixture

@@ -8,7 +8,15 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import Client, InvalidArgument, KeyValue, RangeResult, TimedOut, WaitTimedOut
+from etcd_pinwheel import (
+    Client,
+    InvalidArgument,
+    KeyValue,
+    NotSent,
+    RangeResult,
+    TimedOut,
+    WaitTimedOut,
+)
 from etcd_pinwheel.client.operations.stm import ISOLATIONS, StmAttempt
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader
 
@@ -132,7 +140,7 @@ def test_endless_conflicts_end_in_time(
 
     etcd.put("k", "2")  # also connects, which may take longer than the timeout below
     in_time = "nothing was written|Deadline Exceeded"  # the latter if a call was in flight
-    with pytest.raises((WaitTimedOut, TimedOut), match=in_time):
+    with pytest.raises((WaitTimedOut, TimedOut, NotSent), match=in_time):
         etcd.transact(work(interrupted), timeout=0.2)
     assert direct.get("k").value == b"2"
 
