@@ -1,4 +1,5 @@
-# Each target creates the virtual environment that it needs.
+# Each target creates the virtual environment that it needs. Keep to the syntax of GNU Make 3.81,
+# which macOS ships.
 PYTHON ?= python3
 # The development environment: every extra, and the test, lint and interop groups
 VENV ?= .venv
@@ -9,27 +10,29 @@ DEMO = .venvs/server
 BENCH = .venvs/bench
 TEST = .venvs/test
 DOCS ?= .venvs/docs
+OLDEST ?= .venvs/oldest
+# The oldest dependencies have no wheels for recent Pythons
+OLDEST_PYTHON ?= $(PYTHON)
 # Every extra except bench, whose matplotlib would double the size of the test environment
 FEATURES = cli,console,metrics,server,settings,srv,tracing
 # Where the real etcd releases are built
 export ETCDS ?= $(CURDIR)/.etcds
 # Without bytecode files, each worker would compile all tests, and each server the whole package
 unexport PYTHONDONTWRITEBYTECODE
-# Tests of real processes spend most of their time waiting, so there are more workers than cores
-WORKERS ?= 6
-PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal
-DEFAULT_TIERS = --numprocesses 3 --dist worksteal tests/contract tests/unit
-RELEASES = release-3.6 release-3.4
+# Tests with the timing marker must not run with more than two workers
+PYTEST_OPTIONS = --numprocesses 2 --dist worksteal
+DEFAULT_TIERS = $(PYTEST_OPTIONS) tests/contract tests/unit
 CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	{ echo "etcd-pinwheel needs Python 3.11 or newer: make PYTHON=python3.11 ..."; exit 1; }
 
-.PHONY: help demo test test-all prove proofs releases versions combinations coverage etcds check fast \
-	integration docs docs-check soak lint mypy types format clean bench-throughput bench-failover \
-	bench-cluster bench-membership bench-startup bench-memory bench-fleet bench-registry \
-	bench-store $(RELEASES)
+.PHONY: help demo test coverage etcds check fast docs docs-check lint mypy types format clean \
+	bench-throughput bench-failover bench-cluster bench-membership bench-startup bench-memory \
+	bench-fleet bench-registry bench-store
+# Overlapping targets would starve each other's tests
+.NOTPARALLEL:
 
 help:  ## list the targets
-	@grep -E '^[a-z-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 20
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-19s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 demo: $(DEMO)/.installed  ## a guided tour, in half a minute
 	@$(DEMO)/bin/python examples/demo
@@ -37,36 +40,7 @@ demo: $(DEMO)/.installed  ## a guided tour, in half a minute
 test: $(TEST)/.installed  ## unit and contract tests; needs only Python
 	REQUIRE_TOOLS=1 $(TEST)/bin/python -m pytest $(DEFAULT_TIERS)
 
-test-all: test integration  ## also real etcds, browsers, frameworks and old releases
-
-integration: $(STAMP) etcds  ## only the part that test-all adds
-	$(PYTEST) -q tests/contract --variant=etcd,grpcio
-	THOROUGH=1 $(PYTEST) tests/integration tests/interop tests/promises tests/project
-
-prove: versions releases proofs soak  ## the long runs: versions, releases, proofs and soak
-
-proofs: $(STAMP) etcds  ## tests/proofs, and all examples of the random unit tests
-	THOROUGH=1 $(PYTEST) --numprocesses 2 -q tests/unit -m "hypothesis or scaled"
-	THOROUGH=1 $(PYTEST) tests/proofs
-
-# These runs mostly wait for timeouts, so they run side by side. `make versions` covers etcd 3.5.
-releases: $(STAMP) etcds  ## test the client against etcd 3.6 and 3.4
-	@$(MAKE) --no-print-directory --jobs --keep-going --output-sync $(RELEASES)
-
-# Each release gets another client API or transport. The server follows etcd 3.7, so of the
-# differential tests, only the command-line comparisons depend on the release.
-COMMAND_LINES = tests/interop/differential/test_*command*.py tests/interop/differential/test_etcdctl*.py
-release-3.6: TESTS = -m "real_etcd and not release_independent" --variant=etcd,uvloop,http2 $(COMMAND_LINES)
-release-3.4: TESTS = -m per_release --variant=etcd,async,http2
-$(RELEASES): WORKERS = 5
-$(RELEASES): release-%:
-	COMPARE_WITH=$* $(PYTEST) -q $(TESTS) tests/integration/client
-
-versions: $(STAMP) etcds  ## test with the oldest allowed dependencies and etcd 3.5
-	$(BIN)/python -m tests.support.oldest_dependencies
-
-combinations: $(STAMP) etcds  ## every server, API, transport and balancer; takes hours
-	$(PYTEST) --all-combinations tests/integration tests/interop
+include tests/suites.mk
 
 coverage: $(TEST)/.installed  ## branch coverage of make test, in build/coverage/html
 	rm -rf build/coverage
@@ -88,11 +62,6 @@ docs: $(DOCS)/.installed  ## build the guide and the API reference in build/site
 docs-check: docs $(STAMP)  ## check that the site's tables fit the page
 	$(BIN)/python tests/project/docs/site_tables.py build/site
 
-SEEDS ?= 2000
-FIRST ?= 0
-soak: $(STAMP)  ## simulate SEEDS clusters from seed FIRST on (0: no end)
-	$(BIN)/python -m tests.support.simulation --first $(FIRST) --seeds $(SEEDS)
-
 lint: $(STAMP)  ## ruff and import-linter
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
@@ -100,6 +69,7 @@ lint: $(STAMP)  ## ruff and import-linter
 
 mypy: $(STAMP)
 	$(BIN)/mypy
+	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32
 
 types: mypy  ## mypy and basedpyright
 	$(BIN)/basedpyright --pythonpath $(BIN)/python
@@ -161,6 +131,16 @@ $(STAMP): pyproject.toml constraints.txt
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt uv
 	$(BIN)/uv --quiet pip install --python $(BIN)/python --constraint constraints.txt \
 		--group test --group lint --group interop --editable '.[bench,$(FEATURES)]'
+	@touch $@
+
+# The last two lines are the part of the interop group that tests/integration/client needs
+$(OLDEST)/.installed: $(STAMP)
+	$(OLDEST_PYTHON) -m venv --clear --without-pip $(OLDEST)
+	$(OLDEST_PYTHON) -m tests.support.oldest_dependencies > $(OLDEST)/constraints.txt
+	$(BIN)/uv --quiet pip install --python $(OLDEST) --constraint $(OLDEST)/constraints.txt \
+		--group test --editable '.[$(FEATURES)]' \
+		anyio dynaconf eventlet gevent gunicorn opentelemetry-instrumentation-grpc pydantic-settings \
+		"pyuwsgi; sys_platform == 'linux' and python_version < '3.14'"
 	@touch $@
 
 $(DOCS)/.installed: pyproject.toml constraints.txt

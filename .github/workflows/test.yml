@@ -22,13 +22,12 @@ jobs:
         include:
           - os: ubuntu-latest
             tests: tests/contract tests/unit
-          # The server's unit tests read /proc
           - os: macos-latest
-            tests: tests/contract tests/unit/balancers tests/unit/client tests/unit/protos
-          # The bundled server needs POSIX, so Windows runs without the plugins that import it
+            tests: tests/contract tests/unit tests/platforms
+          # The other unit tests use POSIX signals, forks and file modes
           - os: windows-latest
             tests: >-
-              --confcutdir=tests/unit tests/unit/balancers tests/unit/client/error_handler
+              tests/contract tests/platforms tests/unit/balancers tests/unit/client/error_handler
               tests/unit/client/streams
     env:
       PYTHONUTF8: "1"
@@ -43,8 +42,8 @@ jobs:
           allow-prereleases: true
       - run: python -m pip install "pip>=25.1"
       # Not editable: that needs symlinks, which Git does not create on Windows
-      - run: python -m pip install --constraint constraints.txt --group test ".[cli,console,metrics,server,settings,srv,tracing]"
-      - run: python -m pytest --numprocesses auto --dist worksteal ${{ matrix.tests }}
+      - run: python -m pip install --constraint constraints.txt --group test ".[bench,cli,console,metrics,server,settings,srv,tracing]"
+      - run: python -m pytest --numprocesses 2 --dist worksteal ${{ matrix.tests }}
 
   static:
     name: Lint, types and docs

@@ -19,9 +19,11 @@ def test_the_dev_extra_has_every_feature_and_the_tools_of_three_groups():
     assert set(EXTRAS["dev"]) == {f"etcd-pinwheel[{features}]", *tools}
 
 
-@pytest.mark.parametrize("path", ["Makefile", ".github/workflows/test.yml"])
-def test_the_test_environments_have_every_feature_except_bench(path):
-    features = ",".join(sorted(EXTRAS.keys() - {"bench", "dev", "docs"}))
+@pytest.mark.parametrize(
+    ("path", "omitted"), [("Makefile", {"bench"}), (".github/workflows/test.yml", set())]
+)
+def test_the_test_environments_have_every_feature(path, omitted):
+    features = ",".join(sorted(EXTRAS.keys() - {"dev", "docs"} - omitted))
     assert features in re.findall(r"[a-z,]+", (ROOT / path).read_text("utf-8"))
 
 

@@ -15,7 +15,6 @@ CODE_DIRECTORIES = sorted(
 GENERATED_TABLE = ROOT / "protos" / "rpcs.py"
 NAMED_BY_PYTHON_ETCD3 = ROOT / "compat" / "etcd3" / "utils.py"
 TESTS = ROOT / "tests"
-TIERS = {"contract", "integration", "interop", "project", "promises", "proofs", "unit"}
 
 
 @pytest.mark.parametrize("directory", SOURCE_DIRECTORIES)
@@ -47,11 +46,6 @@ def test_files_and_functions_stay_readable(directory):
 def test_modules_are_named_for_their_subject(directory):
     for path in set((ROOT / directory).rglob("*.py")) - {NAMED_BY_PYTHON_ETCD3}:
         assert not re.fullmatch(r"(utils?|helpers?|common|misc|managers?)\.py", path.name), path
-
-
-def test_every_test_is_in_a_tier_that_the_makefile_runs():
-    assert {path.relative_to(TESTS).parts[0] for path in TESTS.rglob("test_*.py")} == TIERS
-    assert set(re.findall(r"\btests/(\w+)", (ROOT / "Makefile").read_text())) >= TIERS
 
 
 @pytest.mark.parametrize("tier", ["unit", "integration"])

@@ -12,6 +12,8 @@ import pytest
 
 from tests.support.paths import ROOT
 
+pytestmark = pytest.mark.slow
+
 CHECKED = Path(__file__).with_name("typing_of_both_faces.py")
 
 

@@ -25,6 +25,7 @@ def test_the_wheel_has_all_of_the_package_and_nothing_else(wheel_file):
     assert not [name for name in names if Path(name).name.startswith(("test_", "conftest"))]
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(0)  # the test is a build
 @pytest.mark.parametrize("missing", ["balancers", "client/transport", "protos/__init__.py"])
 def test_the_build_fails_if_a_package_is_missing(tmp_path, missing):

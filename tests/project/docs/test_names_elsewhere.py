@@ -75,6 +75,7 @@ def other_clients_python(_directory):
 
 
 @pytest.mark.process
+@pytest.mark.slow
 def test_their_names_exist(other_clients_python) -> None:
     for name, made in CLIENTS.items():
         subprocess.run([other_clients_python, "-c", FIND, made, *columns()[name]], check=True)

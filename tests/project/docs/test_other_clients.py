@@ -132,6 +132,7 @@ PROPERTIES: dict[str, Callable[[Peer], bool]] = {
 
 @pytest.mark.timing
 @pytest.mark.process
+@pytest.mark.slow
 @pytest.mark.usefixtures("client_environments")
 @pytest.mark.parametrize("name", CLIENTS)
 def test_the_comparison_in_the_readme(name: str) -> None:

@@ -81,7 +81,7 @@ def test_a_test_that_runs_per_release_leaves_uvloop_to_those_runs(pytester, run)
     source = MATRIX.format(name="test_put") + "pytestmark = pytest.mark.per_release"
     default = run("matrix", "--collect-only", "-q", pytester.makepyfile(source)).stdout.str()
     assert re.findall(r"\[\w+-(\w+)-", default) == ["sync", "async"]
-    assert "--variant=etcd,uvloop," in (ROOT / "Makefile").read_text()
+    assert "--variant=etcd,uvloop," in (ROOT / "tests" / "suites.mk").read_text()
 
 
 def test_one_variant_runs_each_of_the_tests_own_values_once(cases):

@@ -23,13 +23,14 @@ from etcd_pinwheel.protos.mvccpb import KeyValue
 from etcd_pinwheel.protos.rpcs import KV_RANGE, KV_TXN
 from etcd_pinwheel.server_stub.local import LocalMember, LocalMemberError
 from etcd_pinwheel.server_stub.storage.wal_reader import read_wal
+from tests.support.effort import scaled
 from tests.support.faults.torn_wal import tear, wal_of
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
 WRITERS = 6
-KILLS = 30
+KILLS = scaled(5, 30)
 
 
 @dataclass

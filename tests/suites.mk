@@ -1,0 +1,146 @@
+# The stages of the gate and the areas of `make prove`. The Makefile includes this file.
+
+# Tests of real processes spend most of their time waiting, so there are more workers than cores
+WORKERS ?= 6
+PYTEST = $(BIN)/python -m pytest $(PYTEST_OPTIONS)
+OLDEST_PYTEST = ETCD_PINWHEEL_TRANSPORT=grpcio $(OLDEST)/bin/python -m pytest $(PYTEST_OPTIONS)
+WINE = $(BIN)/python -m tests.support.wine
+
+# $(call two_passes,COMMAND[,MARKERS]): run with $(WORKERS) workers, and the timing tests with two
+define two_passes
+$(1) --numprocesses $(WORKERS) -m "not timing$(if $(2), and $(2))"
+$(1) -m "timing$(if $(2), and $(2))"
+endef
+
+STAGES = gate-integration gate-oldest gate-smoke gate-windows
+AREAS = prove-client prove-releases prove-compat prove-frameworks prove-cli prove-console \
+	prove-server prove-mixed prove-kubernetes prove-consistency prove-simulation prove-properties \
+	prove-benchmarks prove-docs prove-packaging prove-types prove-versions prove-pythons \
+	prove-windows prove-macos
+
+.PHONY: test-all integration prove combinations soak proofs releases versions $(STAGES) $(AREAS)
+$(STAGES) $(AREAS) soak: $(STAMP)
+
+test-all: test integration  ## all tests of the gate; needs etcd, Chromium and Wine
+
+integration: $(STAGES)  ## only the part that test-all adds
+
+GATE_TESTS = tests/integration tests/interop/differential tests/promises tests/project
+# Collecting first compiles the tests and their imports once, instead of in all workers at once
+gate-integration: etcds
+	$(BIN)/python -m pytest --collect-only $(GATE_TESTS) | tail -n 1
+	$(call two_passes,$(PYTEST) --one-variant $(GATE_TESTS),not slow)
+
+gate-oldest: $(OLDEST)/.installed
+	COMPARE_WITH=3.4 $(OLDEST_PYTEST) --variant=etcd,grpcio tests/contract
+
+gate-smoke: etcds
+	$(PYTEST) tests/platforms/test_smoke.py \
+		tests/interop/browser/test_wheel_in_browser.py \
+		"tests/interop/mixed/test_mixed_members.py::test_users_are_the_same_everywhere[3.7]" \
+		"tests/proofs/consistency/test_histories.py::test_histories_are_strictly_serializable[kill the leader]"
+
+gate-windows:
+	$(WINE) -- tests/platforms/test_smoke.py
+
+prove: $(AREAS)  ## all of the following prove-* targets
+
+$(filter-out prove-versions prove-pythons prove-windows prove-macos,$(AREAS)): export THOROUGH = 1
+
+prove-client: etcds  ## the client with every server, API and transport
+	$(PYTEST) --variant=etcd,grpcio tests/contract
+	$(call two_passes,$(PYTEST) tests/integration/client)
+
+# Each release gets another client API, and prove-versions covers 3.5. The server follows etcd 3.7,
+# so of the differential tests, only the command-line comparisons depend on the release.
+COMMAND_LINES = tests/interop/differential/test_*command*.py tests/interop/differential/test_etcdctl*.py
+ON_3_6 = COMPARE_WITH=3.6 $(PYTEST) --variant=etcd,uvloop,http2 $(COMMAND_LINES)
+ON_3_4 = COMPARE_WITH=3.4 $(PYTEST) --variant=etcd,async,http2
+prove-releases: etcds  ## the client against etcd 3.6 and 3.4
+	$(call two_passes,$(ON_3_6) tests/integration/client,real_etcd and not release_independent)
+	$(call two_passes,$(ON_3_4) tests/integration/client,per_release)
+
+prove-compat: etcds  ## python-etcd3's interface and its own test suites
+	$(PYTEST) tests/integration/compat tests/interop/python_etcd3
+
+prove-frameworks: etcds  ## web frameworks, containers, tooz and torchrun
+	$(PYTEST) tests/interop/frameworks tests/interop/drivers
+
+prove-cli: etcds  ## the command line with every server
+	$(PYTEST) tests/integration/cli tests/integration/test_extras_hint.py
+
+prove-console: etcds  ## the console, in a browser too
+	$(PYTEST) tests/integration/console tests/interop/browser tests/project/console
+
+SERVER_TESTS = tests/integration/server_stub tests/interop/differential tests/proofs/differential \
+	tests/interop/test_etcd3aio.py
+prove-server: etcds  ## the bundled server under faults, and versus etcd
+	$(call two_passes,$(PYTEST) $(SERVER_TESTS))
+
+prove-mixed: etcds  ## clusters of bundled servers and etcd 3.5 to 3.7
+	$(PYTEST) tests/interop/mixed
+
+prove-kubernetes:  ## Kubernetes' storage tests against the bundled server
+	$(PYTEST) tests/proofs/kubernetes
+
+prove-consistency: etcds  ## linearizability and recipe guarantees under faults
+	$(PYTEST) tests/proofs/consistency
+
+prove-simulation: soak  ## the Raft simulation and its mutants
+	$(PYTEST) tests/proofs/simulation
+
+prove-properties:  ## the randomized unit tests with all their examples
+	$(PYTEST) tests/unit -m "hypothesis or scaled"
+
+prove-benchmarks: etcds  ## a short run of each benchmark
+	$(PYTEST) tests/integration/benchmarks tests/proofs/benchmarks
+
+prove-docs: etcds docs-check  ## runbooks, examples and comparisons with other clients
+	$(PYTEST) tests/project/docs tests/interop/operations
+
+prove-packaging:  ## every way to install or bundle the package
+	$(PYTEST) tests/project/test_wheel.py tests/proofs/packaging
+
+prove-types: types  ## both type checkers, on the source and on its callers
+	$(PYTEST) tests/project/test_types.py
+
+ON_3_5 = COMPARE_WITH=3.5 $(OLDEST_PYTEST) --variant=etcd,sync,grpcio
+OLDEST_BUNDLED = $(OLDEST_PYTEST) --variant=ours,sync,grpcio
+prove-versions: etcds $(OLDEST)/.installed  ## the oldest allowed dependencies, and etcd 3.5
+	$(call two_passes,$(ON_3_5) tests/integration/client)
+	$(OLDEST_BUNDLED) tests/contract tests/integration/cli tests/unit
+	$(BIN)/uv --quiet pip install --python $(OLDEST) --upgrade --target $(OLDEST)/newest 'protobuf<8'
+	PYTHONPATH=$(abspath $(OLDEST))/newest $(OLDEST_BUNDLED) tests/contract/test_kv.py \
+		tests/contract/test_watch.py tests/unit/client/transport tests/unit/protos
+
+PYTHONS ?= 3.11 3.12 3.13 3.14 3.15
+prove-pythons:  ## make test on each of PYTHONS, from conda-forge
+	set -e; for version in $(PYTHONS); do \
+		home=$(CURDIR)/.venvs/python-$$version; \
+		test -d $$home || micromamba create --yes --quiet --override-channels \
+			--channel conda-forge --prefix $$home python=$$version; \
+		make test PYTHON=$$home/bin/python TEST=.venvs/test-$$version; \
+	done
+
+prove-windows:  ## the contract and platform tests under Wine
+	$(PYTEST) tests/platforms
+	$(WINE) --python 3.12 -- $(PYTEST_OPTIONS) tests/contract tests/platforms
+	$(WINE) --python 3.14 -- $(PYTEST_OPTIONS) tests/contract tests/platforms
+
+prove-macos:  ## make test with the restrictions of macOS, on Linux
+	$(BIN)/mypy --platform darwin
+	$(BIN)/python -m tests.support.macos $(DEFAULT_TIERS)
+
+SEEDS ?= 2000
+FIRST ?= 0
+soak:  ## simulate SEEDS clusters from seed FIRST on (0: no end)
+	$(BIN)/python -m tests.support.simulation --first $(FIRST) --seeds $(SEEDS)
+
+combinations: etcds  ## every server, API, transport and balancer; takes hours
+	$(call two_passes,$(PYTEST) --all-combinations tests/integration tests/interop)
+
+# Former names
+releases: prove-releases
+versions: prove-versions
+proofs: prove-properties etcds
+	THOROUGH=1 $(PYTEST) tests/proofs
