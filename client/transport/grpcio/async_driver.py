@@ -83,7 +83,7 @@ class GrpcioTransport:
         connection, subchannel.handle = subchannel.handle, None
         subchannel.callables.clear()
         if connection is not None:
-            self._in_background(connection.channel.close(None))
+            self._in_background(_close(connection.channel, subchannel))
 
     async def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these subchannels, and wait for their watchers and for gRPC's own tasks."""
@@ -92,12 +92,8 @@ class GrpcioTransport:
         ]
         for subchannel in subchannels:
             self.close(subchannel)
-        try:
-            if watchers:
-                await asyncio.wait(watchers, timeout=UNWATCHED_SECONDS)
-        finally:
-            for watcher in watchers:
-                watcher.cancel()
+        if watchers:
+            await asyncio.wait(watchers)
         if finishing := [task for task in asyncio.all_tasks() if _finishes_stream(task)]:
             await asyncio.wait(finishing, timeout=STATUS_SECONDS)
 
@@ -312,6 +308,16 @@ async def _watch(
             connectivity = channel.get_state()
     except grpc.aio.UsageError:  # closed concurrently
         return
+
+
+async def _close(channel: grpc.aio.Channel, subchannel: Subchannel) -> None:
+    """Close a channel and end its watcher, which gRPC does not always notify."""
+    await channel.close(None)
+    if watcher := subchannel.watcher:  # unset while an eager watcher takes its first step
+        try:
+            await asyncio.wait([watcher], timeout=UNWATCHED_SECONDS)
+        finally:
+            watcher.cancel()
 
 
 async def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:

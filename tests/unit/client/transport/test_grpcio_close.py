@@ -1,46 +1,30 @@
-"""Closing the asyncio grpcio transport waits for the tasks that grpc.aio has created."""
+"""Closing an async client does not depend on gRPC's notification that a channel has shut down."""
 
 import asyncio
-from contextlib import asynccontextmanager
 
-import grpc.aio
+import pytest
 
-from etcd_pinwheel import Endpoint
-from etcd_pinwheel.client.channel.subchannel import Subchannel
+from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.client.transport.grpcio import async_driver
-from etcd_pinwheel.client.transport.grpcio.async_driver import GrpcioConnection, GrpcioTransport
-from etcd_pinwheel.protos.etcdserverpb import WatchCreateRequest, WatchRequest
-from etcd_pinwheel.protos.rpcs import WATCH_WATCH
-from etcd_pinwheel.server_stub.local import LocalCluster
+from etcd_pinwheel.testing import LocalCluster
+from tests.support.waiting import TIMEOUT_SECONDS, eventually_async
 
 
-@asynccontextmanager
-async def open_stream():
-    with LocalCluster(size=1) as cluster:
-        async with grpc.aio.insecure_channel(cluster[0].endpoint) as channel:
-            stream = GrpcioConnection(channel, Subchannel(Endpoint("a"))).stream(WATCH_WATCH, ())
-            stream.send(WatchRequest(create_request=WatchCreateRequest(key=b"k")))
-            assert (await anext(stream)).created
-            yield stream
+@pytest.mark.parametrize("closed_earlier", [False, True])
+async def test_close_ends_a_watcher_that_is_never_notified(closed_earlier, monkeypatch):
+    watch, watchers = async_driver._watch, {}
 
+    async def watch_forever(subchannel, *arguments):
+        watchers[subchannel] = asyncio.current_task()
+        await watch(subchannel, *arguments)
+        await asyncio.Event().wait()
 
-async def close_transport():
-    await GrpcioTransport(None, asyncio.create_task).close_all([])
-
-
-async def test_waits_for_a_canceled_stream():
-    before = asyncio.all_tasks()
-    async with open_stream() as stream:
-        stream.cancel()
-        await close_transport()
-        assert asyncio.all_tasks() == before
-
-
-async def test_does_not_wait_for_the_open_stream_of_another_channel(monkeypatch):
-    monkeypatch.setattr(async_driver, "STATUS_SECONDS", None)
-    async with open_stream() as stream, asyncio.timeout(20):
-        tasks = asyncio.all_tasks()
-        await close_transport()
-        assert asyncio.all_tasks() == tasks
-        stream.cancel()
-        await close_transport()
+    monkeypatch.setattr(async_driver, "_watch", watch_forever)
+    with LocalCluster(size=1) as first, LocalCluster(size=1) as second:
+        etcd = AsyncClient(first.endpoints, transport="grpcio", timeout=TIMEOUT_SECONDS)
+        await etcd.get("key")
+        if closed_earlier:
+            etcd.set_endpoints(second.endpoints)
+            await eventually_async(lambda: any(each.handle is None for each in watchers))
+        await asyncio.wait_for(etcd.close(), TIMEOUT_SECONDS)
+    assert {task.done() for task in watchers.values()} == {True}
