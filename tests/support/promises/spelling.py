@@ -99,6 +99,8 @@ class Spelling:
                 written.append("*")
             keywords_only |= parameter.kind in (parameter.KEYWORD_ONLY, parameter.VAR_POSITIONAL)
             written.append(self._parameter(parameter))
+        if positional := sum(each.kind is each.POSITIONAL_ONLY for each in parameters):
+            written.insert(positional, "/")
         returned = self.type(evaluate(signature.return_annotation, names))
         return f"({', '.join(written)}) -> {returned}"
 
