@@ -94,7 +94,7 @@ def test_watch_passes_the_value_to_its_command(pinwheel, etcd_client):
 def test_the_playground_runs_a_script(tmp_path):
     (tmp_path / "backups").mkdir()
     backup = os.path.join("backups", "one.db")
-    script = ["put color 'dark blue'", "stop all", "start", "get color", f"snapshot save {backup}"]
+    script = ["put color 'dark blue'", "kill all", "start", "get color", f"snapshot save {backup}"]
     stdin = "\r\n".join(script).encode("utf-16")  # as Windows PowerShell writes a file
     output = run(PINWHEEL, "cluster", "--size=1", stdin=stdin, cwd=tmp_path)
     assert ("$env:ETCDCTL_ENDPOINTS = " if WINDOWS else "export ETCDCTL_ENDPOINTS=") in output

@@ -24,7 +24,8 @@ from .paths import ROOT
 
 EXTRAS = ("bench", "console", "metrics", "settings", "srv", "tracing")
 TOOLS = ("wine", "wineserver", "ld", "micromamba")
-INPUTS = (Path(__file__), ROOT / "pyproject.toml", ROOT / "constraints.txt")
+SITECUSTOMIZE = Path(__file__).with_name("wine_sitecustomize.py")
+INPUTS = (Path(__file__), SITECUSTOMIZE, ROOT / "pyproject.toml", ROOT / "constraints.txt")
 """The files that decide what the cache contains."""
 DLL_OVERRIDES = (
     "mscoree,mshtml=",  # Wine would offer to download Mono and Gecko
@@ -111,6 +112,7 @@ class Windows:
         if not self.python.exists():
             self._install_python()
         self._install_dependencies()
+        shutil.copy(SITECUSTOMIZE, self.home / "venv/Lib/site-packages/sitecustomize.py")
         # This builds matplotlib's font cache, which would otherwise count against a test's timeout.
         self.run(self.python, "-c", "import matplotlib.figure")
         stamp.write_text(digest)
