@@ -16,6 +16,7 @@ from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 from tests.support.contract import DEADLINE
 from tests.support.no_tools import no_outside_programs
 from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.real_etcds import progress_interval_flag
 
 __all__ = ["no_outside_programs"]
 
@@ -67,9 +68,14 @@ def unused_urls():
 
 @pytest.fixture(scope="session")
 def second_servers():
-    flags = (QUICK, "--bcrypt-cost=4", "--watch-progress-notify-interval=100ms")
     with ExitStack() as stack:
-        yield cache(lambda make: stack.enter_context(LocalMember(*flags, binary=BINARIES[make])))
+
+        @cache
+        def start(make):
+            flags = (QUICK, "--bcrypt-cost=4", progress_interval_flag(make, "100ms"))
+            return stack.enter_context(LocalMember(*flags, binary=BINARIES[make]))
+
+        yield start
 
 
 @pytest.fixture
@@ -98,8 +104,4 @@ def clusters():
 @pytest.fixture
 def cluster(clusters, make):
     """A three-process cluster that a module's tests share. Killed members are restarted."""
-    # Wine 8 can leak the listening sockets of a process that is killed during select().
-    if sys.platform == "win32" and not all(member.is_alive for member in clusters(make)):
-        clusters(make).close()
-        clusters.cache_clear()
     return clusters(make).start()

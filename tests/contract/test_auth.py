@@ -4,6 +4,8 @@ import pytest
 
 from etcd_pinwheel import Client, Permission, PermissionDenied, Refused, Unauthenticated
 from tests.support.contract import fill
+from tests.support.plugins.skips import skip_as_not_applicable
+from tests.support.real_etcds import is_etcd_before
 
 
 @pytest.fixture
@@ -62,13 +64,20 @@ def test_grant_and_revoke_permission(root):
 
 def test_enable_and_disable(root, connect, second_server):
     anonymous = connect([second_server.endpoint])
-    assert not root.auth.status().enabled
     root.auth.enable()
-    assert root.auth.status().enabled
     with pytest.raises(Refused):
         anonymous.put("k", "v")
     root.auth.disable()
     anonymous.put("k", "v")
+
+
+def test_status(root, make):
+    if is_etcd_before(make, "3.5"):
+        skip_as_not_applicable("etcd 3.5 added AuthStatus")
+    assert not root.auth.status().enabled
+    root.auth.enable()
+    assert root.auth.status().enabled
+    root.auth.disable()
     assert not root.auth.status().enabled
 
 

@@ -8,6 +8,8 @@ from etcd_pinwheel import Alarm, AlarmType, NoSpace, Refused
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.contract import fill
 from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.plugins.skips import skip_as_not_applicable
+from tests.support.real_etcds import is_etcd_before
 from tests.support.waiting import eventually
 
 
@@ -81,7 +83,9 @@ def test_recovery_from_a_full_store(connect, make):
         etcd.put("k", "v")
 
 
-def test_downgrade(connect, own_server):
+def test_downgrade(connect, own_server, make):
+    if is_etcd_before(make, "3.6"):
+        skip_as_not_applicable("etcd reports downgrades since 3.6")
     etcd = connect([own_server.endpoint])
     major, minor = etcd.maintenance.status().version.split(".")[:2]
     current, previous = f"{major}.{minor}", f"{major}.{int(minor) - 1}"

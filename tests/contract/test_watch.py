@@ -14,6 +14,7 @@ from etcd_pinwheel import (
     put,
 )
 from tests.support.contract import BRIEF, DEADLINE, fill, keys
+from tests.support.real_etcds import is_etcd_before
 from tests.support.waiting import eventually
 
 
@@ -131,11 +132,13 @@ def test_close_and_cancel_end_iteration(etcd):
         assert list(watch) == []
 
 
-def test_request_progress(etcd):
+def test_request_progress(etcd, make):
     with etcd.watch("k") as watch:
         revision = etcd.put("other", "").revision
         watch.request_progress()
         batch = watch.next_batch(DEADLINE)
+    if is_etcd_before(make, "3.4.25"):  # its response proves nothing beyond the watch's start
+        revision -= 1
     assert (batch.is_progress, batch.revision) == (True, revision)
 
 

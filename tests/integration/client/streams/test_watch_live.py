@@ -30,7 +30,7 @@ from etcd_pinwheel.client.runtime.timers import Timers
 from etcd_pinwheel.client.streams.progress import answers_in_order
 from etcd_pinwheel.client.sync.drivers.pump import SyncPump
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.real_etcds import CURRENT, ETCD
+from tests.support.real_etcds import CURRENT, ETCD, progress_interval_flag
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
@@ -271,10 +271,8 @@ def test_progress_comes_once_no_watch_waits_for_its_start(etcd: Any, make: str) 
 
 
 def test_progress_without_a_request(make: str, connect: Connect) -> None:
-    flag = "watch-progress-notify-interval=200ms"
-    if make == "etcd" and not CURRENT.is_since("3.6"):
-        flag = f"experimental-{flag}"
-    with LocalMember(f"--{flag}", binary=ETCD if make == "etcd" else None) as member:
+    flag = progress_interval_flag(make, "200ms")
+    with LocalMember(flag, binary=ETCD if make == "etcd" else None) as member:
         client = connect([member.endpoint])
         with client.watch("w", progress_notify=True) as watch:
             revision = client.put("other", "x").revision
