@@ -34,12 +34,12 @@ from dataclasses import asdict, dataclass, replace
 from random import SystemRandom
 from typing import Final
 
+from ...nesting import parse_json
 from ..arguments import INT64_MAX, INT64_MIN, seconds, whole_number
 from ..keys import prefix_end
 from ..operations.compare import create_revision, mod_revision, value, version
 from ..operations.txn import Txn, delete, get, put
 from ..results import KeyValue, RangeResult, TxnResult
-from ..stored_json import load_json
 from ..streams.watch import EventType, WatchEvent
 
 MAX_PRIORITY: Final = 0xFFFF
@@ -95,7 +95,7 @@ class Note:
     def from_json(cls, data: bytes) -> Note:
         """Parse a note. A malformed note is treated as empty, so that it cannot block the queue."""
         try:
-            found = load_json(data)
+            found = parse_json(data)
             attempts = whole_number("attempts", found["attempts"], INT64_MIN, INT64_MAX)
             failed_after = whole_number("failed_after", found["failed_after"], INT64_MIN, INT64_MAX)
             error = found["error"] if isinstance(found["error"], str) else None

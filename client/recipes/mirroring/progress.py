@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from datetime import MAXYEAR, MINYEAR, UTC, datetime
 from typing import Any, Final, Self
 
+from ....nesting import parse_json
 from ...arguments import INT64_MAX, INT64_MIN, whole_number
 from ...keys import bytes_of, text_of
-from ...stored_json import load_json
 
 OWN_KEYS: Final = b"__etcd_pinwheel/"
 """Prefix of the client's internal keys, such as exactly-once markers. They are not copied."""
@@ -87,7 +87,7 @@ class MirrorProgress:
         :meta private:
         """
         try:
-            fields: dict[str, Any] = load_json(value)
+            fields: dict[str, Any] = parse_json(value)
             next_key, part, witness = fields["next_key"], fields["part"], fields["witness"]
             return cls(
                 int(fields["cluster"], 16),

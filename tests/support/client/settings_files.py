@@ -47,6 +47,6 @@ OVERSIZED = {
     "deep.toml": ("a." * 100_000 + "a=1", DEPTH),
     "deep.properties": ("a." * 100_000 + "a=1", DEPTH),
     "deep.json": ('{"a":' * 400 + "1" + "}" * 400, DEPTH),
-    "deeper.json": ('{"a":' * 100_000, DEPTH),
+    "deeper.json": ('{"a":' * 100_000 + "1" + "}" * 100_000, DEPTH),
 }
 """The text of each file, and a pattern for its error message."""
