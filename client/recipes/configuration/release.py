@@ -19,7 +19,7 @@ from datetime import UTC, datetime
 from hashlib import sha256
 from typing import Any, Final, TypeAlias
 
-from ....nesting import TooDeep
+from ....nesting import TooDeep, check_depth, parse_json
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
 from .limits import MAX_READABLE_DEPTH, MAX_RELEASE_BYTES, check_limits, check_stored
@@ -133,7 +133,8 @@ class Release:
         """
         try:
             fields = dict(json.loads(data))
-            values = fields["values"]
+            values = fields.pop("values")
+            check_depth(fields, MAX_READABLE_DEPTH)
             if not isinstance(values, dict):
                 raise TypeError("values must be a JSON object")
             if not any_depth:
@@ -197,7 +198,7 @@ class Pointer:
         if data is None:
             return cls()
         try:
-            fields = dict(json.loads(data))
+            fields = dict(parse_json(data))
             trials = tuple(Canary.from_fields(each) for each in fields.get("trials", ()))
             return cls(int(fields["release"]), int(fields["latest"]), trials)
         except _MALFORMED as error:
@@ -239,7 +240,7 @@ class SettingsUser:
         :meta private:
         """
         try:
-            fields = json.loads(data)
+            fields = parse_json(data)
             releases = {name: int(number) for name, number in dict(fields["releases"]).items()}
             return cls(str(fields["instance"]), releases, fields["source"], str(fields["trouble"]))
         except _MALFORMED as error:

@@ -8,9 +8,10 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, Final, Literal, TypeAlias
 
+from ....nesting import check_depth
 from ...keys import text_of
 from ...results import KeyValue
-from ...stored_json import load_json
+from ...stored_json import MAX_STORED_DEPTH, load_json
 from .formats import Format
 from .instance import Instance
 
@@ -158,5 +159,7 @@ def read_registration(
 def _top_level_version(value: bytes) -> str:
     """Return go-kratos's top-level ``version`` field, or an empty string."""
     with suppress(ValueError, AttributeError):
-        return str(load_json(value).get(VERSION, ""))
+        version = load_json(value).get(VERSION, "")
+        check_depth(version, MAX_STORED_DEPTH)
+        return str(version)
     return ""

@@ -29,6 +29,7 @@ from starlette.responses import Response, StreamingResponse
 from ....client.arguments import INT64_MAX, INT64_MIN, whole_number
 from ....client.operations.lease import MAX_TTL_SECONDS
 from ....client.results import KeyValue
+from ....nesting import parse_json
 from ...fields import Fields
 from ...key_range import KeyRange
 from ...leases import lease_name
@@ -168,14 +169,14 @@ def parse_file(file: str) -> ExportFile:
 def _sections(file: str) -> tuple[Sequence[Any], Sequence[Any], int]:
     """Return a file's permanent entries, its leased entries and the number of omitted keys."""
     try:
-        found = json.loads(b64decode(file))
+        found = parse_json(b64decode(file))
         permanent, leased = found["keys"], found.get("leased", [])
         omitted = whole_number("leased_omitted", found.get("leased_omitted", 0), 0, INT64_MAX)
     except UnicodeDecodeError:
         raise ActionRejected(say("keys.file-encoding")) from None
     except json.JSONDecodeError as error:
         raise ActionRejected(say("keys.file-json", error.lineno, error.colno)) from None
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except (ValueError, LookupError, TypeError):
         raise ActionRejected(say("keys.no-export")) from None
     if not isinstance(permanent, list) or not isinstance(leased, list):
         raise ActionRejected(say("keys.no-export"))
