@@ -62,7 +62,7 @@ def periodic_wakeups(seconds: float) -> Iterator[None]:
 # Sockets
 
 HAS_DEV_FD: Final = not _WINDOWS
-"""Whether ``/dev/fd`` lists the descriptors of this process."""
+"""True if ``/dev/fd`` lists the descriptors of this process."""
 
 # Windows has no poll, and never selects the transport that uses these
 POLLIN: Final[int] = getattr(select, "POLLIN", 1)
@@ -81,7 +81,7 @@ def unix_family() -> AddressFamily:
 # Files
 
 OPEN_FILES_ARE_LOCKED: Final = _WINDOWS
-"""Whether renaming or removing a file raises PermissionError while any process has it open."""
+"""True if renaming or removing a file raises PermissionError while any process has it open."""
 
 _REPLACE_DELAYS: Final = (0.01, 0.05, 0.2, 0.75) if _WINDOWS else ()
 

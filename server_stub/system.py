@@ -40,11 +40,11 @@ else:
 
 O_BINARY: Final[int] = getattr(os, "O_BINARY", 0)
 MAP_EXTENDS_FILE: Final = sys.platform == "win32"
-"""Whether LMDB makes its file as long as its memory map."""
+"""True if LMDB makes its file as long as its memory map."""
 CAN_RESERVE_PORTS: Final = sys.platform == "linux"
-"""Whether a server can listen on a port that a non-listening socket is bound to."""
+"""True if a server can listen on a port that a non-listening socket is bound to."""
 CAN_REUSE_ADDRESS: Final = sys.platform != "win32"
-"""Whether SO_REUSEADDR is safe. On Windows, it binds a port even if a server listens on it."""
+"""True if SO_REUSEADDR is safe. On Windows, it binds a port even if a server listens on it."""
 
 _OPEN_FILES: Final = 10_240  # the highest soft limit that every macOS accepts
 _NETSTAT: Final = Path("/proc/self/net/netstat")
