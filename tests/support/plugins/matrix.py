@@ -13,7 +13,17 @@ from hashlib import sha256
 
 import pytest
 
-AXES = {"_asyncio_loop_factory", "face", "make", "new_loop", "policy", "tracing", "transport"}
+AXES = {
+    "_asyncio_loop_factory",
+    "clusters",
+    "face",
+    "make",
+    "member_kind",
+    "new_loop",
+    "policy",
+    "tracing",
+    "transport",
+}
 """The parameters that many tests share. The first is pytest-asyncio's name for the event loop."""
 
 

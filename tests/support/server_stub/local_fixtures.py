@@ -68,20 +68,22 @@ def _no_process_is_left() -> Iterator[None]:
         pytest.param("etcd", marks=pytest.mark.real_etcd),
     ]
 )
-def kind(request: pytest.FixtureRequest) -> str:
+def member_kind(request: pytest.FixtureRequest) -> str:
     """The kind of members: in-process, subprocesses or a real etcd."""
     return str(request.param)
 
 
 @pytest.fixture
-def start(kind: str, etcd_binary: Path) -> Iterator[Start]:
+def start(member_kind: str, etcd_binary: Path) -> Iterator[Start]:
     """Start a cluster for one test; fail if it leaves anything behind."""
     threads = set(threading.enumerate())
     started: list[LocalCluster] = []
 
     def start(*flags: str, **options: Any) -> LocalCluster:
-        binary = etcd_binary if kind == "etcd" else None
-        cluster = LocalCluster(*flags, binary=binary, processes=kind == "processes", **options)
+        binary = etcd_binary if member_kind == "etcd" else None
+        cluster = LocalCluster(
+            *flags, binary=binary, processes=member_kind == "processes", **options
+        )
         started.append(cluster)
         return cluster.start()
 

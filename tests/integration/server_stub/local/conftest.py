@@ -4,8 +4,8 @@ from tests.support.server_stub.local_fixtures import (
     _no_process_is_left,
     echo,
     etcd_binary,
-    kind,
+    member_kind,
     start,
 )
 
-__all__ = ["_no_process_is_left", "echo", "etcd_binary", "kind", "start"]
+__all__ = ["_no_process_is_left", "echo", "etcd_binary", "member_kind", "start"]

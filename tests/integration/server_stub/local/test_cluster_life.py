@@ -96,10 +96,10 @@ def test_a_whole_cluster_comes_back(start: Start) -> None:
     eventually(lambda: has(cluster[1], b"k"), 60, ignoring=CallFailed)
 
 
-def test_a_paused_leader_is_replaced(start: Start, kind: str) -> None:
+def test_a_paused_leader_is_replaced(start: Start, member_kind: str) -> None:
     cluster = start()
     leader = cluster.wait_for_leader()
-    if kind == "one process":
+    if member_kind == "one process":
         with pytest.raises(LocalMemberError, match="cannot be paused"):
             leader.pause()
         return
@@ -112,21 +112,25 @@ def test_a_paused_leader_is_replaced(start: Start, kind: str) -> None:
     eventually(lambda: put(leader, b"k"), 60, ignoring=CallFailed)
 
 
-def test_an_exception_in_the_with_block_leaves_nothing(kind: str, etcd_binary: Path) -> None:
-    binary = etcd_binary if kind == "etcd" else None
+def test_an_exception_in_the_with_block_leaves_nothing(member_kind: str, etcd_binary: Path) -> None:
+    binary = etcd_binary if member_kind == "etcd" else None
     threads = set(threading.enumerate())
-    cluster = LocalCluster(size=2, binary=binary, processes=kind == "processes", partitions=True)
+    cluster = LocalCluster(
+        size=2, binary=binary, processes=member_kind == "processes", partitions=True
+    )
     with pytest.raises(KeyboardInterrupt), cluster:
         signal.raise_signal(signal.SIGINT)
     assert_nothing_is_left(cluster)
     assert set(threading.enumerate()) <= threads
 
 
-def test_a_failed_start_leaves_nothing_and_gives_the_reason(kind: str, etcd_binary: Path) -> None:
-    binary = etcd_binary if kind == "etcd" else None
+def test_a_failed_start_leaves_nothing_and_gives_the_reason(
+    member_kind: str, etcd_binary: Path
+) -> None:
+    binary = etcd_binary if member_kind == "etcd" else None
     threads = set(threading.enumerate())
     cluster = LocalCluster(
-        "--bogus", size=2, binary=binary, processes=kind == "processes", partitions=True
+        "--bogus", size=2, binary=binary, processes=member_kind == "processes", partitions=True
     )
     with pytest.raises(LocalMemberError, match="bogus"), cluster:
         pass
@@ -134,10 +138,12 @@ def test_a_failed_start_leaves_nothing_and_gives_the_reason(kind: str, etcd_bina
     assert set(threading.enumerate()) <= threads
 
 
-def test_the_member_that_blocks_the_others_is_reported(kind: str, etcd_binary: Path) -> None:
+def test_the_member_that_blocks_the_others_is_reported(member_kind: str, etcd_binary: Path) -> None:
     """m2's port is in use, and m1 waits for a quorum without it."""
-    binary = etcd_binary if kind == "etcd" else None
-    cluster = LocalCluster(size=2, binary=binary, processes=kind == "processes", partitions=True)
+    binary = etcd_binary if member_kind == "etcd" else None
+    cluster = LocalCluster(
+        size=2, binary=binary, processes=member_kind == "processes", partitions=True
+    )
     taken = socket.create_server(("127.0.0.1", cluster[1].client_port))
     said = r"member m2 (?s:.*)(?i:address already in use)"
     with taken, pytest.raises(LocalMemberError, match=said), cluster:
@@ -145,10 +151,10 @@ def test_the_member_that_blocks_the_others_is_reported(kind: str, etcd_binary: P
     assert_nothing_is_left(cluster)
 
 
-def test_an_interrupted_start_leaves_nothing(kind: str, etcd_binary: Path) -> None:
+def test_an_interrupted_start_leaves_nothing(member_kind: str, etcd_binary: Path) -> None:
     """Two of three members are missing, so the start still waits when Ctrl-C is pressed."""
-    binary = etcd_binary if kind == "etcd" else None
-    cluster = LocalCluster(size=3, binary=binary, processes=kind == "processes")
+    binary = etcd_binary if member_kind == "etcd" else None
+    cluster = LocalCluster(size=3, binary=binary, processes=member_kind == "processes")
     cluster[1].launch()
     timer = threading.Timer(0.5, os.kill, (os.getpid(), signal.SIGINT))
     with pytest.raises(KeyboardInterrupt):  # noqa: PT012 (the signal may precede the wait)
@@ -159,6 +165,6 @@ def test_an_interrupted_start_leaves_nothing(kind: str, etcd_binary: Path) -> No
     assert_nothing_is_left(cluster)
 
 
-def test_only_processes_have_a_process(start: Start, kind: str) -> None:
+def test_only_processes_have_a_process(start: Start, member_kind: str) -> None:
     cluster = start(size=1)
-    assert isinstance(cluster[0], LocalMember) is (kind != "one process")
+    assert isinstance(cluster[0], LocalMember) is (member_kind != "one process")
