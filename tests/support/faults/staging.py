@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
+
+import pytest
 
 from etcd_pinwheel import Client, EtcdError
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState, EndpointView
@@ -18,6 +20,26 @@ SOON: Final = 25.0
 """Far longer than any expected event takes, even on a busy machine."""
 POLICIES: Final = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
 PINNED: Final = POLICIES[:2]
+
+
+def with_each_policy(faults: Iterable[Fault]) -> pytest.MarkDecorator:
+    """Parametrize a test over every fault and policy, alternating between the client APIs.
+
+    For each fault, the gate runs ``health_aware`` and one other policy.
+    """
+    cases = [
+        pytest.param(
+            fault,
+            policy,
+            face,
+            id=f"{fault.name}-{policy}-{face}",
+            marks=() if policy in (POLICIES[row % 3], "health_aware") else pytest.mark.slow,
+        )
+        for row, fault in enumerate(faults)
+        for column, policy in enumerate(POLICIES)
+        for face in [("sync", "async", "sync", "uvloop")[(row + column // 2) % 4]]
+    ]
+    return pytest.mark.parametrize(("fault", "policy", "face"), cases, indirect=["face"])
 
 
 def new_cluster(make: str = "ours", *, election_ms: int = 500) -> LocalCluster:

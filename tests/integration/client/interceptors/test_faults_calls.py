@@ -38,6 +38,7 @@ from tests.support.faults.staging import (
     settings_of,
     settle,
     warm,
+    with_each_policy,
 )
 from tests.support.waiting import eventually
 
@@ -81,21 +82,6 @@ EXPECTED: dict[str, tuple[Loss, Loss, Loss, Loss]] = {
     CUT_OFF.name: (ALL, FIRST, SHARE, FEW),
 }
 FAULTS = (KILLED, LEADER_KILLED, STOPPED, HUNG, BLACK_HOLE, CUT_OFF)
-
-
-def cells(*faults: Fault) -> list[Any]:
-    """Every policy with every fault, on one face or the other in turn."""
-    return [
-        pytest.param(
-            fault,
-            policy,
-            face,
-            id=f"{fault.name}-{policy}-{face}",
-        )
-        for row, fault in enumerate(faults)
-        for column, policy in enumerate(POLICIES)
-        for face in [("sync", "async", "sync", "uvloop")[(row + column // 2) % 4]]
-    ]
 
 
 @pytest.fixture(scope="module")
@@ -210,15 +196,13 @@ def play_undisturbed(cluster: LocalCluster, policy: str, fault: Fault, connect: 
     pytest.fail(f"an election in each of {PLAYS} plays")
 
 
-@pytest.mark.parametrize(("fault", "policy", "face"), cells(*FAULTS), indirect=["face"])
+@with_each_policy(FAULTS)
 def test_the_table(fault: Fault, policy: str, clusters: Any, connect: Connect) -> None:
     play_undisturbed(clusters("ours"), policy, fault, connect)
 
 
 @pytest.mark.real_etcd
-@pytest.mark.parametrize(
-    ("fault", "policy", "face"), cells(LEADER_KILLED, HUNG, CUT_OFF), indirect=["face"]
-)
+@with_each_policy([LEADER_KILLED, HUNG, CUT_OFF])
 def test_the_table_with_real_etcds(
     fault: Fault, policy: str, clusters: Any, connect: Connect
 ) -> None:

@@ -38,6 +38,7 @@ from tests.support.faults.staging import (
     settle,
     stream_of,
     warm,
+    with_each_policy,
 )
 from tests.support.waiting import eventually
 
@@ -73,22 +74,6 @@ LEASES: dict[Fault, tuple[bool, bool, bool, bool]] = {
     CUT_OFF: (STAYS, STAYS, MOVES, MOVES),
 }
 """True if renewals move to another member in time."""
-
-
-def cells(table: dict[Fault, tuple[bool, bool, bool, bool]]) -> list[Any]:
-    """Every fault with every policy, each with one of the two clients."""
-    return [
-        pytest.param(
-            fault,
-            policy,
-            moves,
-            face,
-            id=f"{fault.name}-{policy}-{face}",
-        )
-        for row, (fault, expected) in enumerate(table.items())
-        for column, (policy, moves) in enumerate(zip(POLICIES, expected, strict=True))
-        for face in [("sync", "async", "sync", "uvloop")[(row + column // 2) % 4]]
-    ]
 
 
 @pytest.fixture(scope="module")
@@ -162,8 +147,9 @@ class Counting:
             self._watch.next_event(SILENT_SECONDS)
 
 
-@pytest.mark.parametrize(("fault", "policy", "moves", "face"), cells(WATCHES), indirect=["face"])
-def test_a_watch(fault: Fault, policy: str, moves: bool, stage: Stage, connect: Connect) -> None:
+@with_each_policy(WATCHES)
+def test_a_watch(fault: Fault, policy: str, stage: Stage, connect: Connect) -> None:
+    moves = WATCHES[fault][POLICIES.index(policy)]
     pings = PINGS if fault is HUNG_AND_PINGED else {}
     client = connect(stage.endpoints, **settings_of(policy, **pings))
     warm(client, policy)
@@ -189,8 +175,9 @@ def test_a_watch(fault: Fault, policy: str, moves: bool, stage: Stage, connect: 
     client.close()
 
 
-@pytest.mark.parametrize(("fault", "policy", "moves", "face"), cells(LEASES), indirect=["face"])
-def test_a_lease(fault: Fault, policy: str, moves: bool, stage: Stage, connect: Connect) -> None:
+@with_each_policy(LEASES)
+def test_a_lease(fault: Fault, policy: str, stage: Stage, connect: Connect) -> None:
+    moves = LEASES[fault][POLICIES.index(policy)]
     client = connect(stage.endpoints, **settings_of(policy))
     warm(client, policy)
     with client.lease(ttl=9 if moves else 3) as lease:
@@ -237,10 +224,11 @@ SNAPSHOTS: dict[Fault, tuple[bool, bool, bool, bool]] = {
 """True if a snapshot that has not begun moves to another member."""
 
 
-@pytest.mark.parametrize(("fault", "policy", "moves", "face"), cells(SNAPSHOTS), indirect=["face"])
+@with_each_policy(SNAPSHOTS)
 def test_a_snapshot_that_has_not_begun(
-    fault: Fault, policy: str, moves: bool, stage: Stage, connect: Connect, tmp_path: Path
+    fault: Fault, policy: str, stage: Stage, connect: Connect, tmp_path: Path
 ) -> None:
+    moves = SNAPSHOTS[fault][POLICIES.index(policy)]
     client = connect(stage.endpoints, **settings_of(policy, timeout=12.0 if moves else 3.0))
     warm(client, policy)
     faulted = stage.member_at(pin_of(client)) if policy in PINNED else stage.cluster[0]
