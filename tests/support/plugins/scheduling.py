@@ -1,5 +1,7 @@
 """Start the longest tests first, so that a parallel run does not end with one busy worker."""
 
+import math
+
 import pytest
 
 LONG_TIMEOUT_SECONDS = 180
@@ -15,7 +17,7 @@ def pytest_collection_modifyitems(config, items):
 
 def timeout_of(item):
     marker = item.get_closest_marker("timeout")
-    return marker.args[0] if marker else 0
+    return (marker.args[0] or math.inf) if marker else 0  # timeout(0) means no limit
 
 
 def spread(items, workers):

@@ -27,6 +27,7 @@ SAID = (
 
 
 @pytest.mark.process
+@pytest.mark.timeout(180)
 def test_the_demo() -> None:
     done = subprocess.run(
         [sys.executable, "-W", "error", str(DEMO)],
