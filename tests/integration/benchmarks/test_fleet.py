@@ -64,6 +64,7 @@ def test_a_member_serves_one_after_the_other() -> None:
 
 
 @pytest.mark.parametrize("policy", list(BUILT_IN))
+@pytest.mark.slow
 def test_a_run_is_the_same_each_time(policy: str) -> None:
     again = Run(policy, RESTART, SMALL).simulate()
     assert again == outcome(policy, RESTART)
@@ -141,6 +142,7 @@ def test_slow_members_stand_for_more_clients() -> None:
 
 
 @pytest.mark.parametrize("fault", [RESTART, FROM_PEERS], ids=lambda fault: fault.name)
+@pytest.mark.slow
 def test_a_member_that_is_back_gets_few_probes(fault: Fault) -> None:
     """Stands for ten thousand clients."""
     found = Run("health_aware", fault, Fleet(clients=1000, slowness=10.0, seed=7)).simulate()
@@ -165,6 +167,7 @@ def test_an_overload_ends_when_its_cause_does(seed: int) -> None:
     assert probes < 0.3 * 5 * 5 * fleet.even_picks
 
 
+@pytest.mark.slow
 def test_held_writes_do_not_all_go_to_the_new_leader():
     fleet = Fleet(clients=1000, slowness=10.0, seed=7)
     found = Run("health_aware", LEADER_RESTART, fleet).simulate()
@@ -175,6 +178,7 @@ def test_held_writes_do_not_all_go_to_the_new_leader():
     assert found.failed < 0.05 * Run("round_robin", LEADER_RESTART, fleet).simulate().failed
 
 
+@pytest.mark.slow
 def test_stream_checks_stay_within_their_rate_and_back_off_under_overload():
     fleets = watching_fleets(Fleet(clients=200, slowness=50.0, seed=7))
     idle, _, slow = [Run("health_aware", FROM_PEERS, each).simulate() for each in fleets]

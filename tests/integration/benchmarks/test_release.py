@@ -1,5 +1,7 @@
 """The comparison with an earlier release."""
 
+import pytest
+
 from benchmarks import report
 from benchmarks.throughput import release
 from benchmarks.throughput.release import CONTROL, NEW, OLD
@@ -11,6 +13,7 @@ def test_ratios_are_taken_within_each_round():
     assert release.table("x", {"get": rounds}).rows == [["get", "1.10", "1.00"]]
 
 
+@pytest.mark.slow
 def test_each_version_is_measured_with_each_client(tmp_path):
     with LocalMember() as member:
         versions = release.Versions(report.ROOT / "src", str(tmp_path), member.endpoint, calls=5)

@@ -165,6 +165,7 @@ def test_frames_have_a_length_of_24_bits() -> None:
 
 
 @pytest.mark.process
+@pytest.mark.slow
 def test_a_tiny_run_measures_every_cell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Only with our client and the bare stubs, because a test installs nothing."""
     monkeypatch.setattr(report, "RESULTS", tmp_path)

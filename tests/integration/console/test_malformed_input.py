@@ -79,6 +79,7 @@ def send(served, path, body=None):
 
 
 @pytest.mark.parametrize("path", BODIES)
+@pytest.mark.slow
 def test_extreme_values_in_a_request_body(served, path):
     for body in each_extreme(BODIES[path]):
         send(served, path, body)

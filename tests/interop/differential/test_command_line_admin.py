@@ -94,6 +94,7 @@ NUMBER = re.compile(r"-?[\d.]+")
 
 
 @pytest.mark.timeout(180)
+@pytest.mark.slow
 def test_check_datascale(etcds: Pair) -> None:
     """The measured numbers differ, and etcdctl draws its progress bar on stdout."""
     words = ("check", "datascale", "--auto-compact", "--auto-defrag")

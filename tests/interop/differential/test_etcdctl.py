@@ -269,6 +269,7 @@ def test_check_perf_writes(start_both: Start, pair: Pair) -> None:
 
 @pytest.mark.release_independent
 @pytest.mark.timeout(180)
+@pytest.mark.slow
 def test_check_perf_completes_without_errors(pair: Pair) -> None:
     """Its verdict is about speed, which depends on the machine's load and is not asserted."""
     check = Background(pair.ours, "check", "perf", "--load=s", "--auto-compact")

@@ -144,6 +144,7 @@ def test_force_new_cluster_continues_with_one_member() -> None:
 
 
 @pytest.mark.timing
+@pytest.mark.slow
 def test_voters_that_hang_are_replaced() -> None:
     """A follower, then the leader: each returns as a learner, without an election."""
     flags = ("--strict-reconfig-check=false", "--standby-failover=6s", *PROMPT)
