@@ -68,8 +68,8 @@ lint: $(STAMP)  ## ruff and import-linter
 	$(BIN)/lint-imports --no-cache
 
 mypy: $(STAMP)
-	$(BIN)/mypy
-	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32
+	$(BIN)/mypy --num-workers 2
+	$(BIN)/mypy --num-workers 2 --platform win32 --cache-dir .mypy_cache/win32
 
 types: mypy  ## mypy and basedpyright
 	$(BIN)/basedpyright --pythonpath $(BIN)/python
