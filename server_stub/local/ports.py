@@ -6,42 +6,45 @@ import socket
 import weakref
 from collections.abc import Sequence
 from contextlib import ExitStack
+from random import SystemRandom
 from typing import Final
 
 from ..system import CAN_RESERVE_PORTS, CAN_REUSE_ADDRESS, socket_error_text
 from .errors import LocalMemberError
 
 HOST: Final = "127.0.0.1"
-_assigned: set[int] = set()
-"""The ports of all unreleased instances. The system may offer one again unless it is reserved."""
+_CLAIMABLE: Final = range(24_000, 30_000)
+"""Ports below every system's default ephemeral range, so no outgoing connection takes one."""
+_CLAIM_ATTEMPTS: Final = 200
 
 
 class ReservedPorts:
     """Free loopback ports that stay reserved until ``release()`` or garbage collection.
 
     ``numbers`` lists the ports. A server must set SO_REUSEADDR to listen on one, as most servers
-    do. Only Linux supports the reservation. Elsewhere, the ports are free at creation and
-    differ from those of other instances.
+    do. Only Linux supports the reservation. Elsewhere, a program that asks for one of the ports by
+    number can take it, but other instances and outgoing connections do not.
 
     Args:
         count: The number of ports.
         first: A specific number for the first port, or 0 for any free port.
 
     Raises:
-        LocalMemberError: The port ``first`` is unavailable.
+        LocalMemberError: The port ``first`` is unavailable, or no port is free.
     """
 
     def __init__(self, count: int, first: int = 0) -> None:
         with ExitStack() as opened:
             sockets = [opened.enter_context(_bind(first))] if first else []
             while len(sockets) < max(count, 1):
-                bound = opened.enter_context(_bind())
-                if _port_of(bound) not in _assigned:
-                    sockets.append(bound)
-            self.numbers: Sequence[int] = [_port_of(each) for each in sockets]
-            _assigned.update(self.numbers)
-            held = [each.detach() for each in sockets if CAN_RESERVE_PORTS]
-        self.release = weakref.finalize(self, _release, self.numbers, held)
+                sockets.append(opened.enter_context(_bind() if CAN_RESERVE_PORTS else _claim()))
+            self.numbers: Sequence[int] = [each.getsockname()[1] for each in sockets]
+            held = [
+                each.detach()
+                for each in sockets
+                if CAN_RESERVE_PORTS or each.type == socket.SOCK_DGRAM
+            ]
+        self.release = weakref.finalize(self, _release, held)
 
 
 def _bind(port: int = 0) -> socket.socket:
@@ -56,12 +59,24 @@ def _bind(port: int = 0) -> socket.socket:
     return bound
 
 
-def _port_of(bound: socket.socket) -> int:
-    number: int = bound.getsockname()[1]
-    return number
+def _claim() -> socket.socket:
+    """Find a free TCP port, and bind the UDP port of that number to exclude other instances."""
+    failure = None
+    for port in SystemRandom().choices(_CLAIMABLE, k=_CLAIM_ATTEMPTS):
+        claim = socket.socket(type=socket.SOCK_DGRAM)
+        try:
+            claim.bind((HOST, port))
+            for host in (HOST, ""):  # on Windows, these two do not conflict with each other
+                with socket.socket() as probe:
+                    probe.bind((host, port))
+        except OSError as error:
+            claim.close()
+            failure = socket_error_text(error)
+        else:
+            return claim
+    raise LocalMemberError(f"no free port from {_CLAIMABLE[0]} to {_CLAIMABLE[-1]}: {failure}")
 
 
-def _release(numbers: Sequence[int], held: list[int]) -> None:
-    _assigned.difference_update(numbers)
+def _release(held: list[int]) -> None:
     for descriptor in held:
         socket.close(descriptor)

@@ -81,10 +81,32 @@ def test_a_port_in_use_is_rejected(etcd_member):
         second.start()
 
 
-def test_ports_are_distinct_where_they_cannot_be_reserved(monkeypatch):
+@pytest.fixture
+def only_port(monkeypatch):
+    """The one port that can be claimed, on a system without reservations."""
     monkeypatch.setattr(ports, "CAN_RESERVE_PORTS", False)
-    reserved = [ports.ReservedPorts(1) for _ in range(500)]
-    assert len({each.numbers[0] for each in reserved}) == 500
+    found = ports.ReservedPorts(1)
+    found.release()
+    monkeypatch.setattr(ports, "_CLAIMABLE", found.numbers)
+    return found.numbers[0]
+
+
+def test_a_claimed_port_is_usable_and_excludes_other_instances(only_port):
+    assert only_port < 32_768, "an outgoing connection could take it"
+    claimed = ports.ReservedPorts(1)
+    socket.create_server((ports.HOST, only_port)).close()
+    with pytest.raises(LocalMemberError, match=r"no free port .*: Address already in use"):
+        ports.ReservedPorts(1)
+    claimed.release()
+    assert ports.ReservedPorts(1).numbers == [only_port]
+
+
+@pytest.mark.parametrize("host", [ports.HOST, ""], ids=["loopback", "wildcard"])
+def test_the_port_of_another_program_is_not_claimed(only_port, host):
+    with socket.socket() as other:
+        other.bind((host, only_port))
+        with pytest.raises(LocalMemberError, match="no free port"):
+            ports.ReservedPorts(1)
 
 
 def test_metrics_and_debug_variables_are_served(etcd_member):
