@@ -46,6 +46,8 @@ def pytest_load_initial_conftests():
     for module, names in LINUX_ONLY.items():
         for name in names:
             vars(module).pop(name, None)
+    if hasattr(os, "process_cpu_count"):  # on Linux, it calls sched_getaffinity
+        os.process_cpu_count = os.cpu_count
 
 
 def main():
