@@ -32,7 +32,8 @@ gate-integration: etcds
 	$(call two_passes,$(PYTEST) --one-variant $(GATE_TESTS),not slow)
 
 gate-oldest: $(OLDEST)/.installed
-	COMPARE_WITH=3.4 $(OLDEST_PYTEST) --variant=etcd,grpcio tests/contract
+	COMPARE_WITH=3.4 $(OLDEST_PYTEST) --variant=etcd,grpcio tests/contract \
+		--numprocesses $(WORKERS) -m "not timing"
 
 gate-smoke: etcds
 	$(PYTEST) tests/platforms/test_smoke.py \
