@@ -152,7 +152,7 @@ def test_complaint_19_reconnecting_neither_spins_nor_floods_the_log() -> None:
     finally:
         structlog.reset_defaults()
     assert spent < 1.5  # of 3 s: a spin takes all of them
-    # The capture also gets the events of any other client in this process
+    # The capture also gets the events of the session's `sweepers` clients
     own = {None, f"http://{NOWHERE}", "http://127.0.0.1:2"}
     assert 0 < sum(entry.get("endpoint") in own for entry in capture.entries) <= 4
 
