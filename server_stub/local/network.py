@@ -26,7 +26,7 @@ class Network:
     Call the methods from outside the loop's thread. Each returns once its change has taken effect.
 
     ``ids`` and ``pids`` return the known member names by member ID and by process ID. An
-    unidentified caller is blocked only if every possible caller is blocked.
+    unidentified caller is blocked or delayed only as far as every possible caller is.
     """
 
     def __init__(
@@ -119,23 +119,24 @@ class Network:
         """Apply the current cuts and delays to both directions of a connection."""
         if connection not in self._caller_ids:
             return
-        forward = self._is_cut(connection, lambda caller: (caller, target), target)
-        backward = self._is_cut(connection, lambda caller: (target, caller), target)
-        if self._resets and (forward or backward):
+        callers = self._possible_callers(target, connection)
+        forward = [(caller, target) for caller in callers]
+        backward = [(target, caller) for caller in callers]
+        if self._resets and (self._is_cut(forward) or self._is_cut(backward)):
             connection.reset()
             return
-        if self._delays and (caller := self._caller(connection)):
-            connection.caller.delay_seconds = self._delays.get((caller, target), 0.0)
-            connection.target.delay_seconds = self._delays.get((target, caller), 0.0)
-        connection.caller.hold(forward)
-        connection.target.hold(backward)
+        for side, links in (connection.caller, forward), (connection.target, backward):
+            side.delay_seconds = min((self._delays.get(link, 0.0) for link in links), default=0.0)
+            side.hold(self._is_cut(links))
 
-    def _is_cut(self, connection: Connection, link: Callable[[str], Link], target: str) -> bool:
-        if not self._blocked:
-            return False
-        if caller := self._caller(connection):
-            return link(caller) in self._blocked
-        return all(link(each) in self._blocked for each in self._proxies if each != target)
+    def _is_cut(self, links: Collection[Link]) -> bool:
+        return bool(self._blocked) and self._blocked.issuperset(links)
+
+    def _possible_callers(self, target: str, connection: Connection) -> list[str]:
+        """Return the caller, or all other members. Only a fault is worth the slow lookup."""
+        if (self._blocked or self._delays) and (caller := self._caller(connection)):
+            return [caller]
+        return [name for name in self._proxies if name != target]
 
     def _caller(self, connection: Connection) -> str | None:
         """Return the caller's name, or None if it is not known yet."""

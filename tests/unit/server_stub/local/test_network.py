@@ -265,3 +265,12 @@ def test_an_unknown_caller_is_identified_by_its_process(echo: Any) -> None:
     between.close()
     network.close()
     loop.close()
+
+
+def test_an_unknown_caller_gets_the_shortest_possible_delay(between):
+    between.network.delay([("a", "b")], 3600)
+    connection = between.call(PROBE)
+    assert_answers(connection, PROBE)
+    between.network.delay([("c", "b")], 3600)
+    connection.sendall(b"late")
+    assert_silent(connection)
