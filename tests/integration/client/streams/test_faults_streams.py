@@ -263,7 +263,9 @@ def filled(cluster: LocalCluster) -> Iterator[Stage]:
 def test_a_snapshot_that_has_begun_is_not_restarted(
     policy: str, filled: Stage, connect: Connect, tmp_path: Path
 ) -> None:
-    client = connect(filled.endpoints, **settings_of(policy))
+    # grpcio 1.60 can miss a reset that arrives with data, and then only a ping ends the stream
+    pings = {"keepalive_time": 10.0, "keepalive_timeout": SOON}
+    client = connect(filled.endpoints, **settings_of(policy, **pings))
     warm(client, policy)
 
     def each(do: Callable[[Any], None]) -> None:
