@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-import resource
 import shutil
 import signal
 import tempfile
@@ -37,6 +36,7 @@ from etcd_pinwheel.server_stub.storage.lmdb_file import LmdbFile
 from etcd_pinwheel.server_stub.storage.position import position_of
 from etcd_pinwheel.server_stub.storage.wal import Wal, read_whole_wal
 from tests.support.permissions import enforced_permissions
+from tests.support.server_stub.full_disk import file_size_limit
 from tests.support.server_stub.inprocess.served import Served
 
 THREE = tuple((name, (f"http://127.0.0.1:{port}",)) for port, name in enumerate("abc", 1))
@@ -400,15 +400,11 @@ async def test_a_full_disk_is_not_blamed_on_the_snapshot(
     snapshot: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Neither while it is copied, nor while the copy is converted."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (4096, hard))
-    try:
-        with pytest.raises(
-            RestoreError, match=r"cannot write .*/member.restoring/.*: File too large"
-        ):
-            await restore(order(snapshot, tmp_path / "new"))
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
+    with (
+        file_size_limit(4096),
+        pytest.raises(RestoreError, match=r"cannot write .*/member.restoring/.*: File too large"),
+    ):
+        await restore(order(snapshot, tmp_path / "new"))
 
     def full(file: LmdbFile, batch: object) -> None:
         raise BackendError(file.path, "cannot be written: No space left on device")

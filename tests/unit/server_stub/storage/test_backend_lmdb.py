@@ -1,7 +1,6 @@
 """Features and failures of the backend on disk."""
 
 import asyncio
-import resource
 import subprocess
 import sys
 import threading
@@ -15,6 +14,7 @@ from etcd_pinwheel.server_stub.storage import backend as backend_module
 from etcd_pinwheel.server_stub.storage.backend import BackendError, LmdbBackend, map_size_for
 from etcd_pinwheel.server_stub.storage.lmdb_file import LmdbFile
 from tests.support.plugins.skips import not_applicable
+from tests.support.server_stub.full_disk import file_size_limit
 
 KEY = Bucket.KEY
 
@@ -322,13 +322,11 @@ class TestCopies:
     def test_a_failed_defragmentation_has_no_effect(self, path: Path, backend: LmdbBackend) -> None:
         fill(backend, 0, 1_000)
         backend.commit()
-        soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
-        resource.setrlimit(resource.RLIMIT_FSIZE, (50 * 4_096, hard))
-        try:
-            with pytest.raises(BackendError, match="cannot be defragmented"):
-                asyncio.run(backend.defragment())
-        finally:
-            resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
+        with (
+            file_size_limit(50 * 4_096),
+            pytest.raises(BackendError, match="cannot be defragmented"),
+        ):
+            asyncio.run(backend.defragment())
         assert len(backend.range(KEY, b"")) == 1_000
         assert sorted(entry.name for entry in path.parent.iterdir()) == ["db", "db-lock"]
 

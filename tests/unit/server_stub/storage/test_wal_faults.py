@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-import resource
-import signal
 from collections.abc import Iterator
 from pathlib import Path
 from typing import ClassVar
@@ -15,6 +13,7 @@ import pytest
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.storage.segment import Segment
 from etcd_pinwheel.server_stub.storage.wal import Wal, WalFailed
+from tests.support.server_stub.full_disk import file_size_limit
 
 METADATA = b"\x08\x07\x10\x09"
 
@@ -145,30 +144,18 @@ def test_a_failed_creation_leaves_no_log(
     Wal.create(tmp_path / "wal", METADATA).close()
 
 
-@pytest.fixture
-def file_size_limit() -> Iterator[int]:
-    """Limit the size of files, as a really full disk does."""
-    limit = 20_000
-    old_handler = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-    old_limits = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (limit, old_limits[1]))
-    yield limit
-    resource.setrlimit(resource.RLIMIT_FSIZE, old_limits)
-    signal.signal(signal.SIGXFSZ, old_handler)
-
-
-def test_a_file_that_cannot_grow(tmp_path: Path, file_size_limit: int) -> None:
+def test_a_file_that_cannot_grow(tmp_path: Path) -> None:
     wal = Wal.create(tmp_path / "wal", METADATA, segment_bytes=10_000)
     wal.save(None, [entry(1, size=9000)])
-    with pytest.raises(WalFailed, match="File too large"):
-        wal.save(None, [entry(2, size=file_size_limit)])
+    with file_size_limit(20_000), pytest.raises(WalFailed, match="File too large"):
+        wal.save(None, [entry(2, size=20_000)])
     wal.close()
     assert read_back(tmp_path / "wal") == [1]
 
 
-def test_no_space_for_the_first_file(tmp_path: Path, file_size_limit: int) -> None:
-    with pytest.raises(WalFailed, match="File too large"):
-        Wal.create(tmp_path / "wal", METADATA, segment_bytes=2 * file_size_limit)
+def test_no_space_for_the_first_file(tmp_path: Path) -> None:
+    with file_size_limit(20_000), pytest.raises(WalFailed, match="File too large"):
+        Wal.create(tmp_path / "wal", METADATA, segment_bytes=40_000)
     assert not (tmp_path / "wal").exists()
 
 
