@@ -62,7 +62,8 @@ def _bind(port: int = 0) -> socket.socket:
 def _claim() -> socket.socket:
     """Find a free TCP port, and bind the UDP port of that number to exclude other instances."""
     failure = None
-    for port in SystemRandom().choices(_CLAIMABLE, k=_CLAIM_ATTEMPTS):
+    for _ in range(_CLAIM_ATTEMPTS):
+        port = SystemRandom().choice(_CLAIMABLE)
         claim = socket.socket(type=socket.SOCK_DGRAM)
         try:
             claim.bind((HOST, port))
