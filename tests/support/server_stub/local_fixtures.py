@@ -73,17 +73,20 @@ def member_kind(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
+def cluster_of(member_kind: str, *flags: str, **options: Any) -> LocalCluster:
+    """Create a cluster with that kind of members, without starting it."""
+    binary = ETCD if member_kind == "etcd" else None
+    return LocalCluster(*flags, binary=binary, processes=member_kind == "processes", **options)
+
+
 @pytest.fixture
-def start(member_kind: str, etcd_binary: Path) -> Iterator[Start]:
+def start(member_kind: str) -> Iterator[Start]:
     """Start a cluster for one test; fail if it leaves anything behind."""
     threads = set(threading.enumerate())
     started: list[LocalCluster] = []
 
     def start(*flags: str, **options: Any) -> LocalCluster:
-        binary = etcd_binary if member_kind == "etcd" else None
-        cluster = LocalCluster(
-            *flags, binary=binary, processes=member_kind == "processes", **options
-        )
+        cluster = cluster_of(member_kind, *flags, **options)
         started.append(cluster)
         return cluster.start()
 

@@ -6,7 +6,6 @@ import os
 import signal
 import socket
 import threading
-from pathlib import Path
 
 import pytest
 
@@ -18,6 +17,7 @@ from etcd_pinwheel.server_stub.local import (
     ReservedPorts,
 )
 from tests.support.server_stub.driving import Start, assert_nothing_is_left, follower, has, put
+from tests.support.server_stub.local_fixtures import cluster_of
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
@@ -112,38 +112,27 @@ def test_a_paused_leader_is_replaced(start: Start, member_kind: str) -> None:
     eventually(lambda: put(leader, b"k"), 60, ignoring=CallFailed)
 
 
-def test_an_exception_in_the_with_block_leaves_nothing(member_kind: str, etcd_binary: Path) -> None:
-    binary = etcd_binary if member_kind == "etcd" else None
+def test_an_exception_in_the_with_block_leaves_nothing(member_kind: str) -> None:
     threads = set(threading.enumerate())
-    cluster = LocalCluster(
-        size=2, binary=binary, processes=member_kind == "processes", partitions=True
-    )
+    cluster = cluster_of(member_kind, size=2, partitions=True)
     with pytest.raises(KeyboardInterrupt), cluster:
         signal.raise_signal(signal.SIGINT)
     assert_nothing_is_left(cluster)
     assert set(threading.enumerate()) <= threads
 
 
-def test_a_failed_start_leaves_nothing_and_gives_the_reason(
-    member_kind: str, etcd_binary: Path
-) -> None:
-    binary = etcd_binary if member_kind == "etcd" else None
+def test_a_failed_start_leaves_nothing_and_gives_the_reason(member_kind: str) -> None:
     threads = set(threading.enumerate())
-    cluster = LocalCluster(
-        "--bogus", size=2, binary=binary, processes=member_kind == "processes", partitions=True
-    )
+    cluster = cluster_of(member_kind, "--bogus", size=2, partitions=True)
     with pytest.raises(LocalMemberError, match="bogus"), cluster:
         pass
     assert_nothing_is_left(cluster)
     assert set(threading.enumerate()) <= threads
 
 
-def test_the_member_that_blocks_the_others_is_reported(member_kind: str, etcd_binary: Path) -> None:
+def test_the_member_that_blocks_the_others_is_reported(member_kind: str) -> None:
     """m2's port is in use, and m1 waits for a quorum without it."""
-    binary = etcd_binary if member_kind == "etcd" else None
-    cluster = LocalCluster(
-        size=2, binary=binary, processes=member_kind == "processes", partitions=True
-    )
+    cluster = cluster_of(member_kind, size=2, partitions=True)
     taken = socket.create_server(("127.0.0.1", cluster[1].client_port))
     said = r"member m2 (?s:.*)(?i:address already in use)"
     with taken, pytest.raises(LocalMemberError, match=said), cluster:
@@ -151,10 +140,9 @@ def test_the_member_that_blocks_the_others_is_reported(member_kind: str, etcd_bi
     assert_nothing_is_left(cluster)
 
 
-def test_an_interrupted_start_leaves_nothing(member_kind: str, etcd_binary: Path) -> None:
+def test_an_interrupted_start_leaves_nothing(member_kind: str) -> None:
     """Two of three members are missing, so the start still waits when Ctrl-C is pressed."""
-    binary = etcd_binary if member_kind == "etcd" else None
-    cluster = LocalCluster(size=3, binary=binary, processes=member_kind == "processes")
+    cluster = cluster_of(member_kind, size=3)
     cluster[1].launch()
     timer = threading.Timer(0.5, os.kill, (os.getpid(), signal.SIGINT))
     with pytest.raises(KeyboardInterrupt):  # noqa: PT012 (the signal may precede the wait)
