@@ -90,9 +90,12 @@ class SyncRuntime:
     @shielded
     def run(self, flow: Flow[T]) -> T:
         """Run a flow, and return its result."""
+        if not self._begun:
+            self.begin()
+        return self._drive(flow)
+
+    def _drive(self, flow: Flow[T]) -> T:
         try:
-            if not self._begun:
-                self.begin()
             try:
                 step = next(flow)
             except (TypeError, ValueError) as error:
@@ -147,8 +150,12 @@ class SyncRuntime:
     # Background work
 
     def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
-        """Run a flow on a separate thread, and call ``then`` with its result."""
-        self.in_background(lambda: then(self.run(flow)))
+        """Run a flow on a separate thread, and call ``then`` with its result.
+
+        The thread skips :meth:`begin`, which may still be running and raises if the client has
+        been closed. The flow handles a closed client itself.
+        """
+        self.in_background(lambda: then(self._drive(flow)))
 
     def in_background(self, work: Callable[[], None]) -> None:
         if sys.is_finalizing():  # no thread can be started anymore

@@ -1,13 +1,15 @@
-"""Stopping and joining a thread that another thread is still starting."""
+"""Stopping a thread or a client that another thread is still starting."""
 
+import queue
 import threading
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 
 import pytest
 
-from etcd_pinwheel import Config
+from etcd_pinwheel import Client, ClientClosed, Config
 from etcd_pinwheel.client.runtime import threads
 from etcd_pinwheel.client.runtime.background import Background, stop_all
+from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.client.runtime.interrupts import wait
 from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
@@ -77,3 +79,24 @@ def test_joining_a_thread_that_is_never_started_returns(monkeypatch, timeout):
     thread = ClientThread(pytest.fail)
     thread.join(timeout)
     assert not thread.is_alive()
+
+
+def test_a_background_flow_finishes_if_the_client_closes_while_it_starts_connecting(monkeypatch):
+    """An early connection starts its cluster ID check while later ones are still being opened."""
+    client, results = Client("127.0.0.1:1"), queue.SimpleQueue()
+    runtime, seen = client._runtime, []
+
+    def check():
+        yield Sleep(0)
+        return "checked"
+
+    def close_and_check(*_):
+        runtime.channel.close()
+        runtime.spawn(check(), results.put)
+        seen.append(results.get(timeout=PATIENCE))
+
+    monkeypatch.setattr(runtime, "open", close_and_check)
+    monkeypatch.setattr(threading, "excepthook", lambda failure: results.put(failure.exc_value))
+    with closing(client), pytest.raises(ClientClosed):
+        client.get("key")
+    assert seen == ["checked"]
