@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 import weakref
 from collections.abc import Sequence
-from contextlib import ExitStack
+from contextlib import suppress
 from random import SystemRandom
 from typing import Final
 
@@ -34,17 +34,35 @@ class ReservedPorts:
     """
 
     def __init__(self, count: int, first: int = 0) -> None:
-        with ExitStack() as opened:
-            sockets = [opened.enter_context(_bind(first))] if first else []
-            while len(sockets) < max(count, 1):
-                sockets.append(opened.enter_context(_bind() if CAN_RESERVE_PORTS else _claim()))
-            self.numbers: Sequence[int] = [each.getsockname()[1] for each in sockets]
-            held = [
-                each.detach()
-                for each in sockets
-                if CAN_RESERVE_PORTS or each.type == socket.SOCK_DGRAM
+        self._held: list[int] = []
+        self.release = weakref.finalize(self, _release, self._held)
+        try:
+            self.numbers: Sequence[int] = [
+                self._reserve(first) if first else self._reserve_any(),
+                *(self._reserve_any() for _ in range(count - 1)),
             ]
-        self.release = weakref.finalize(self, _release, held)
+        except BaseException:
+            self.release()
+            raise
+
+    def _reserve(self, port: int) -> int:
+        if CAN_RESERVE_PORTS:
+            return self._hold(_bind(port))
+        _bind(port).close()
+        # If the UDP port is in use, its owner already excludes other instances
+        with socket.socket(type=socket.SOCK_DGRAM) as claim, suppress(OSError):
+            claim.bind((HOST, port))
+            self._hold(claim)
+        return port
+
+    def _reserve_any(self) -> int:
+        return self._hold(_bind() if CAN_RESERVE_PORTS else _claim())
+
+    def _hold(self, bound: socket.socket) -> int:
+        """Keep a socket bound until the release, and return its port."""
+        port: int = bound.getsockname()[1]
+        self._held.append(bound.detach())
+        return port
 
 
 def _bind(port: int = 0) -> socket.socket:

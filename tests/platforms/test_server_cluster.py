@@ -91,14 +91,21 @@ def only_port(monkeypatch):
     return found.numbers[0]
 
 
-def test_a_claimed_port_is_usable_and_excludes_other_instances(only_port):
+@pytest.mark.parametrize("by_number", [False, True])
+def test_a_claimed_port_is_usable_and_excludes_other_instances(only_port, by_number):
     assert only_port < 32_768, "an outgoing connection could take it"
-    claimed = ports.ReservedPorts(1)
+    claimed = ports.ReservedPorts(1, only_port if by_number else 0)
     socket.create_server((ports.HOST, only_port)).close()
     with pytest.raises(LocalMemberError, match=r"no free port .*: Address already in use"):
         ports.ReservedPorts(1)
     claimed.release()
     assert ports.ReservedPorts(1).numbers == [only_port]
+
+
+def test_a_port_can_be_requested_by_number_while_its_udp_port_is_in_use(only_port):
+    with socket.socket(type=socket.SOCK_DGRAM) as other:
+        other.bind((ports.HOST, only_port))
+        assert ports.ReservedPorts(1, only_port).numbers == [only_port]
 
 
 @pytest.mark.parametrize("host", [ports.HOST, ""], ids=["loopback", "wildcard"])
