@@ -75,6 +75,7 @@ async def test_any_common_encoding_and_layout_is_accepted(user, save):
         (b'{"keys": [], "leased": {}}', ["no-export"]),
         ('{"keys": [{"key": "a", "value": "中文"}]}'.encode("gb18030"), ["file-encoding"]),
         pytest.param(b'{"keys": ' + b"[" * 100_000, ["no-export"], id="deep"),
+        pytest.param(b'{"keys": %b}' % (b"[" * 600 + b"]" * 600), ["no-export"], id="too-nested"),
     ],
 )
 async def test_a_malformed_file_is_rejected_with_the_reason(user, content, why):
