@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
-from itertools import chain, permutations, repeat
+from itertools import permutations
 from pathlib import Path
 from types import EllipsisType
 from typing import TYPE_CHECKING, Final, Self
@@ -16,7 +16,7 @@ from .errors import LocalMemberError
 from .in_process_member import InProcessMember
 from .loop_thread import LoopThread
 from .membership import Membership
-from .ports import HOST, ReservedPorts
+from .ports import HOST, ReservedPorts, reserve_pairs
 from .process_member import LocalMember
 from .proxy import check_delay
 from .startable import Startable
@@ -445,9 +445,9 @@ class LocalCluster(Startable):
                 f" got {len(client_ports)} for a cluster of {size}"
             )
         names = [self._new_name() for _ in range(size)]
-        wanted = chain(client_ports, repeat(0))
+        pairs = reserve_pairs([*client_ports, *[0] * (size - len(client_ports))])
         addresses = [
-            self._reserve_address(name, port) for name, port in zip(names, wanted, strict=False)
+            (ports, self._advertise(name, ports)) for name, ports in zip(names, pairs, strict=True)
         ]
         cluster = ",".join(f"{name}={url}" for name, (_, url) in zip(names, addresses, strict=True))
         for name, binary, (ports, url) in zip(names, binaries, addresses, strict=True):
@@ -465,7 +465,8 @@ class LocalCluster(Startable):
         is_learner: bool,
     ) -> AnyMember:
         name = self._new_name()
-        ports, url = self._reserve_address(name)
+        ports = ReservedPorts(2)
+        url = self._advertise(name, ports)
         try:
             added = self._membership.add(
                 url, is_learner=is_learner, timeout_seconds=timeout_seconds
@@ -532,13 +533,12 @@ class LocalCluster(Startable):
         self._name_counter += 1
         return f"m{self._name_counter}"
 
-    def _reserve_address(self, name: str, client_port: int = 0) -> tuple[ReservedPorts, str]:
-        """Reserve ports for a new member, and return them with its advertised peer URL."""
-        ports = ReservedPorts(2, client_port)
+    def _advertise(self, name: str, ports: ReservedPorts) -> str:
+        """Return a new member's peer URL, and start its proxy if the cluster has partitions."""
         port = ports.numbers[1]
         if self._network is not None:
             port = self._network.add(name, port)
-        return ports, f"{self._peer_scheme}://{HOST}:{port}"
+        return f"{self._peer_scheme}://{HOST}:{port}"
 
     def _release_address(self, name: str, ports: ReservedPorts) -> None:
         ports.release()

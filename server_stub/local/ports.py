@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 import weakref
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from random import SystemRandom
 from typing import Final
 
@@ -45,6 +45,10 @@ class ReservedPorts:
             self.release()
             raise
 
+    def _extend(self) -> None:
+        """Reserve one more free port."""
+        self.numbers = [*self.numbers, self._reserve_any()]
+
     def _reserve(self, port: int) -> int:
         if CAN_RESERVE_PORTS:
             return self._hold(_bind(port))
@@ -63,6 +67,22 @@ class ReservedPorts:
         port: int = bound.getsockname()[1]
         self._held.append(bound.detach())
         return port
+
+
+def reserve_pairs(client_ports: Sequence[int]) -> list[ReservedPorts]:
+    """Reserve a client port and a peer port for each member. 0 stands for any free port.
+
+    The explicit ports come first, because any of them could otherwise be drawn as a free port.
+    """
+    reserved: dict[int, ReservedPorts] = {}
+    with ExitStack() as on_failure:
+        for index, port in sorted(enumerate(client_ports), key=lambda each: not each[1]):
+            reserved[index] = ReservedPorts(1, port)
+            on_failure.callback(reserved[index].release)
+        for ports in reserved.values():
+            ports._extend()
+        on_failure.pop_all()
+    return [reserved[index] for index in range(len(client_ports))]
 
 
 def _bind(port: int = 0) -> socket.socket:

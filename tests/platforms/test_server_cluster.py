@@ -102,6 +102,18 @@ def test_a_claimed_port_is_usable_and_excludes_other_instances(only_port, by_num
     assert ports.ReservedPorts(1).numbers == [only_port]
 
 
+def test_an_explicit_client_port_is_not_drawn_for_an_earlier_member(monkeypatch):
+    monkeypatch.setattr(ports, "CAN_RESERVE_PORTS", False)
+    free = ports.ReservedPorts(10)
+    free.release()
+    draws = iter(free.numbers)
+    monkeypatch.setattr(ports.SystemRandom, "choice", lambda *_: next(draws))
+    explicit = free.numbers[:2]
+    with closing(LocalCluster(client_ports=[0, *explicit])) as cluster:
+        assert [member.client_port for member in cluster][1:] == explicit
+        assert len({port for each in cluster for port in (each.client_port, each.peer_port)}) == 6
+
+
 def test_a_port_can_be_requested_by_number_while_its_udp_port_is_in_use(only_port):
     with socket.socket(type=socket.SOCK_DGRAM) as other:
         other.bind((ports.HOST, only_port))
