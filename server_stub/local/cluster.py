@@ -63,6 +63,7 @@ class LocalCluster(Startable):
 
     Raises:
         LocalMemberError: The arguments conflict, or one of ``client_ports`` is unavailable.
+        TypeError: A flag is not a string.
     """
 
     def __init__(
@@ -78,6 +79,7 @@ class LocalCluster(Startable):
         client_ports: Sequence[int] = (),
         binaries: Sequence[Path | str | None] | None = None,
     ) -> None:
+        _check_flags(flags)
         _check_binaries(binaries, binary, size)
         self.flags = flags
         self._own_groups = own_groups
@@ -569,6 +571,13 @@ class LocalCluster(Startable):
             for member in self.members
             if isinstance(member, LocalMember) and member.is_alive
         }
+
+
+def _check_flags(flags: Sequence[object]) -> None:
+    for flag in flags:
+        if not isinstance(flag, str):
+            hint = f"; to set the number of members, pass size={flag}" if type(flag) is int else ""
+            raise TypeError(f"LocalCluster() flags must be strings; got {flag!r}{hint}")
 
 
 def _check_binaries(
