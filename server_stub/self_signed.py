@@ -1,4 +1,4 @@
-"""Self-signed certificates for ``--auto-tls`` and ``--peer-auto-tls``."""
+"""Self-signed certificates for ``--auto-tls``, ``--peer-auto-tls`` and local clusters."""
 
 from __future__ import annotations
 
@@ -16,6 +16,9 @@ from .system import move
 
 if TYPE_CHECKING:
     from cryptography import x509
+    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
+
+    _Identity = tuple[x509.Certificate, EllipticCurvePrivateKey]
 
 log = logging.getLogger(__name__)
 
@@ -48,6 +51,12 @@ def ensure_certificate(
     )
 
 
+def generate_chain() -> tuple[bytes, bytes, bytes]:
+    """Generate a CA certificate, and a certificate and key for the local host, in PEM format."""
+    authority = _issue(_LOCAL_HOSTS, 1)
+    return _to_pem(authority)[0], *_to_pem(_issue(_LOCAL_HOSTS, 1, authority))
+
+
 def _is_valid(certificate_file: Path, key_file: Path) -> bool:
     """Return whether the files hold an unexpired certificate and its key."""
     from cryptography import x509
@@ -62,26 +71,37 @@ def _is_valid(certificate_file: Path, key_file: Path) -> bool:
 
 def _generate(hosts: Iterable[str], years: int) -> tuple[bytes, bytes]:
     """Generate a certificate and its private key in PEM format."""
+    return _to_pem(_issue(hosts, years))
+
+
+def _issue(hosts: Iterable[str], years: int, issuer: _Identity | None = None) -> _Identity:
+    """Create a key and its certificate. Without an issuer, the certificate is its own CA."""
     from cryptography import x509
-    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
     key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, "etcd")])
+    is_ca = issuer is None
+    # There is no common name, because etcd would take it for the name of a user.
+    organization = "etcd" if is_ca else "etcd member"
+    name = x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, organization)])
+    issuer_name, issuer_key = (name, key) if issuer is None else (issuer[0].subject, issuer[1])
+    issuer_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key())
     now = datetime.now(UTC)
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     certificate = (
         x509.CertificateBuilder()
         .subject_name(name)
-        .issuer_name(name)
+        .issuer_name(issuer_name)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - timedelta(minutes=5))  # allow for clock skew
         .not_valid_after(now + timedelta(days=365 * years))
-        .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        .add_extension(x509.BasicConstraints(ca=is_ca, path_length=None), critical=True)
         .add_extension(x509.ExtendedKeyUsage(usages), critical=False)
-        .add_extension(_key_usage(), critical=True)
+        .add_extension(_key_usage(is_ca), critical=True)
+        .add_extension(issuer_id, critical=False)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(
             x509.SubjectAlternativeName(
@@ -89,8 +109,15 @@ def _generate(hosts: Iterable[str], years: int) -> tuple[bytes, bytes]:
             ),
             critical=False,
         )
-        .sign(key, hashes.SHA256())
+        .sign(issuer_key, hashes.SHA256())
     )
+    return certificate, key
+
+
+def _to_pem(identity: _Identity) -> tuple[bytes, bytes]:
+    from cryptography.hazmat.primitives import serialization
+
+    certificate, key = identity
     return certificate.public_bytes(serialization.Encoding.PEM), key.private_bytes(
         serialization.Encoding.PEM,
         serialization.PrivateFormat.PKCS8,
@@ -98,13 +125,13 @@ def _generate(hosts: Iterable[str], years: int) -> tuple[bytes, bytes]:
     )
 
 
-def _key_usage() -> x509.KeyUsage:
-    """Build the key usage. It includes certificate signing, so clients can trust it as a CA."""
+def _key_usage(is_ca: bool) -> x509.KeyUsage:
+    """Build the key usage. Clients trust a CA only if it includes certificate signing."""
     from cryptography import x509
 
     return x509.KeyUsage(
         digital_signature=True,
-        key_cert_sign=True,
+        key_cert_sign=is_ca,
         content_commitment=False,
         key_encipherment=False,
         data_encipherment=False,

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final, Self, TypedDict, Unpack
 
 from .calls import Login, MemberStatus, status_of
+from .certificates import ClientSettings
 from .errors import LocalMemberError
 from .ports import HOST, ReservedPorts
 from .startable import Startable
@@ -65,6 +66,8 @@ class AnyMember(Startable):
         _check_arguments(type(self).__name__, flags, place)
         self.name = place.get("name", "default")
         self.flags = flags
+        self.client_settings = ClientSettings()
+        """The keyword arguments that a client needs for a member of ``LocalCluster(tls=True)``."""
         ports = place.get("ports") or ReservedPorts(2)
         self._reserved = ports if isinstance(ports, ReservedPorts) else None
         self.client_port, self.peer_port = ports if isinstance(ports, tuple) else ports.numbers
@@ -125,7 +128,7 @@ class AnyMember(Startable):
         Raises:
             CallFailed: The member rejected the request or did not respond.
         """
-        return status_of(self.endpoint, timeout_seconds, self._login)
+        return status_of(self.endpoint, timeout_seconds, self._login, self.client_settings)
 
     def log_in(self, username: str, password: str) -> None:
         """Set the credentials that ``status`` uses once authentication is enabled.

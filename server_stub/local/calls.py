@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from google.protobuf.message import Message
@@ -15,6 +16,7 @@ from google.protobuf.message import Message
 from ...protos.etcdserverpb import AuthenticateRequest, StatusRequest, StatusResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
+from .certificates import ClientSettings
 from .errors import LocalMemberError
 
 if TYPE_CHECKING:
@@ -108,15 +110,22 @@ class Login:
     password: str = field(repr=False)
     token: str = field(default="", repr=False)
 
-    def renew(self, endpoint: str, timeout_seconds: float) -> None:
+    def renew(
+        self, endpoint: str, timeout_seconds: float, tls: ClientSettings | None = None
+    ) -> None:
         """Fetch a new token from a member. Raises ``CallFailed``."""
         request = AuthenticateRequest(name=self.username, password=self.password)
-        self.token = call(endpoint, AUTH_AUTHENTICATE, request, timeout_seconds).token
+        self.token = call(endpoint, AUTH_AUTHENTICATE, request, timeout_seconds, tls=tls).token
 
 
-def status_of(endpoint: str, timeout_seconds: float, login: Login | None = None) -> MemberStatus:
+def status_of(
+    endpoint: str,
+    timeout_seconds: float,
+    login: Login | None = None,
+    tls: ClientSettings | None = None,
+) -> MemberStatus:
     """Return one member's status. Raises ``CallFailed``."""
-    reply = call_as(login, endpoint, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds)
+    reply = call_as(login, endpoint, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds, tls)
     return MemberStatus.of(reply)
 
 
@@ -126,26 +135,30 @@ def call_as(
     rpc: Rpc[Request, Reply],
     request: Request,
     timeout_seconds: float,
+    tls: ClientSettings | None = None,
 ) -> Reply:
     """Send a unary RPC, and log in and resend it if it needs a new token. Raises ``CallFailed``."""
     token = "" if login is None else login.token
     try:
-        return call(endpoint, rpc, request, timeout_seconds, token)
+        return call(endpoint, rpc, request, timeout_seconds, token, tls)
     except CallFailed as failed:
         if login is None or failed.code not in _LOGIN_REQUIRED_CODES:
             raise
-    login.renew(endpoint, max(timeout_seconds, _LOGIN_SECONDS))
-    return call(endpoint, rpc, request, timeout_seconds, login.token)
+    login.renew(endpoint, max(timeout_seconds, _LOGIN_SECONDS), tls)
+    return call(endpoint, rpc, request, timeout_seconds, login.token, tls)
 
 
 def statuses_of(
-    endpoints: Sequence[str], timeout_seconds: float, login: Login | None = None
+    endpoints: Sequence[str],
+    timeout_seconds: float,
+    login: Login | None = None,
+    tls: ClientSettings | None = None,
 ) -> list[MemberStatus | None]:
     """Request the members' statuses in parallel, with None for each request that fails."""
 
     def try_status(endpoint: str) -> MemberStatus | None:
         try:
-            return status_of(endpoint, timeout_seconds, login)
+            return status_of(endpoint, timeout_seconds, login, tls)
         except CallFailed:
             return None
 
@@ -159,12 +172,17 @@ def call(
     request: Request,
     timeout_seconds: float,
     token: str = "",
+    tls: ClientSettings | None = None,
 ) -> Reply:
     """Send a unary RPC to one member. Raises ``CallFailed``."""
     import grpc
 
     metadata = (("token", token),) if token else ()
-    with _channel(endpoint) as channel:
+    try:
+        channel = _channel(endpoint, tls)
+    except OSError as error:  # Closing a cluster deletes its TLS files.
+        raise CallFailed(endpoint, rpc.name, "UNAVAILABLE", str(error)) from error
+    with channel:
         try:
             reply: Reply = _stub(channel, rpc)(request, timeout=timeout_seconds, metadata=metadata)
         except grpc.RpcError as error:
@@ -174,13 +192,15 @@ def call(
         return reply
 
 
-def _channel(endpoint: str) -> grpc.Channel:
+def _channel(endpoint: str, tls: ClientSettings | None) -> grpc.Channel:
     import grpc
 
-    return grpc.insecure_channel(
-        endpoint,
-        options=(("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)),
-    )
+    options = (("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0))
+    if not tls:
+        return grpc.insecure_channel(endpoint, options)
+    paths = tls.get("ca"), tls.get("key"), tls.get("cert")
+    ca, key, cert = (Path(path).read_bytes() if path else None for path in paths)
+    return grpc.secure_channel(endpoint, grpc.ssl_channel_credentials(ca, key, cert), options)
 
 
 def _stub(channel: grpc.Channel, rpc: Rpc[Any, Any]) -> Any:

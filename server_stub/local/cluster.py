@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, Self
 
 from .base_member import READY_SECONDS, STATUS_SECONDS, AnyMember, Place
 from .calls import CallFailed, Login, MemberStatus, status_of, statuses_of
+from .certificates import Certificates, ClientSettings
 from .errors import LocalMemberError
 from .in_process_member import InProcessMember
 from .loop_thread import LoopThread
@@ -60,6 +61,9 @@ class LocalCluster(Startable):
         client_ports: Fixed client ports for the first members. The others get free ports.
         binaries: One executable per member, for a mixed cluster. None stands for the bundled
             server. Replaces ``size`` and ``binary``, and implies ``processes``.
+        tls: Serve clients over TLS, with a generated CA and certificate. Connect with
+            ``Client(cluster.endpoints, **cluster.client_settings)``. Add the flag
+            ``--client-cert-auth`` for mutual TLS, and ``peer_scheme="https"`` for peer TLS.
 
     Raises:
         LocalMemberError: The arguments conflict, or one of ``client_ports`` is unavailable.
@@ -78,6 +82,7 @@ class LocalCluster(Startable):
         own_groups: bool = False,
         client_ports: Sequence[int] = (),
         binaries: Sequence[Path | str | None] | None = None,
+        tls: bool = False,
     ) -> None:
         _check_flags(flags)
         _check_binaries(binaries, binary, size)
@@ -102,7 +107,15 @@ class LocalCluster(Startable):
         self._network: Network | None = self._make_network() if partitions else None
         self.members: list[AnyMember] = []
         """The current members, in the order in which they were added."""
+        self.client_settings = ClientSettings()
+        """The keyword arguments that a client needs: the path ``ca`` with ``tls=True``, and also
+        ``cert`` and ``key`` for mutual TLS. Empty without TLS."""
+        self._certificates: Certificates | None = None
         try:
+            if tls:
+                self._certificates = Certificates(flags, for_peers=peer_scheme == "https")
+                self._cleanup.callback(self._certificates.delete)
+                self.client_settings = self._certificates.client_settings
             self._create_initial_members(binaries or [binary] * size, client_ports)
         except BaseException:
             self.close()
@@ -180,7 +193,8 @@ class LocalCluster(Startable):
             The statuses by member name. Members whose request failed are omitted.
         """
         running = [member for member in self.members if member.is_alive]
-        found = statuses_of([member.endpoint for member in running], timeout_seconds, self._login)
+        endpoints = [member.endpoint for member in running]
+        found = statuses_of(endpoints, timeout_seconds, self._login, self.client_settings)
         responses = zip(running, found, strict=True)
         statuses = {member.name: status for member, status in responses if status is not None}
         self._learners -= set(statuses)
@@ -314,7 +328,8 @@ class LocalCluster(Startable):
     def _is_learner(self, member: AnyMember) -> bool:
         if self._login is None:  # the member may have its own credentials
             return member.status(_CATCH_UP_SECONDS).is_learner
-        return status_of(member.endpoint, _CATCH_UP_SECONDS, self._login).is_learner
+        status = status_of(member.endpoint, _CATCH_UP_SECONDS, self._login, self.client_settings)
+        return status.is_learner
 
     def remove(self, member: AnyMember, timeout_seconds: float = CHANGE_SECONDS) -> None:
         """Remove a member from the cluster, and close it.
@@ -520,16 +535,23 @@ class LocalCluster(Startable):
             peer_scheme=self._peer_scheme,
             advertised_peer_url=peer_url,
         )
+        if self._certificates is not None:
+            flags = (*self._certificates.flags, *flags)
+            place["client_scheme"] = "https"
+        member: AnyMember
         if self._processes or binary is not None:
-            return LocalMember(
+            member = LocalMember(
                 *flags,
                 binary=binary,
                 environment=self._environment,
                 own_group=self._own_groups,
                 **place,
             )
-        assert self._loop is not None
-        return InProcessMember(self._loop, *flags, environment=self._environment, **place)
+        else:
+            assert self._loop is not None
+            member = InProcessMember(self._loop, *flags, environment=self._environment, **place)
+        member.client_settings = self.client_settings
+        return member
 
     def _new_name(self) -> str:
         self._name_counter += 1
@@ -557,7 +579,9 @@ class LocalCluster(Startable):
 
     @property
     def _membership(self) -> Membership:
-        return Membership(lambda: self.wait_for_leader().endpoint, self._login)
+        return Membership(
+            lambda: self.wait_for_leader().endpoint, self._login, self.client_settings
+        )
 
     def _fetch_ids(self) -> None:
         """Fetch missing member IDs, which the proxies need to identify each connection's caller."""

@@ -21,6 +21,7 @@ from ...protos.rpcs import (
     CLUSTER_MEMBER_REMOVE,
 )
 from .calls import CallFailed, Login, Reply, Request, call_as
+from .certificates import ClientSettings
 
 T = TypeVar("T")
 CALL_SECONDS: Final = 10.0
@@ -41,9 +42,12 @@ class Membership:
     ``CallFailed`` on a permanent error, or on a transient error that outlasts its timeout.
     """
 
-    def __init__(self, endpoint: Callable[[], str], login: Login | None) -> None:
+    def __init__(
+        self, endpoint: Callable[[], str], login: Login | None, tls: ClientSettings
+    ) -> None:
         self._endpoint = endpoint
         self._login = login
+        self._tls = tls
 
     def members(self) -> Sequence[Member]:
         """List the current members with a linearizable read."""
@@ -90,7 +94,7 @@ class Membership:
         )
 
     def _call(self, endpoint: str, rpc: Rpc[Request, Reply], request: Request) -> Reply:
-        return call_as(self._login, endpoint, rpc, request, CALL_SECONDS)
+        return call_as(self._login, endpoint, rpc, request, CALL_SECONDS, self._tls)
 
     def _members(self, endpoint: str) -> Sequence[Member]:
         request = MemberListRequest(linearizable=True)

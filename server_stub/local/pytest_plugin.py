@@ -30,8 +30,8 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the marker."""
     config.addinivalue_line(
         "markers",
-        f"{MARKER}(*flags, size=3, processes=False, binary=None, binaries=None, partitions=False):"
-        " LocalCluster arguments for the etcd_member and etcd_cluster fixtures",
+        f"{MARKER}(*flags, size=3, processes=False, binary=None, binaries=None, partitions=False,"
+        " tls=False): LocalCluster arguments for the etcd_member and etcd_cluster fixtures",
     )
 
 

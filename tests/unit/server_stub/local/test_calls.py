@@ -6,7 +6,7 @@ from etcd_pinwheel.server_stub.local import calls
 
 
 def test_a_login_may_take_longer_than_the_status_timeout(monkeypatch):
-    def call(endpoint, rpc, request, timeout_seconds, token=""):
+    def call(endpoint, rpc, request, timeout_seconds, token="", tls=None):
         if rpc is AUTH_AUTHENTICATE:
             if timeout_seconds < 2:
                 raise calls.CallFailed(endpoint, rpc.name, "DEADLINE_EXCEEDED", "")
