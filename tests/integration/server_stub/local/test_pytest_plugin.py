@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from tests.support.async_plugins import COMBINATIONS
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.process
@@ -65,9 +66,41 @@ def test_a_client_of_the_member_or_of_the_cluster(pytester: pytest.Pytester) -> 
         def test_cluster(etcd_cluster, etcd_client):
             etcd_client.put("k", "v", timeout=30)
             assert len(etcd_client.endpoints) == 3
+
+        def test_own_loop(etcd_async_client):
+            import asyncio
+
+            assert asyncio.run(etcd_async_client.get("k", timeout=30)) is None
         """
     )
-    pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=2)
+    pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=3)
+
+
+@pytest.mark.parametrize(("options", "mark"), COMBINATIONS)
+def test_the_async_client_connects_with_tls_and_is_closed(pytester, run_pytest, options, mark):
+    pytester.makepyfile(
+        f"""
+        import pytest
+
+        pytestmark = {mark}
+
+        @pytest.fixture
+        def no_lease_remains(etcd_client):
+            yield
+            assert etcd_client.leases.list(timeout=30) == ()
+
+        @pytest.mark.etcd_options(tls=True)
+        async def test_member(no_lease_remains, etcd_async_client):
+            lease = await etcd_async_client.lease(600, timeout=30).open()
+            assert await etcd_async_client.leases.list(timeout=30) == (lease.id,)
+
+        @pytest.mark.etcd_options(tls=True, size=1)
+        async def test_cluster(etcd_async_client, etcd_cluster):
+            assert await etcd_async_client.get("k", timeout=30) is None
+            assert list(etcd_async_client.endpoints) == ["https://" + etcd_cluster[0].endpoint]
+        """
+    )
+    run_pytest(*options).assert_outcomes(passed=2)
 
 
 def test_a_session_shares_its_members(pytester: pytest.Pytester) -> None:
@@ -98,11 +131,12 @@ def test_a_session_shares_its_members(pytester: pytest.Pytester) -> None:
     pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=2)
 
 
-def test_the_plugin_imports_nothing_until_it_is_used() -> None:
-    heavy = "{'asyncio', 'google.protobuf', 'grpc', 'lmdb', 'ssl'}"
+@pytest.mark.parametrize("package", ["client", "server_stub.local"])
+def test_the_plugin_imports_nothing_until_it_is_used(package):
+    heavy = "{'anyio', 'asyncio', 'google.protobuf', 'grpc', 'lmdb', 'pytest_asyncio', 'ssl'}"
     program = (
         "import sys, pytest; before = set(sys.modules);"
-        "import etcd_pinwheel.server_stub.local.pytest_plugin;"
+        f"import etcd_pinwheel.{package}.pytest_plugin;"
         f"assert not {heavy} & (set(sys.modules) - before);"
         "assert len(set(sys.modules) - before) < 10, set(sys.modules) - before"
     )
