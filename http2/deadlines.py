@@ -44,7 +44,7 @@ class Deadlines:
         """``call_later`` sets a timer to so many seconds from now."""
         self._clock = clock
         self._call_later = call_later
-        self._ticks: dict[int, set[Expirable]] = {}
+        self._ticks: dict[int, dict[Expirable, None]] = {}
         self._order: list[int] = []
         self._timer: Timer | None = None
 
@@ -55,18 +55,18 @@ class Deadlines:
         due.tick = tick = int(min(due.deadline, horizon) * _TICKS_PER_SECOND) + 1
         calls = self._ticks.get(tick)
         if calls is None:
-            self._ticks[tick] = {due}
+            self._ticks[tick] = {due: None}
             heapq.heappush(self._order, tick)
             if self._order[0] == tick:
                 self._arm()
         else:
-            calls.add(due)
+            calls[due] = None
 
     def discard(self, due: Expirable) -> None:
         """Remove a call that was added."""
         calls = self._ticks.get(due.tick)
         if calls is not None:
-            calls.discard(due)
+            calls.pop(due, None)
 
     def expire(self) -> None:
         """Call ``expire`` of all calls whose deadline has passed."""

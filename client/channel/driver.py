@@ -44,6 +44,7 @@ from ...balancers.api import (
     TimerFired,
     WakeCalls,
 )
+from ...ordered_set import OrderedSet
 from ..endpoints import Endpoint
 from ..errors import ClientClosed, ClientForked
 from ..runtime import events, forks
@@ -102,7 +103,7 @@ class BalancerDriver:
         )
         self._lock = threading.Lock()
         self._subchannels: dict[str, Subchannel] = {}
-        self._retired: set[Subchannel] = set()
+        self._retired: OrderedSet[Subchannel] = OrderedSet()
         """Subchannels that close after their last call or stream. All have ``retired`` set."""
         self._pending = ActionQueue()
         self._held: set[object] = set()

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from ...balancers.api import EndpointStatus, Health, Identity
 from ...http2.delivery import Delivery
+from ...ordered_set import OrderedSet
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
@@ -85,7 +86,7 @@ class Subchannel:
         self.attempts = attempts or ReconnectBackoff()
         self.in_flight = 0
         """The number of picks that have not been reported as done."""
-        self.registrations: set[StreamRegistration] = set()
+        self.registrations: OrderedSet[StreamRegistration] = OrderedSet()
         """The open streams, and the calls that target this specific endpoint."""
         self.wanted = False
         """Whether the balancer wants the endpoint connected."""

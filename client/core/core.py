@@ -9,6 +9,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeAlias, TypeVar, cast
 from weakref import WeakSet, WeakValueDictionary
 
+from ...ordered_set import OrderedSet
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
@@ -53,7 +54,7 @@ class ClientCore(Generic[AnyPump]):
         """The keep-alive pump, once it is needed. It is in a list so that copies share it."""
         self.claims: dict[bytes, Any] = {}
         """The locks and candidacies that may have a key, by its full key."""
-        self.leases: set[Any] = set()
+        self.leases: OrderedSet[Any] = OrderedSet()
         """The leases that this client has granted and not revoked."""
         self.parts: WeakSet[Any] = WeakSet()
         """The :class:`.ServiceBase` objects to rebind after a fork."""

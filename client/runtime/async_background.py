@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeAlias
 
+from ...ordered_set import OrderedSet
 from .async_waiting import cleanup
 from .callbacks import report
 
@@ -15,7 +16,7 @@ Work: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
 class Background:
     """A task that runs until it finishes, is stopped, or the client is closed."""
 
-    def __init__(self, work: Work, running: set[Background]) -> None:
+    def __init__(self, work: Work, running: OrderedSet[Background]) -> None:
         self._work = work
         self._is_interrupted = False
         self.is_ending = False
@@ -51,7 +52,7 @@ class Background:
             await asyncio.wait((self._task,))
 
 
-async def stop_all(running: set[Background], seconds: float) -> bool:
+async def stop_all(running: OrderedSet[Background], seconds: float) -> bool:
     """Stop all background work, waiting up to ``seconds``. Return whether there was any."""
     stopping = list(running)
     for each in stopping:

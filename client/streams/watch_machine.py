@@ -25,6 +25,7 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
+from ...ordered_set import OrderedSet
 from ...protos.errors import Code
 from ...protos.etcdserverpb import (
     ResponseHeader,
@@ -105,7 +106,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """The time at which the current stream first had no watch left to create."""
         self._creations = Creations()
         self._live: dict[int, Watcher] = {}
-        self._paused: set[Watcher] = set()
+        self._paused: OrderedSet[Watcher] = OrderedSet()
         self._pausing: dict[int, Watcher] = {}
         """Paused watches with large events, by their former ID, until the server confirms."""
         self._buffered_bytes = 0

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import Protocol
 
 from ...http2.deadlines import Deadlines
+from ...ordered_set import OrderedSet
 from ..api.call import ClientBytes, HttpHandler, Method
 from ..client_certificates import CallerRules
 from ..client_certificates import common_name as name_in
@@ -52,7 +53,7 @@ class ListenerContext:
         self.traffic = traffic
         self.request_log = request_log
         self.deadlines = Deadlines(time.monotonic, _call_later)
-        self.connections: set[Closable] = set()
+        self.connections: OrderedSet[Closable] = OrderedSet()
         self.accepts_http2 = True
 
 

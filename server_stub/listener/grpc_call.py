@@ -18,6 +18,7 @@ from ...http2.header_blocks import encode
 from ...http2.outbox import Outbox
 from ...http2.server import ServerSide
 from ...http2.stream import Stream
+from ...ordered_set import OrderedSet
 from ...protos.errors import Code, Refusal, Refused
 from ..api.call import Call, Method, Pieces
 from ..light_tasks import LightTask
@@ -66,7 +67,7 @@ class Connection(Protocol):
     http2: ServerSide[RequestHead]
     peer: str
     common_name: str
-    running: set[GrpcCall]
+    running: OrderedSet[GrpcCall]
     """Calls whose method is still running, including canceled ones."""
 
     def flush_soon(self) -> None:

@@ -13,6 +13,7 @@ from ...http2.flood_limits import PingPolicy
 from ...http2.frames import ErrorCode
 from ...http2.server import Listener, ServerSide
 from ...http2.stream import Stream
+from ...ordered_set import OrderedSet
 from ...protos import errors
 from .context import ListenerContext, common_name, peer_name
 from .grpc_call import GrpcCall, ManyRequestsCall, OneRequestCall
@@ -52,7 +53,7 @@ class Http2Connection(asyncio.Protocol):
 
     def __init__(self, context: ListenerContext) -> None:
         self.context = context
-        self.running: set[GrpcCall] = set()
+        self.running: OrderedSet[GrpcCall] = OrderedSet()
         self.peer = ""
         self.common_name = ""
         self.is_secure = False

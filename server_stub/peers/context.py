@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Coroutine
 from typing import Any
 
+from ...ordered_set import OrderedSet
 from ..rate_limited_log import RateLimitedLog
 from . import legacy_protocol
 from .connection import PeerConnection
@@ -42,7 +43,7 @@ class TransportContext:
         """Set by :meth:`.peers.Peers.start`, before any data can arrive."""
         self.encoder = Encoder()
         self.traffic: dict[int, Traffic] = defaultdict(Traffic)
-        self.connections: set[PeerConnection] = set()
+        self.connections: OrderedSet[PeerConnection] = OrderedSet()
         self.connections_changed = asyncio.Event()
         """Pulsed whenever a peer connects or disconnects."""
         self.tasks: set[asyncio.Task[None]] = set()

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 
+from ...ordered_set import OrderedSet
 from .connection import PeerConnection, Request, Response
 from .context import TransportContext
 from .receiver import PeerUnreachable
@@ -29,7 +30,7 @@ class ConnectionPool:
         self._traffic = context.traffic[peer_id]
         self._idle: dict[PeerConnection, asyncio.TimerHandle] = {}
         """Idle connections, newest last, with the timers that close them."""
-        self._busy: set[PeerConnection] = set()
+        self._busy: OrderedSet[PeerConnection] = OrderedSet()
         self.aborts = 0
         """The number of calls to :meth:`abort`."""
         self.urls = tuple(urls)

@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Any, Final
 
+from ...ordered_set import OrderedSet
 from ...protos.errors import NO_LEADER, Refused
 from ..raft.messages import NO_MEMBER
 
@@ -23,7 +24,7 @@ class StreamCutoff:
     def __init__(self, election_timeout_seconds: float) -> None:
         self._after_seconds = CUTOFF_ELECTIONS * election_timeout_seconds
         self._timer: asyncio.TimerHandle | None = None
-        self._streams: set[_Cutoff] = set()
+        self._streams: OrderedSet[_Cutoff] = OrderedSet()
         self._loop = asyncio.get_running_loop()
 
     def led_by(self, leader: int) -> None:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
 
+from ....ordered_set import OrderedSet
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
@@ -34,7 +35,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         super().__init__(runtime, caller)
         self.run = runtime.run
         self.runtime = runtime
-        self._running: set[Background] = set()
+        self._running: OrderedSet[Background] = OrderedSet()
         begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""

@@ -71,7 +71,7 @@ class LiveInstances:
     def replace(self, kvs: Iterable[KeyValue], revision: int, now: float) -> list[Change[Instance]]:
         is_first = not self.revision and not self.is_copy
         found = {text_of(kv.key): kv for kv in sorted(kvs, key=lambda kv: kv.mod_revision)}
-        touched = [self._delete(key, now) for key in self.revisions.keys() - found.keys()]
+        touched = [self._delete(key, now) for key in sorted(self.revisions.keys() - found.keys())]
         for kv in found.values():
             touched += self._put(kv, now)
         self.revision = revision

@@ -78,7 +78,7 @@ class MirroredKeys(Generic[V]):
     def replace(self, kvs: Iterable[KeyValue], revision: int, now: float) -> list[Change[V]]:
         is_first = not self.revision
         found = {text_of(kv.key): kv for kv in kvs}
-        changes = [self._delete(name) for name in set(self.kvs).difference(found)]
+        changes = [self._delete(name) for name in sorted(set(self.kvs).difference(found))]
         changes += [self._put(name, kv) for name, kv in found.items() if self._differs(name, kv)]
         self.revision = revision
         return [] if is_first else _without_none(changes)

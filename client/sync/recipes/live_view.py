@@ -9,7 +9,7 @@ from functools import partial
 from operator import attrgetter
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Self, TypeVar
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from ...arguments import Duration, in_seconds, patience
 from ...errors import EtcdError, InvalidArgument, WaitTimedOut
@@ -71,7 +71,7 @@ class LiveView(Mapping[TextKey, V]):
         """Runs the callbacks separately, so that a slow callback cannot stall the watch."""
         self._watch: Watch | None = None
         self._callbacks: deque[Callable[[Change[V]], object]] = deque()
-        self._readers: WeakSet[Changes[V]] = WeakSet()
+        self._readers: WeakKeyDictionary[Changes[V], None] = WeakKeyDictionary()
         self._snapshot: Mapping[str, V] | None = None
 
     # Mapping interface
@@ -244,7 +244,7 @@ class LiveView(Mapping[TextKey, V]):
         self._opened()
         reader = Changes(self)
         with self._condition:
-            self._readers.add(reader)
+            self._readers[reader] = None
         return reader
 
     @shielded
@@ -415,7 +415,7 @@ class LiveView(Mapping[TextKey, V]):
         changes = Changes(self)
         with self._condition:
             if self._callbacks and self._has_contents and self._callback_worker is None:
-                self._readers.add(changes)
+                self._readers[changes] = None
                 self._callback_worker = self._watch_loop.start(
                     partial(self._run_callbacks, changes)
                 )

@@ -118,7 +118,7 @@ class Http2Connection:
             self._report(ConnectivityState.FAILING, LOST_AT_ONCE)
             return
         self._wire = wire
-        self._hedge_timer.wires.add(wire)
+        self._hedge_timer.wires[wire] = None
         wire.on_lost, wire.on_goaway = self._on_lost, self._on_goaway
         self._settle(None)
         self._report(ConnectivityState.READY, "")

@@ -6,7 +6,7 @@ import asyncio
 import math
 from contextvars import Context
 from typing import Any
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from ...runtime.clock import monotonic
 from .async_socket import Wire
@@ -19,7 +19,7 @@ class HedgeTimer:
     """
 
     def __init__(self) -> None:
-        self.wires: WeakSet[Wire] = WeakSet()
+        self.wires: WeakKeyDictionary[Wire, None] = WeakKeyDictionary()
         self.fires_at = math.inf
         self._timer: asyncio.TimerHandle | None = None
 
