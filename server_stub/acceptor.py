@@ -14,13 +14,13 @@ import os
 import socket
 import ssl
 import sys
-import time
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import SplitResult
 
+from .. import environment
 from .rate_limited_log import RateLimitedLog
 from .system import soft_limit, unix_family
 
@@ -60,14 +60,14 @@ async def bind(host: str, port: int) -> socket.socket:
         OSError: The address cannot be resolved or bound. A bind error names the address.
     """
     if not host and socket.has_dualstack_ipv6():
-        return socket.create_server(
+        return environment.current().listen(
             ("::", port), family=socket.AF_INET6, dualstack_ipv6=True, backlog=_BACKLOG
         )
     found = await asyncio.get_running_loop().getaddrinfo(
         host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
     )
     family, _, _, _, address = min(found, key=lambda info: info[0] != socket.AF_INET)
-    return socket.create_server(address[:2], family=family, backlog=_BACKLOG)
+    return environment.current().listen(address[:2], family=family, backlog=_BACKLOG)
 
 
 def bind_path(path: str) -> socket.socket:
@@ -186,7 +186,7 @@ class ProtocolServer:
         self._acceptor = Acceptor(self._receive, descriptors)
         self._sniffing_acceptor = Acceptor(self._receive_and_sniff, descriptors)
         self._handshakes: dict[asyncio.Task[None], socket.socket] = {}
-        self._limited_log = RateLimitedLog(log, _LOG_INTERVAL_SECONDS, time.monotonic)
+        self._limited_log = RateLimitedLog(log, _LOG_INTERVAL_SECONDS, environment.monotonic)
         self._is_closed = False
 
     def serve(

@@ -44,7 +44,8 @@ requests starts a collection, which finds only objects that are still in use."""
 _CONFIG_ERRORS: Final = (StartError, CannotListen, TlsError, TokenKeyError)
 _DISK_ERRORS: Final = (DataDirError, WalCorrupt, WalFailed, BackendError, SnapshotFailed)
 _CLUSTER_ERRORS: Final = (JoinRefused, MemberRemoved, NotAMember, DataInconsistent, UnknownRequest)
-_EXPECTED: Final = (*_CONFIG_ERRORS, *_DISK_ERRORS, *_CLUSTER_ERRORS)
+_WAL_ERRORS: Final = (EntryLost, LogLost)
+EXPECTED_ERRORS: Final = (*_CONFIG_ERRORS, *_DISK_ERRORS, *_WAL_ERRORS, *_CLUSTER_ERRORS)
 """Errors that are not bugs. They are logged on one line, without a traceback."""
 
 
@@ -66,10 +67,10 @@ def run(settings: Settings) -> bool:
     try:
         with asyncio.Runner(loop_factory=new_event_loop) as runner:
             runner.run(serve(settings))
-    except (EntryLost, LogLost) as error:
+    except _WAL_ERRORS as error:
         log.critical("%s. %s", error, WAL_RECOVERY)
         return False
-    except _EXPECTED as error:
+    except EXPECTED_ERRORS as error:
         log.critical("%s", error)
         return False
     except Exception:

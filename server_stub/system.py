@@ -23,6 +23,8 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, Final, Literal
 
+from .. import environment
+
 if TYPE_CHECKING:
     import psutil
 
@@ -76,8 +78,6 @@ if sys.platform == "win32":
 else:
     pread, pwrite = os.pread, os.pwrite
 
-sync_data: Callable[[int], None] = getattr(os, "fdatasync", os.fsync)
-
 
 def allocate(descriptor: int, offset: int, size: int) -> None:
     """Extend a file with zeros to ``offset + size``. Except on macOS, this reserves the space."""
@@ -129,7 +129,7 @@ def sync_directory(directory: Path) -> None:
     if sys.platform != "win32":
         descriptor = os.open(directory, os.O_RDONLY)
         try:
-            os.fsync(descriptor)
+            environment.current().fsync(descriptor)
         finally:
             os.close(descriptor)
 

@@ -10,6 +10,7 @@ from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 
+from ... import environment
 from ...lazy import lazy_attributes
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
@@ -85,6 +86,7 @@ class AsyncClient(AsyncNamespace):
         """The client's settings. A view shows those of its client."""
         super().__init__(AsyncCore.of(self.config))
         _clients.add(self)
+        environment.current().retain(self)
 
     @cached_property
     def leases(self) -> lazy.AsyncLeases:

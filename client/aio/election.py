@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from random import Random
 from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
+from ... import environment
 from ..arguments import Duration, Ttl, patience
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
@@ -115,7 +115,9 @@ class AsyncElection:
 
     async def _campaign_with_retries(self, value: KeyLike, ttl: Ttl) -> AsyncLeadership:
         """Campaign until this client leads, retrying indefinitely during an outage."""
-        backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+        backoff = BackoffSequence(
+            environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS
+        )
         while True:
             leadership = self.campaign(value, ttl=ttl)
             try:
@@ -165,7 +167,7 @@ class AsyncLeaderWatch:
     def __init__(self, core: AsyncCore, prefix: bytes) -> None:
         self._core = core
         self._prefix = prefix
-        self._backoff = BackoffSequence(Random())
+        self._backoff = BackoffSequence(environment.new_random())
         self._state = ElectionState()
         self._watch: AsyncWatch | None = None
         """The watch that keeps the state current, or None if the state must be read first."""

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import os
-import socket
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from datetime import datetime
 from typing import Any, TypeVar, Unpack, overload
 
+from ... import environment
 from ..arguments import Duration, Ttl, flag, required_seconds, whole_number
 from ..endpoints import PathLike
 from ..error_handler.retry_modes import Retry
@@ -295,7 +293,7 @@ class AsyncNamespace(AsyncKV):
             checker(model),
             read_defaults(defaults),
             None if path is None else ReleaseCacheFile(path, start),
-            socket.gethostname() if instance is None else instance,
+            environment.current().hostname() if instance is None else instance,
             dict(labels or {}),
             resolve,
             required_seconds("check_interval", check_interval),
@@ -373,7 +371,7 @@ class AsyncNamespace(AsyncKV):
         from ..recipes.periods import task_for
         from .recipes.once import once
 
-        task = task_for(name, every, period, datetime.now().astimezone())
+        task = task_for(name, every, period, environment.utc_now().astimezone())
         return await once(self._core, task, work, _identity(None), to_ttl(ttl))
 
     def lock(
@@ -515,5 +513,5 @@ def _cache_path(cache_file: PathLike | None, copy: PathLike | None) -> PathLike 
 def _identity(value: KeyLike | None) -> bytes:
     """Return ``value`` as bytes, defaulting to the hostname and process ID."""
     if value is None:
-        return f"{socket.gethostname()} pid {os.getpid()}".encode()
+        return environment.current().process_name().encode()
     return to_bytes(value, "value")

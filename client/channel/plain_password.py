@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Sequence
 
+from ... import environment
 from ..runtime import events
 from ..runtime.stacklevel import caller_stacklevel
 
@@ -19,6 +20,8 @@ class InsecurePasswordWarning(UserWarning):
 
 def warn_plaintext_credentials(urls: Sequence[str], secret: str = "password") -> None:
     """Warn about plaintext endpoints, attributing the warning to the application's calling line."""
+    if environment.current().is_simulated:  # nothing leaves the process
+        return
     text = f"the {secret} is sent in plaintext to {', '.join(urls)}: use https:// or etcds://"
     events.password_in_the_open(urls)
     warnings.warn(text, InsecurePasswordWarning, stacklevel=caller_stacklevel())

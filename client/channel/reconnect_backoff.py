@@ -6,6 +6,7 @@ import math
 from random import Random
 from typing import Final
 
+from ... import environment
 from ..error_handler.backoff import Backoff
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
@@ -51,7 +52,7 @@ class ReconnectBackoff:
         attempt_timeout_seconds: float = math.inf,
     ) -> None:
         self._backoff = Backoff(
-            random or Random(),
+            random or environment.new_random(),
             first_seconds=FIRST_BACKOFF_SECONDS,
             most_seconds=max_seconds,
             jitter=JITTER,

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from random import Random
 from typing import Any
 
+from ... import environment
 from ..balancing import BUILT_IN, BalancingPolicy, policy_of
 from ..errors import ConfigError
 from .schema import POLICY_TABLES, check_table
@@ -60,7 +60,9 @@ def _is_for_another_policy(
 
 def _accepts(policy: str | BalancingPolicy, options: Mapping[str, Any]) -> bool:
     try:
-        policy_of(policy).build(Random(), options)  # balancers do no I/O, so this has no effect
+        policy_of(policy).build(
+            environment.new_random(), options
+        )  # balancers do no I/O, so this has no effect
     except (ConfigError, TypeError):  # Config reports a policy of the wrong type
         return False
     return True

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, TypeAlias
 
+from ... import environment
 from ...extras import install
 from ..endpoints import Endpoint
 from ..errors import ConfigError
@@ -94,6 +95,7 @@ def dns_resolver(timeout_seconds: float, nameserver: tuple[str, int] | None = No
 
     Raises ConfigError when dnspython is not installed.
     """
+    environment.reject_in_simulation("an SRV lookup", "set srv_resolver or endpoints")
     try:
         from dns import resolver as dns
     except ImportError as error:

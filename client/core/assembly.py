@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from functools import partial
-from random import Random
 from typing import Any, Final, Protocol
 
+from ... import environment
 from ..balancing import policy_of
 from ..channel.channel import Channel
 from ..channel.credentials import Credentials
@@ -49,7 +49,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         select_tracing(config, runtime.endpoint_set.destination),
     )
     channel = Channel(
-        policy.build(Random(), config.balancer_options),
+        policy.build(environment.new_random(), config.balancer_options),
         runtime,
         max_backoff_seconds=config.reconnect_backoff_max,
         attempt_timeout_seconds=config.connect_timeout + GRACE_SECONDS,
@@ -62,7 +62,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     runtime.channel = channel
     channel.credentials = credentials = _credentials(config)
     backoff = Backoff(
-        Random(),
+        environment.new_random(),
         first_seconds=config.retry_backoff_first,
         most_seconds=config.retry_backoff_max,
     )
@@ -87,15 +87,16 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         idempotency_keys=IdempotencyKeys(
             config.exactly_once_prefix.encode(), timeout_seconds=config.timeout
         ),
-        retry_limiter=RetryLimiter(config.max_concurrent_retries, Random()),
+        retry_limiter=RetryLimiter(config.max_concurrent_retries, environment.new_random()),
         first_attempt_share=policy.first_attempt_share,
         receive_limited=config.max_receive_bytes < Config.max_receive_bytes,
         credentials=credentials,
     )
-    caller.version_page = partial(read_version, config)
+    if not environment.current().is_simulated:  # the page is read with a blocking socket
+        caller.version_page = partial(read_version, config)
     if metrics is not None:
         metrics.follow(channel)
-    runtime.discovery = Discovery(config, runtime.endpoint_set, caller, Random())
+    runtime.discovery = Discovery(config, runtime.endpoint_set, caller, environment.new_random())
     return caller
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import threading
 import warnings
 from copy import copy
-from random import Random
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeAlias, TypeVar, cast
 from weakref import WeakSet, WeakValueDictionary
 
+from ... import environment
 from ...ordered_set import OrderedSet
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
@@ -137,12 +137,13 @@ class ClientCore(Generic[AnyPump]):
             if pump is None:
                 tokens = self.caller.credentials
                 machine = WatchMachine(
-                    Random(),
+                    environment.new_random(),
                     has_password=tokens is not None,
                     awaits_tokens=tokens is not None and tokens.is_external,
                 )
                 metadata = override(metadata, REQUIRE_LEADER if require_leader else ())
                 pump = pumps[key] = self._pump(WATCH_WATCH, machine, metadata)
+                environment.current().retain(pump)
             return cast("WatchMachine", pump.machine), pump
 
     def for_leases(self) -> tuple[KeepAliveMachine, AnyPump]:
@@ -151,7 +152,7 @@ class ClientCore(Generic[AnyPump]):
 
         with self._lock:
             if not self._keep_alive:
-                machine = KeepAliveMachine(Random())
+                machine = KeepAliveMachine(environment.new_random())
                 self._keep_alive.append(self._pump(LEASE_LEASE_KEEP_ALIVE, machine, REQUIRE_LEADER))
             (pump,) = self._keep_alive
             return cast("KeepAliveMachine", pump.machine), pump

@@ -11,9 +11,10 @@ import math
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
-from random import Random, SystemRandom
+from random import Random
 from typing import Final
 
+from ... import environment
 from ..config import EXACTLY_ONCE_PREFIX
 from ..runtime.clock import clock_that_counts_sleep
 
@@ -60,7 +61,7 @@ class IdempotencyKeys:
         self.prefix = prefix
         self.clock = clock
         """The clock that leases are measured by."""
-        self._random = random or SystemRandom()
+        self._random = random or environment.current().random
         self._ttl_seconds = max(MIN_TTL_SECONDS, _whole(CALLS_PER_TTL * timeout_seconds))
         self._lock = threading.Lock()
         self._owner = b""

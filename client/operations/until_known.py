@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from random import Random
 from typing import Final, TypeAlias
 
+from ... import environment
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.classification import AttemptError, advice, error_class
 from ..error_handler.retry_modes import is_temporary
@@ -33,7 +33,7 @@ def until_known(
     """
     ambiguous_failures: list[AttemptError] = []
     attempts, elapsed_seconds = 0, 0.0
-    backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+    backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         new_failures: list[AttemptError] = []
         try:

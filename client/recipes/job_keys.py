@@ -31,9 +31,9 @@ import json
 import math
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, replace
-from random import SystemRandom
 from typing import Final
 
+from ... import environment
 from ...nesting import parse_json
 from ..arguments import INT64_MAX, INT64_MIN, seconds, whole_number
 from ..keys import prefix_end
@@ -50,18 +50,16 @@ _FAILED: Final = b"failed.queue/"
 _TIME_DIGITS: Final = 15
 """Wide enough for any datetime. The fixed width makes keys sort by time."""
 
-_random: Final = SystemRandom()
-
 
 def new_worker_id(name: bytes) -> bytes:
     """Return the value of a claim: the worker's name and a random suffix unique to the claim."""
-    return b"%s %08x" % (name, _random.getrandbits(32))
+    return b"%s %08x" % (name, environment.current().random.getrandbits(32))
 
 
 def new_job_id(priority: int, revision: int) -> bytes:
     """Return the ID for a job enqueued after this revision. Raises InvalidArgument."""
     number = whole_number("priority", priority, 0, MAX_PRIORITY)
-    return b"%04x-%016x-%08x" % (number, revision, _random.getrandbits(32))
+    return b"%04x-%016x-%08x" % (number, revision, environment.current().random.getrandbits(32))
 
 
 @dataclass(frozen=True, slots=True)

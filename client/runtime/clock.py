@@ -16,6 +16,8 @@ from collections.abc import Callable
 from functools import partial
 from types import ModuleType
 
+from ... import environment
+
 
 def sleep_aware_clock(platform: str, time: ModuleType) -> Callable[[], float]:
     """Return a monotonic clock that includes suspended time, or else :func:`steady_clock`.
@@ -41,8 +43,8 @@ def steady_clock(time: ModuleType) -> Callable[[], float]:
     return partial(time.perf_counter)
 
 
-monotonic = steady_clock(time)
+monotonic = environment.virtual_in_simulation(steady_clock(time))
 """Seconds since an arbitrary point."""
 
-clock_that_counts_sleep = sleep_aware_clock(sys.platform, time)
+clock_that_counts_sleep = environment.virtual_in_simulation(sleep_aware_clock(sys.platform, time))
 """Seconds since an arbitrary point, including sleep. Not comparable with ``time.monotonic``."""

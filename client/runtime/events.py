@@ -17,7 +17,9 @@ from contextlib import suppress
 from functools import partial
 from types import ModuleType
 from typing import Any, Final, TypeGuard
+from weakref import WeakKeyDictionary
 
+from ... import environment
 from ...balancers.api import Health
 from ...escaping import escape_line
 from ..errors import ConfigError, EtcdError, InvalidArgument
@@ -61,6 +63,15 @@ class Throttle:
 
 
 _throttle = Throttle()
+_simulated_throttles: Final = WeakKeyDictionary[environment.Environment, Throttle]()
+
+
+def _admit(key: tuple[str, ...]) -> int | None:
+    """Pass an event through the throttle of this process, which may be a simulated one."""
+    process, throttle = environment.current(), _throttle
+    if process.is_simulated:
+        throttle = _simulated_throttles.setdefault(process, Throttle())
+    return throttle.admit(key, monotonic())
 
 
 def report_repetitions() -> None:
@@ -176,6 +187,11 @@ def call_moved(rpc: str, left: str, to: str, why: str) -> None:
 
 
 def wanted() -> bool:
+    """Return whether events go anywhere: to the application's log or to a simulation's timeline."""
+    return _is_configured() or environment.current().is_simulated
+
+
+def _is_configured() -> bool:
     """Return whether the application has configured logging."""
     return _structlog() is not None or _standard_log.hasHandlers()
 
@@ -267,7 +283,7 @@ def threads_stand_still() -> None:
 
     If logging is not configured, Python writes the warning to stderr.
     """
-    if _throttle.admit(("threads_stand_still",), monotonic()) is not None:
+    if _admit(("threads_stand_still",)) is not None:
         text = (
             "uWSGI runs threads only during requests, so leases, locks, registrations and watches "
             "are lost between requests. Start it with --enable-threads"
@@ -280,7 +296,7 @@ def settings_doubtful(what: str, reason: str) -> None:
 
     The author needs to see this, so Python writes it to stderr if logging is not configured.
     """
-    if _throttle.admit(("settings_doubtful", what, reason), monotonic()) is not None:
+    if _admit(("settings_doubtful", what, reason)) is not None:
         _log("warning", "settings_doubtful", what=what, reason=reason)
 
 
@@ -289,7 +305,8 @@ def background_error(event: str, error: Exception) -> None:
 
     If logging is not configured, Python writes the event and the traceback to stderr.
     """
-    if _throttle.admit((event, type(error).__name__), monotonic()) is not None:
+    if _admit((event, type(error).__name__)) is not None:
+        environment.current().record(event, {"error": repr(error)})
         reentrancy.defer_log(partial(_log_exception, event, error))
 
 
@@ -319,7 +336,7 @@ def _emit(level: str, event: str, key: tuple[str, ...], **fields: Any) -> None:
     """Log an event with throttling."""
     if not wanted():
         return
-    kept_back = _throttle.admit((event, *key), monotonic())
+    kept_back = _admit((event, *key))
     if kept_back is not None:
         _report(level, event, **fields, kept_back=kept_back)
 
@@ -330,11 +347,11 @@ def _report(level: str, event: str, **fields: Any) -> None:
     Errors in the application's log handlers are ignored, because events are logged during requests
     and must not make them fail.
     """
-    if not wanted():
-        return
     if not fields.get("kept_back"):
         fields.pop("kept_back", None)
-    reentrancy.defer_log(partial(_log, level, event, **fields))
+    environment.current().record(event, fields)
+    if _is_configured():
+        reentrancy.defer_log(partial(_log, level, event, **fields))
 
 
 def _log(level: str, event: str, **fields: Any) -> None:

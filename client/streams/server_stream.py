@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import math
 import threading
-from random import Random
 from typing import Any, Final
 
+from ... import environment
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..arguments import Duration
@@ -85,7 +85,9 @@ class ServerStreamSource:
         self._rpc = rpc
         self._caller = caller
         self._endpoint = endpoint
-        self._backoff = BackoffSequence(Random(), first_seconds=0.05, most_seconds=1.0)
+        self._backoff = BackoffSequence(
+            environment.new_random(), first_seconds=0.05, most_seconds=1.0
+        )
         self._tried: list[str] = []
         self._token_rejections = TokenRejections()
         started = monotonic()

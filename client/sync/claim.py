@@ -25,10 +25,10 @@ import sys
 import warnings
 from collections.abc import Callable
 from functools import partial
-from random import Random
 from types import TracebackType
 from typing import Final, Self
 
+from ... import environment
 from ..arguments import Duration, Ttl, seconds
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
@@ -168,7 +168,10 @@ class Claim:
 
     def _wait_for_turn(self, own: KeyValue) -> None:
         """Wait for the predecessors to leave, then reread the queue: they may have been waiters."""
-        caller, backoff = self._core.caller, BackoffSequence(Random(), FIRST_BACKOFF_SECONDS)
+        caller, backoff = (
+            self._core.caller,
+            BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS),
+        )
         while True:
             try:
                 response = self._core.run(commit(caller, self._queue.look(own)))

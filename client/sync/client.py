@@ -11,6 +11,7 @@ from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 
+from ... import environment
 from ...lazy import lazy_attributes
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
@@ -86,6 +87,7 @@ class Client(Namespace):
         """The client's settings. A view shows those of its client."""
         super().__init__(SyncCore.of(self.config))
         _clients.add(self)
+        environment.current().retain(self)
 
     @cached_property
     def leases(self) -> lazy.Leases:

@@ -6,6 +6,7 @@ import select
 import sys
 from typing import Any
 
+from ... import environment
 from ..config import Config
 from ..errors import ConfigError
 from ..runtime.green_threads import has_eventlet
@@ -16,12 +17,10 @@ def select_transport(config: Config) -> str:
 
     Raises ConfigError if the configured transport cannot work in this process.
     """
-    if has_eventlet():
+    if problem := _grpcio_problem():
         if config.transport == "grpcio" or config.grpc_options:
             setting = "transport" if config.transport == "grpcio" else "grpc_options"
-            raise ConfigError(
-                setting, "grpcio would block all of eventlet's green threads; remove this setting"
-            )
+            raise ConfigError(setting, f"{problem}; remove this setting")
         return "http2"
     has_poll = hasattr(select, "poll")  # not on Windows
     if config.transport == "http2" and not has_poll:
@@ -30,6 +29,13 @@ def select_transport(config: Config) -> str:
         return config.transport
     is_traced = config.tracing is False and _is_traced()  # the client's own spans need no grpcio
     return "grpcio" if config.grpc_options or not has_poll or is_traced else "http2"
+
+
+def _grpcio_problem() -> str | None:
+    """Return the reason why grpcio cannot be used here, if there is one."""
+    if environment.current().is_simulated:
+        return "grpcio cannot be simulated, because it has its own threads and sockets"
+    return "grpcio would block all of eventlet's green threads" if has_eventlet() else None
 
 
 def _is_traced() -> bool:

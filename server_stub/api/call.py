@@ -38,7 +38,7 @@ class Call:
     peer: str = ""
     """The client's address, for logs."""
     deadline: float | None = None
-    """The deadline in ``time.monotonic()`` seconds, or None if the client set none."""
+    """The deadline in ``environment.monotonic()`` seconds, or None if the client set none."""
     common_name: str = ""
     """The common name of the client's verified certificate, if any."""
     user: User = ANONYMOUS

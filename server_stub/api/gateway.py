@@ -10,7 +10,6 @@ import asyncio
 import json
 import logging
 import re
-import time
 from base64 import b64decode, urlsafe_b64encode
 from collections.abc import (
     AsyncGenerator,
@@ -26,6 +25,7 @@ from typing import Any, Final, TypeVar
 from google.protobuf.json_format import MessageToDict, ParseDict, ParseError
 from google.protobuf.message import Message
 
+from ... import environment
 from ...http2 import grpc_wire
 from ...protos import rpcs
 from ...protos.errors import Code, Refusal, Refused
@@ -206,7 +206,7 @@ async def _serve(method: Method, request: HttpRequest) -> HttpResponse:
 
 async def _with_deadline(work: Awaitable[Result], call: Call) -> Result:
     """Await ``work``, or raise ``Refused`` when the caller's deadline expires."""
-    seconds = None if call.deadline is None else call.deadline - time.monotonic()
+    seconds = None if call.deadline is None else call.deadline - environment.monotonic()
     deadline = asyncio.timeout(seconds)
     try:
         async with deadline:
@@ -230,7 +230,7 @@ def _call(request: HttpRequest) -> Call:
             seconds = grpc_wire.timeout_seconds(request.headers["grpc-timeout"])
         except ValueError as error:
             raise Refused(Refusal(Code.INVALID_ARGUMENT, str(error))) from None
-        deadline = time.monotonic() + seconds
+        deadline = environment.monotonic() + seconds
     return Call(metadata, request.peer, deadline)
 
 

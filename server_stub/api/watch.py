@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import random
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator
 from typing import Final
 
+from ... import environment
 from ...protos import rpcs
 from ...protos.errors import Refusal, Refused
 from ...protos.etcdserverpb import (
@@ -272,7 +272,7 @@ class _Stream:
 
     def _set_ticker(self) -> None:
         interval = self._settings.watch_progress_notify_interval_seconds
-        jitter = random.uniform(0, _PROGRESS_JITTER) * interval
+        jitter = environment.current().random.uniform(0, _PROGRESS_JITTER) * interval
         self._ticker = asyncio.get_running_loop().call_later(interval + jitter, self._tick)
 
     def _tick(self) -> None:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import logging
 import re
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
+from ... import environment
 from ...pem_files import Pem, PemError
 from ..config import JwtSettings
 from .user import User
@@ -30,7 +30,9 @@ class TokenKeyError(Exception):
 class SignedTokens:
     """A JWT signer and verifier. A token grants key access until the auth revision changes."""
 
-    def __init__(self, settings: JwtSettings, clock: Callable[[], float] = time.time) -> None:
+    def __init__(
+        self, settings: JwtSettings, clock: Callable[[], float] = environment.wall_time
+    ) -> None:
         """Load the keys. ``clock`` returns Unix time. Raises ``TokenKeyError``."""
         self._method = settings.sign_method
         self._ttl_seconds = settings.ttl_seconds

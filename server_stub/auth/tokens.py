@@ -5,10 +5,11 @@ Each login goes through the log, so every member knows every token. Tokens are k
 
 from __future__ import annotations
 
-import secrets
 from collections import OrderedDict
 from string import ascii_letters
 from typing import Final, NamedTuple
+
+from ... import environment
 
 PREFIX_LETTERS: Final = 16
 MAX_TOKENS: Final = 1_000_000
@@ -19,7 +20,8 @@ _EVICTIONS_PER_LOGIN: Final = 8
 
 def new_prefix() -> str:
     """Return the random part of a new token."""
-    return "".join(secrets.choice(ascii_letters) for _ in range(PREFIX_LETTERS))
+    random = environment.current().random
+    return "".join(random.choice(ascii_letters) for _ in range(PREFIX_LETTERS))
 
 
 class _Login(NamedTuple):

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Callable, Mapping
 from typing import Protocol
 
+from ... import environment
 from ...http2.deadlines import Deadlines
 from ...ordered_set import OrderedSet
 from ..api.call import ClientBytes, HttpHandler, Method
@@ -52,7 +52,7 @@ class ListenerContext:
         self.callers = callers
         self.traffic = traffic
         self.request_log = request_log
-        self.deadlines = Deadlines(time.monotonic, _call_later)
+        self.deadlines = Deadlines(environment.monotonic, _call_later)
         self.connections: OrderedSet[Closable] = OrderedSet()
         self.accepts_http2 = True
 

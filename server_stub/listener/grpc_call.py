@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import sys
-import time
 from collections.abc import Coroutine, Sequence
 from contextlib import aclosing
 from typing import Any, Final, Protocol
 
 from google.protobuf.message import DecodeError
 
+from ... import environment
 from ...http2 import grpc_wire
 from ...http2.frames import ErrorCode
 from ...http2.header_blocks import encode
@@ -101,7 +101,7 @@ class GrpcCall(Stream):
         self._drained: asyncio.Future[None] | None = None
         self._head_sent = False
         self.finished = False
-        self._started_at = time.monotonic()
+        self._started_at = environment.monotonic()
         self.deadline: float | None = None
         self.tick = 0
         if head.timeout_seconds is not None:
@@ -199,7 +199,7 @@ class GrpcCall(Stream):
         self.finished = True
         ended = self._method.counts.ended
         ended[code] = ended.get(code, 0) + 1
-        seconds = time.monotonic() - self._started_at
+        seconds = environment.monotonic() - self._started_at
         durations = self._method.counts.durations
         if durations is not None:
             durations.observe(seconds)

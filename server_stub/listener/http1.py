@@ -12,6 +12,7 @@ from typing import Final
 
 import h11
 
+from ... import environment
 from ..api.call import HttpResponse
 from .context import ListenerContext, common_name, peer_name
 from .http_dispatch import (
@@ -261,7 +262,7 @@ class Http1Connection(asyncio.Protocol):
         request_headers = {} if self._request is None else _text_of(self._request.headers)
         headers = [
             ("content-type", response.content_type),
-            ("date", formatdate(usegmt=True)),
+            ("date", formatdate(environment.wall_time(), usegmt=True)),
             *self._context.origins.headers_for(request_headers),
         ]
         if response.more is None:

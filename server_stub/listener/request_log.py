@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import logging
 import re
-import time
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any, Final
 
+from ... import environment
 from ...protos.rpc import Rpc
 from ..api.call import Call
 from ..rate_limited_log import RateLimitedLog
@@ -57,8 +57,8 @@ class RequestLog:
         self._slow_seconds = slow_seconds
         self.threshold_seconds: Final = 0.0 if _log.isEnabledFor(logging.DEBUG) else slow_seconds
         """The duration above which a call is logged. 0 logs every call."""
-        self._slow_calls = RateLimitedLog(_log, 1.0, time.monotonic, _MAX_SLOW_CALLS)
-        self._failures = RateLimitedLog(_log, 1.0, time.monotonic)
+        self._slow_calls = RateLimitedLog(_log, 1.0, environment.monotonic, _MAX_SLOW_CALLS)
+        self._failures = RateLimitedLog(_log, 1.0, environment.monotonic)
 
     def add(self, rpc: Rpc[Any, Any], call: Call, seconds: float, error: str) -> None:
         """Log a call if it qualifies. ``error`` is empty for a successful call."""
@@ -88,5 +88,5 @@ def _fields(rpc: Rpc[Any, Any], call: Call, seconds: float, error: str) -> dict[
 
 def _time_ago(seconds: float) -> str:
     """Return the timestamp of `seconds` ago."""
-    began = datetime.fromtimestamp(time.time() - seconds, UTC)
+    began = datetime.fromtimestamp(environment.wall_time() - seconds, UTC)
     return began.isoformat(timespec="milliseconds").replace("+00:00", "Z")

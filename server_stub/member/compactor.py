@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import time
 from collections import deque
 
+from ... import environment
 from ..latencies import COMPACTION_BOUNDS_MS, COMPACTION_PAUSE_BOUNDS_MS, Latencies
 from ..mvcc.compaction import Compaction
 from ..storage.backend import LmdbBackend
@@ -44,17 +44,17 @@ class Compactor:
         while True:
             await self._has_work.wait()
             compaction, is_finished = self._queue[0]
-            began = time.monotonic()
+            began = environment.monotonic()
             while self._step(compaction):
                 await backend.commit_async()
                 await asyncio.sleep(self._pause_seconds)
             await backend.commit_async()
             self._queue.popleft()
             is_finished.set()
-            seconds = time.monotonic() - began
+            seconds = environment.monotonic() - began
             self.durations_ms.observe(seconds * 1000)
             self.deleted += compaction.deleted
-            self.last_at = time.time()
+            self.last_at = environment.wall_time()
             log.info(
                 "finished scheduled compaction",
                 extra={"compact-revision": compaction.revision, "took": f"{seconds:.6f}s"},
@@ -63,7 +63,7 @@ class Compactor:
                 self._has_work.clear()
 
     def _step(self, compaction: Compaction) -> bool:
-        began = time.monotonic()
+        began = environment.monotonic()
         has_more = compaction.step()
-        self.pauses_ms.observe((time.monotonic() - began) * 1000)
+        self.pauses_ms.observe((environment.monotonic() - began) * 1000)
         return has_more

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import logging
-import random
-import time
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import Final
 
+from ... import environment
 from ..config import Settings
 from ..peers import ClusterInfo, PeerLimits, fetch_cluster
 from ..race import completes
@@ -83,8 +82,8 @@ async def open_member(settings: Settings) -> OpenedMember:
             settings,
             data_dir,
             first,
-            clock=time.monotonic,
-            random=random.randrange,
+            clock=environment.monotonic,
+            random=environment.new_random().randrange,
             on_compaction=compactor.add,
         )
     except BaseException:

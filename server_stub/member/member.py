@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import random
-import time
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
+from ... import environment
 from ..auth.jwt_tokens import SignedTokens
 from ..config import Settings
 from ..lease.clock import LeaseClock
@@ -71,7 +69,7 @@ class Member:
         self.backend_file = asyncio.Lock()
         """Held while the backend's file is copied, rebuilt or replaced."""
         self.wal = booted.wal
-        self.log_thread = ThreadPoolExecutor(1, thread_name_prefix="wal")
+        self.log_thread = environment.current().new_executor(1, "wal")
         """The thread that runs every operation on ``wal``."""
         self.store = booted.store
         self.lessor = booted.lessor
@@ -83,8 +81,8 @@ class Member:
         self.version = self.membership.downgrade_target or SERVER_VERSION
         """The etcd version that this member reports; see :mod:`.versions`."""
         self.id: int = self.raft.id
-        self.ids = RequestIds(self.id, time.time_ns() // 1_000_000)
-        self.clock = time.monotonic
+        self.ids = RequestIds(self.id, int(environment.wall_time() * 1000))
+        self.clock = environment.monotonic
         self._heartbeat_seconds = settings.heartbeat_interval_ms / 1000
         self._election_seconds = settings.election_timeout_ms / 1000
         self._lease_clock = LeaseClock(self.clock, self._heartbeat_seconds)
@@ -139,7 +137,7 @@ class Member:
         """Create the services that handle reads and writes."""
         raft, applier, clock, wake = self.raft, self.applier, self.clock, self.consensus.wake
         timeout_seconds = self.settings.request_timeout_seconds
-        first_id = random.getrandbits(64)
+        first_id = environment.current().random.getrandbits(64)
         self.reads = Reads(
             raft, applier, clock, first_id, timeout_seconds=timeout_seconds, wake=wake
         )

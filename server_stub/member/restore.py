@@ -21,6 +21,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from ... import environment
 from ...escaping import escape_line
 from ...protos import raftpb
 from ..bbolt.reader import BboltDamaged
@@ -263,7 +264,7 @@ def copy_checked(source: Path, target: Path, *, skip_hash_check: bool = False) -
         has_digest = _has_digest(source, size_bytes, skip_hash_check)
         found = _copy(file, copy, size_bytes - DIGEST_BYTES * has_digest)
         expected = file.read()
-        os.fsync(copy.fileno())
+        environment.current().fsync(copy.fileno())
     if has_digest and found != expected and not skip_hash_check:
         text = f"expected sha256 {expected.hex()}, got {found.hex()}"
         raise RestoreError(f"{source} is damaged: {text}")

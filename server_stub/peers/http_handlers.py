@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Mapping
-from datetime import UTC, datetime
 from http import HTTPStatus
 from typing import Final
 
 from google.protobuf.message import DecodeError, Message
 
+from ... import environment
 from ...protos import errors
 from ...protos.errors import Refused
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
@@ -79,7 +79,7 @@ class PeerHandlers:
             connection.closed.remove_done_callback(task.cancel)
 
     async def _probing(self, request: Request, body: bytes) -> Response:
-        return _json({"OK": True, "Now": datetime.now(UTC).isoformat()})
+        return _json({"OK": True, "Now": environment.utc_now().isoformat()})
 
     async def _members(self, request: Request, body: bytes) -> Response:
         members = self._context.receiver.cluster_info().members

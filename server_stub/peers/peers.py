@@ -146,7 +146,7 @@ class Peers:
     # State
 
     def connected_since(self, peer_id: int) -> float | None:
-        """Return the ``time.monotonic`` at which a member connected, or None if disconnected."""
+        """Return the monotonic time at which a member connected, or None if disconnected."""
         peer = self._peers.get(peer_id)
         return peer.connected_since if peer is not None else None
 

@@ -21,8 +21,9 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
-from concurrent.futures import Executor
+from concurrent.futures import Executor, Future
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from ...protos import raftpb
@@ -308,18 +309,14 @@ class Consensus:
         self._idle.clear()
         self._saving_since = self._clock()
         if ready.snapshot is None:
-            self._log_thread.submit(self._save, ready)
+            saving = self._log_thread.submit(self._wal.save, ready.hard_state, ready.entries)
+            saving.add_done_callback(partial(self._report_save, ready))
         else:
             self._installing = asyncio.create_task(self._install_snapshot(ready))
 
-    def _save(self, ready: Ready) -> None:
-        """Make a batch durable. This runs on the log thread."""
-        failure: BaseException | None = None
-        try:
-            self._wal.save(ready.hard_state, ready.entries)
-        except BaseException as error:
-            failure = error
-        self._loop.call_soon_threadsafe(self._saved, ready, failure)
+    def _report_save(self, ready: Ready, saving: Future[None]) -> None:
+        """Pass the outcome of a save from the log thread to the event loop."""
+        self._loop.call_soon_threadsafe(self._saved, ready, saving.exception())
 
     def _saved(self, ready: Ready, failure: BaseException | None) -> None:
         self._idle.set()

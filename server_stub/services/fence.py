@@ -15,6 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from ... import environment
 from ..storage.directories import FILE_MODE
 from ..system import sync_directory
 
@@ -59,7 +60,7 @@ class Fence:
         with os.fdopen(os.open(self._path, os.O_WRONLY | os.O_CREAT, FILE_MODE), "wb") as file:
             file.write(f"{reason}\n".encode())
             file.flush()
-            os.fsync(file.fileno())
+            environment.current().fsync(file.fileno())
         sync_directory(self._path.parent)
 
     def _log(self, reason: str) -> None:

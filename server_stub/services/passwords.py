@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor
 from functools import cached_property
 from typing import Final, TypeVar
 
+from ... import environment
 from ...protos.errors import TOO_MANY_REQUESTS, Code, Refusal, Refused
 from ..auth.names import encode_name
 from ..auth.rules import MAX_PASSWORD_BYTES
@@ -31,9 +32,9 @@ class Passwords:
         self._waiting = 0
 
     @cached_property
-    def _threads(self) -> ThreadPoolExecutor:
+    def _threads(self) -> Executor:
         cores = os.cpu_count() or 1
-        return ThreadPoolExecutor(max(cores - 1, 1), thread_name_prefix="passwords")
+        return environment.current().new_executor(max(cores - 1, 1), "passwords")
 
     @cached_property
     def _dummy_hash(self) -> bytes:

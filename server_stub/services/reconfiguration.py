@@ -5,10 +5,10 @@ Any member can propose these changes. Only the leader promotes; see :mod:`.learn
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from ... import environment
 from ...protos import raftpb
 from ...protos.errors import BAD_MEMBER_URLS, NOT_ENOUGH_STARTED, Refused
 from ..apply.membership import Membership
@@ -89,7 +89,7 @@ class Reconfiguration:
 
     def _new_id(self, urls: tuple[str, ...]) -> int:
         """Compute an ID as etcd does, skipping IDs of members removed within the same second."""
-        seconds = int(time.time())
+        seconds = int(environment.wall_time())
         while (new := member_id(urls, "", seconds)) in self._membership.removed:
             seconds += 1
         return new

@@ -6,10 +6,11 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from ... import environment
 from ..latencies import DEFRAGMENT_BOUNDS_SECONDS, Latencies
 from ..mvcc.backend import Bucket, Rows
 from .lmdb_file import BackendDamaged, BackendError, LmdbFile
@@ -69,7 +70,7 @@ class LmdbBackend:
         self._file = LmdbFile(path, map_size_bytes)
         self._batch_interval_s = batch_interval_s
         self._batch_limit = batch_limit
-        self._writer = ThreadPoolExecutor(1, thread_name_prefix="backend-writer")
+        self._writer = environment.current().new_executor(1, "backend-writer")
         self._current: WriteBatch = empty_batch()
         self._writes: int = 0
         """The number of writes in the current batch."""

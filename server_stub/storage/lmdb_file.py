@@ -15,6 +15,7 @@ from typing import Any, BinaryIO, Final
 
 import lmdb
 
+from ... import environment
 from ..mvcc.backend import Bucket, Rows
 from ..system import MAP_EXTENDS_FILE, allocate, lock_directory, move, sync_directory
 from .directories import DIRECTORY_MODE, FILE_MODE
@@ -128,6 +129,7 @@ class LmdbFile:
             max_dbs=len(Bucket),
             mode=FILE_MODE,
             readahead=False,
+            sync=not environment.current().is_simulated,
         )
         try:
             with self._env.begin(write=True) as txn:  # one transaction costs only one fsync
@@ -252,7 +254,7 @@ class LmdbFile:
                 handle = os.open(copy, os.O_WRONLY | os.O_CREAT | os.O_EXCL, FILE_MODE)
                 with open(handle, "wb") as file:
                     self._env.copyfd(file.fileno(), compact=True)
-                    os.fsync(file.fileno())
+                    environment.current().fsync(file.fileno())
             except BaseException:
                 copy.unlink(missing_ok=True)
                 raise

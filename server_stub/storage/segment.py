@@ -14,7 +14,8 @@ import re
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
-from ..system import O_BINARY, allocate, move, pwrite, sync_data, sync_directory
+from ... import environment
+from ..system import O_BINARY, allocate, move, pwrite, sync_directory
 from .directories import FILE_MODE
 
 SEGMENT_BYTES: Final = 64_000_000
@@ -86,12 +87,12 @@ class Segment:
 
     def sync(self) -> None:
         """Make the appended data durable."""
-        sync_data(self._descriptor)
+        environment.current().fsync(self._descriptor, data_only=True)
 
     def truncate(self) -> None:
         """Truncate the file at ``end``, and fsync it."""
         os.ftruncate(self._descriptor, self.end)
-        os.fsync(self._descriptor)
+        environment.current().fsync(self._descriptor)
 
     def reserve(self, size: int) -> None:
         """Extend the file with zeros to at least ``size`` bytes."""

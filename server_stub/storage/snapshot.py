@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from ... import environment
 from ...protos import raftpb, snappb
 from ..system import move, sync_directory
 from .directories import DIRECTORY_MODE, FILE_MODE
@@ -76,4 +77,4 @@ def _write_durably(path: Path, data: bytes) -> None:
     with os.fdopen(descriptor, "wb") as file:
         file.write(data)
         file.flush()
-        os.fsync(file.fileno())
+        environment.current().fsync(file.fileno())

@@ -6,9 +6,9 @@ import asyncio
 import weakref
 from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
-from contextvars import Context
 from typing import Any, TypeVar
 
+from .... import environment
 from ...channel.channel import Channel
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
@@ -48,6 +48,7 @@ class AsyncRuntime:
         self.channel: Channel
         """Set during assembly, because the channel and the runtime need each other."""
         self.discovery: Discovery
+        self._new_context = environment.current().new_context
         self._loop: asyncio.AbstractEventLoop | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._tasks: set[asyncio.Task[None]] = set()
@@ -160,7 +161,7 @@ class AsyncRuntime:
 
     def in_background(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Start a task with an empty context, like a thread's, since it belongs to no request."""
-        task = get_running_loop().create_task(work, context=Context())
+        task = get_running_loop().create_task(work, context=self._new_context())
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task

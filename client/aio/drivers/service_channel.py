@@ -10,6 +10,7 @@ from typing import Any, Self, TypeAlias
 import grpc
 import grpc.aio
 
+from .... import environment
 from ...recipes.discovery.channel import (
     RESOLVE_SECONDS,
     PresentChannels,
@@ -43,6 +44,7 @@ class AsyncServiceChannel(grpc.aio.Channel):
         options: Sequence[tuple[str, Any]],
         authority: str | None = None,
     ) -> None:
+        environment.reject_in_simulation("a grpcio channel", "test it with LocalCluster")
         self._instances = instances
         self._credentials = credentials
         self._targets = Targets(credentials, options, authority)

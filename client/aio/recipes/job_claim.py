@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Awaitable, Callable
 from functools import partial
-from random import Random
 from typing import Final
 
+from .... import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import is_temporary
 from ...errors import (
@@ -91,7 +90,7 @@ class AsyncJobClaim:
     async def take(self, deadline: float) -> None:
         """Claim the first free job, or wait for one. Outages after the lease grant are retried."""
         await self._renew_lease()
-        backoff = BackoffSequence(Random())
+        backoff = BackoffSequence(environment.new_random())
         while self.taken is None:
             try:
                 await self._withdraw_last()  # otherwise it could hold a second job unknowingly
@@ -123,7 +122,7 @@ class AsyncJobClaim:
 
     async def _take_free(self) -> Outlook:
         """Claim the first job that is free and due, and return the last queue state read."""
-        now = time.time()
+        now = environment.wall_time()
         outlook = await self._try_jobs(now)
         if outlook is None:
             await self._admit_due(now)
@@ -218,7 +217,7 @@ class AsyncJobClaim:
             self._core.caller, outlook.revision, keys.prefix, prefix=True, notify_resumed=True
         )
         async with AsyncWatch(self._core, options) as watch:
-            while (seconds := free_at - time.time()) > 0:
+            while (seconds := free_at - environment.wall_time()) > 0:
                 left = deadline - monotonic()
                 try:
                     batch = await watch.next_batch(min(seconds, left, CLOCK_SECONDS))

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import time
 from datetime import datetime
 from types import TracebackType
 from typing import Any, Self
 
+from .... import environment
 from ...arguments import Duration, Ttl, patience
 from ...errors import InvalidArgument, PermissionDenied
 from ...keys import KeyLike, text_of, to_bytes
@@ -98,7 +98,7 @@ class AsyncJobQueue:
                 ``at`` are given, a scheduled job exceeds 1,500,000 bytes, or ``dedup_key`` is empty
                 or exceeds 1,024 bytes.
         """
-        data, due = job_value(value), due_time(delay, at, time.time())
+        data, due = job_value(value), due_time(delay, at, environment.wall_time())
         if due is not None:
             check_movable(data)
         if dedup_key is not None:
@@ -433,4 +433,4 @@ class AsyncJob:
             return self._keys.fail(taken, taken.attempts, error_text(error))
         if seconds is None:
             seconds = self._rules.seconds_after(taken.attempts)
-        return self._keys.postpone(taken, time.time() + seconds) if seconds else None
+        return self._keys.postpone(taken, environment.wall_time() + seconds) if seconds else None

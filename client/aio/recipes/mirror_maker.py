@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import math
-import time
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import TracebackType
 from typing import Final, NamedTuple, Self
 
+from .... import environment
 from ...arguments import Duration, patience
 from ...errors import (
     ClientClosed,
@@ -108,7 +108,7 @@ class AsyncMirrorMaker:
     @property
     def lag(self) -> MirrorLag:
         """The replication lag, as ``lag.revisions`` and ``lag.seconds``."""
-        return self._meter.lag(time.time())
+        return self._meter.lag(environment.wall_time())
 
     @property
     def copied(self) -> int:
@@ -282,7 +282,7 @@ class AsyncMirrorMaker:
             self._report(error)
             await self._check_history()
             await sleep(self._watch_loop.backoff.next_seconds())
-            now = datetime.now(UTC)
+            now = environment.utc_now()
             found = await self._source.range(self._route.prefix or b"\0", keys_only=True)
             await self._copy.write((), **MirrorProgress.restart(found.revision, now))
 
@@ -436,7 +436,7 @@ class AsyncMirrorMaker:
         """Measure the lag by polling the source's revision and the watch's progress."""
         while not self._watch_loop.is_over:
             try:
-                now = time.time()
+                now = environment.wall_time()
                 found = await self._source.range(self._route.prefix or b"\0", keys_only=True)
                 self._term = max(self._term, found.header.raft_term)
                 with self._condition:

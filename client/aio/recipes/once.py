@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from random import Random
 from typing import Final, TypeVar
 
+from .... import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError
@@ -72,7 +72,7 @@ async def _record(core: AsyncCore, task: Task, own_name: bytes) -> None:
 
 async def _retry_transient(request: Callable[[], Awaitable[T]]) -> T:
     """Send a request, and retry transient errors indefinitely."""
-    backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+    backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         try:
             return await request()

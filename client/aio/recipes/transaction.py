@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from random import Random, SystemRandom
 from typing import TypeVar
 
+from .... import environment
 from ...arguments import INT64_MIN, Duration, Ttl, whole_number
 from ...error_handler.retry_modes import Retry
 from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refused, WaitTimedOut
@@ -19,8 +19,6 @@ from ..kv import AsyncKV
 
 T = TypeVar("T")
 New = TypeVar("New", bound=KeyLike | None)
-
-_random: Random = SystemRandom()  # forked processes must not share a backoff sequence
 
 
 class AsyncTransaction:
@@ -109,7 +107,7 @@ async def transact(
                 raise
             attempt = StmAttempt(isolation)
         now = kv._caller.now()
-        delay = pause_seconds(_random, now - began)
+        delay = pause_seconds(environment.current().random, now - began)
         if now + delay >= deadline:
             raise _timed_out(attempts)
         if delay:

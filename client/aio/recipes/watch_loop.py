@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Awaitable, Callable
-from random import Random
 from typing import Final, Protocol, TypeVar
 
+from .... import environment
 from ...error_handler.backoff import BackoffSequence
 from ...errors import ClientClosed, EtcdError
 from ...runtime.async_background import Background, Work
@@ -46,7 +46,9 @@ class AsyncWatchLoop:
         self._on_error = on_error
         self._workers: list[Background] = []
         self._is_woken = False
-        self.backoff = BackoffSequence(Random(), first_backoff_seconds, MAX_BACKOFF_SECONDS)
+        self.backoff = BackoffSequence(
+            environment.new_random(), first_backoff_seconds, MAX_BACKOFF_SECONDS
+        )
         """Retry delays. ``follow`` resets them after a success."""
         self.condition = Condition()
         """Guards the state that waiters depend on, and is notified when that state changes."""

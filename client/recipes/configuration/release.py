@@ -15,10 +15,10 @@ import math
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
-from datetime import UTC, datetime
 from hashlib import sha256
 from typing import Any, Final, TypeAlias
 
+from .... import environment
 from ....nesting import TooDeep, check_depth, parse_json
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
@@ -104,7 +104,7 @@ class Release:
 
         :meta private:
         """
-        now = datetime.now(UTC).isoformat(timespec="seconds")
+        now = environment.utc_now().isoformat(timespec="seconds")
         return cls(number, values, author, now, comment, ended_trials)
 
     def to_json(self) -> str:

@@ -10,6 +10,7 @@ from ipaddress import ip_address
 from typing import Final
 from urllib.parse import urlsplit
 
+from .... import environment
 from ...arguments import is_text
 from ...errors import InvalidArgument
 
@@ -26,6 +27,8 @@ def own_host(url: str) -> str | None:
     On a multihomed machine this picks the right interface, provided that callers are on the same
     network as etcd. Connecting a UDP socket sends no packets.
     """
+    if address := environment.current().address:
+        return address
     parts = urlsplit(url)
     with suppress(OSError, UnicodeError):
         found = socket.getaddrinfo(parts.hostname, parts.port or 2379, type=socket.SOCK_DGRAM)

@@ -9,6 +9,7 @@ import weakref
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
+from .... import environment
 from ...channel.channel import Channel
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
@@ -44,10 +45,18 @@ RESOLVER_SECONDS = 0.05
 """The interval at which ``close`` checks whether a thread is blocked in a resolver."""
 
 
+def reject_simulation() -> None:
+    """Raise SimulationError inside a simulation, whose only thread a blocking call would stop."""
+    environment.reject_in_simulation(
+        "the blocking Client", "use AsyncClient, or test in real time with LocalCluster"
+    )
+
+
 class SyncRuntime:
     """Runs the flows of one client; any number of threads may use it at once."""
 
     def __init__(self, config: Config) -> None:
+        reject_simulation()
         self.transport_name = select_transport(config)
         self._transport, self.endpoint_set = make_transport(
             self.transport_name, config, self.in_background, self._look_up

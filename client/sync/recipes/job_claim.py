@@ -3,12 +3,11 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from functools import partial
-from random import Random
 from typing import Final
 
+from .... import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import is_temporary
 from ...errors import (
@@ -92,7 +91,7 @@ class JobClaim:
     def take(self, deadline: float) -> None:
         """Claim the first free job, or wait for one. Outages after the lease grant are retried."""
         self._renew_lease()
-        backoff = BackoffSequence(Random())
+        backoff = BackoffSequence(environment.new_random())
         while self.taken is None:
             try:
                 self._withdraw_last()  # otherwise it could hold a second job unknowingly
@@ -124,7 +123,7 @@ class JobClaim:
 
     def _take_free(self) -> Outlook:
         """Claim the first job that is free and due, and return the last queue state read."""
-        now = time.time()
+        now = environment.wall_time()
         outlook = self._try_jobs(now)
         if outlook is None:
             self._admit_due(now)
@@ -219,7 +218,7 @@ class JobClaim:
             self._core.caller, outlook.revision, keys.prefix, prefix=True, notify_resumed=True
         )
         with Watch(self._core, options) as watch:
-            while (seconds := free_at - time.time()) > 0:
+            while (seconds := free_at - environment.wall_time()) > 0:
                 left = deadline - monotonic()
                 try:
                     batch = watch.next_batch(min(seconds, left, CLOCK_SECONDS))

@@ -3,16 +3,14 @@
 
 from __future__ import annotations
 
-import os
-import socket
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from datetime import UTC, datetime
 from itertools import count
 from secrets import token_hex
 from typing import Any, Final
 
+from .... import environment
 from ....protos.errors import TOO_MANY_OPS
 from ....protos.rpcs import KV_TXN
 from ...errors import (
@@ -69,7 +67,8 @@ class MirrorCopy:
         self._kv = kv
         self._route = route
         self._key = progress_key(route.dest_prefix)
-        self._name = f"{socket.gethostname()} pid {os.getpid()} {token_hex(8)}"
+        machine = environment.current()
+        self._name = f"{machine.process_name()} {machine.random.randbytes(8).hex()}"
         self._numbers = count(1)
         """Sequence numbers, so that a delayed write is not mistaken for the next one."""
         self._max_ops = max_ops
@@ -100,7 +99,7 @@ class MirrorCopy:
         own = written.get(self._key)
         found = None if own is None else MirrorProgress.of(own.value)
         self._revision = 0 if own is None else own.mod_revision
-        now = datetime.now(UTC)
+        now = environment.utc_now()
         facts = look_at(source, found, self._route.prefix)
         is_source = facts.cluster_id == cluster_id and self._is_the_store_of(source)
         if is_source and overlap(self._route.prefix, self._route.dest_prefix):

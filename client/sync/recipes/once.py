@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from random import Random
 from typing import Final, TypeVar
 
+from .... import environment
 from ...error_handler.backoff import BackoffSequence
 from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError
@@ -71,7 +71,7 @@ def _record(core: SyncCore, task: Task, own_name: bytes) -> None:
 
 def _retry_transient(request: Callable[[], T]) -> T:
     """Send a request, and retry transient errors indefinitely."""
-    backoff = BackoffSequence(Random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+    backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         try:
             return request()

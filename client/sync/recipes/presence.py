@@ -7,9 +7,9 @@ import math
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from random import Random
 from typing import Final, TypeAlias
 
+from .... import environment
 from ...error_handler.retry_modes import is_temporary
 from ...errors import ClientClosed, EtcdError, LeaseNotFound, PermissionDenied
 from ...operations.txn import Txn, get, put
@@ -54,7 +54,7 @@ class Presence:
         self._description = description
         self._ttl = ttl
         self._entries = entries
-        self._random = Random()
+        self._random = environment.new_random()
         self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
         self._condition = self._watch_loop.condition
         self._lease: Lease | None = None

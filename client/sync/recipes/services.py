@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import accumulate
-from random import Random
 from typing import Any, Final, Literal
 
+from .... import environment
 from ...error_handler.retry_modes import is_temporary
 from ...errors import EtcdError, NoInstances
 from ...recipes.discovery.cache_file import InstanceCacheFile, UnusableCacheFile
@@ -60,7 +60,7 @@ class Services(LiveView[Instance]):
         super().__init__(core, prefix, contents)
         self._cache_file = cache_file
         self._description = f"instances of {contents.service}"
-        self._random = Random()
+        self._random = environment.new_random()
         self._weighted: _Weighted | None = None
 
     @property

@@ -7,10 +7,10 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from random import Random
 from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
 
+from .... import environment
 from ...arguments import Duration, in_seconds, patience
 from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike
@@ -168,7 +168,7 @@ class LiveSettings(Generic[M]):
         )
         self._condition = self._watch_loop.condition
         self._open_called = False
-        self._random = Random()
+        self._random = environment.new_random()
         self._poll_in_seconds = self._next_poll_seconds()
         """Seconds until the releases are polled even without a watch event."""
         self._callback_worker: Background | None = None

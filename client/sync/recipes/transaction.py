@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from random import Random, SystemRandom
 from typing import TypeVar
 
+from .... import environment
 from ...arguments import INT64_MIN, Duration, Ttl, whole_number
 from ...error_handler.retry_modes import Retry
 from ...errors import Compacted, EtcdError, InvalidArgument, LeaseNotFound, Refused, WaitTimedOut
@@ -20,8 +20,6 @@ from ..kv import KV
 
 T = TypeVar("T")
 New = TypeVar("New", bound=KeyLike | None)
-
-_random: Random = SystemRandom()  # forked processes must not share a backoff sequence
 
 
 class Transaction:
@@ -110,7 +108,7 @@ def transact(
                 raise
             attempt = StmAttempt(isolation)
         now = kv._caller.now()
-        delay = pause_seconds(_random, now - began)
+        delay = pause_seconds(environment.current().random, now - began)
         if now + delay >= deadline:
             raise _timed_out(attempts)
         if delay:

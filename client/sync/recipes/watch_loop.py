@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from random import Random
 from typing import Final, Protocol, TypeVar
 
+from .... import environment
 from ...error_handler.backoff import BackoffSequence
 from ...errors import ClientClosed, EtcdError
 from ...runtime.background import Background, Work
@@ -47,7 +47,9 @@ class WatchLoop:
         self._on_error = on_error
         self._workers: list[Background] = []
         self._is_woken = False
-        self.backoff = BackoffSequence(Random(), first_backoff_seconds, MAX_BACKOFF_SECONDS)
+        self.backoff = BackoffSequence(
+            environment.new_random(), first_backoff_seconds, MAX_BACKOFF_SECONDS
+        )
         """Retry delays. ``follow`` resets them after a success."""
         self.condition = Condition()
         """Guards the state that waiters depend on, and is notified when that state changes."""

@@ -6,6 +6,7 @@ import asyncio
 import concurrent.futures.thread  # noqa: F401, asyncio would import it during the first DNS lookup
 import socket
 
+from .... import environment
 from ...channel.failure_reason import UNRESOLVED, cause
 from ...platforms import unix_family
 from .addresses import (
@@ -89,7 +90,7 @@ async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
     """Connect to one address. Raises ConnectionError with the address in its message."""
     family, where = address
     try:
-        connecting = socket.socket(family, socket.SOCK_STREAM)
+        connecting = environment.current().new_socket(family)
     except OSError as error:
         raise ConnectionError(f"{format_address(address)}: {cause(error)}") from None
     wire = Wire(setup, connecting)

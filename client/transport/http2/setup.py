@@ -10,6 +10,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from .... import environment
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...config_sources.proxy import Proxy, parse_proxy
@@ -65,6 +66,8 @@ class ConnectionSetup:
 def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
     """Return the setup for an endpoint. Raises ConfigError when a certificate cannot be read."""
     tls = config.tls_of(endpoint)
+    if tls is not None:
+        environment.reject_in_simulation("TLS", "test it with LocalCluster(tls=True)")
     is_unix = endpoint.url.startswith("unix")
     address = endpoint.target.removeprefix("unix:")
     name = "" if tls is None else tls.server_name or ""

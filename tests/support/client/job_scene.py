@@ -5,13 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine
 from itertools import count
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from google.protobuf.message import Message
 
-from etcd_pinwheel import AsyncJob, AsyncJobQueue, ConnectionLost
+from etcd_pinwheel import AsyncJob, AsyncJobQueue, ConnectionLost, environment
 from etcd_pinwheel.client.aio import watch
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.recipes import job_claim, job_queue
@@ -168,8 +167,7 @@ class Scene:
 def new_scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
     seed_jitter(monkeypatch)
     made = Scene()
-    for module in (job_claim, job_queue):
-        monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: START + made.loop.now))
+    monkeypatch.setattr(environment, "wall_time", lambda: START + made.loop.now)
     for each in (job_claim, job_queue, watch):
         monkeypatch.setattr(each, "monotonic", made.loop.time)
     return made

@@ -6,13 +6,14 @@ import asyncio
 import atexit
 import math
 import selectors
-import sys
 from collections.abc import Coroutine
 from functools import cache
 from random import Random
 from typing import Any, TypeVar
 
 import pytest
+
+from etcd_pinwheel import environment
 
 T = TypeVar("T")
 
@@ -118,9 +119,7 @@ def seed_jitter(patch: pytest.MonkeyPatch) -> None:
     def seeded(seed: float | None = None) -> Random:
         return Random(_loop_of_this_process().random.random() if seed is None else seed)
 
-    for name, module in list(sys.modules.items()):
-        if name.startswith("etcd_pinwheel.client.") and vars(module).get("Random") is Random:
-            patch.setattr(module, "Random", seeded)
+    patch.setattr(environment, "new_random", seeded)
 
 
 def fresh_loop() -> VirtualLoop:

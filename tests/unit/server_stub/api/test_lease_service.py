@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from etcd_pinwheel import environment
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import LEASE_EXISTS, LEASE_NOT_FOUND, LEASE_TTL_TOO_LARGE
 from etcd_pinwheel.server_stub.lease import clock as lease_clock
-from etcd_pinwheel.server_stub.member import lifecycle, member
 from tests.support.server_stub.inprocess.served import Served
 
 
@@ -26,16 +26,12 @@ class Clock:
     def monotonic(self) -> float:
         return time.monotonic() + self.ahead_seconds
 
-    def time_ns(self) -> int:
-        return time.time_ns()
-
 
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     """The clock of members, but not of the event loop."""
     clock = Clock()
-    for module in (lifecycle, member):
-        monkeypatch.setattr(module, "time", clock)
+    monkeypatch.setattr(environment, "monotonic", clock.monotonic)
     monkeypatch.setattr(lease_clock, "COUNTED_HEARTBEATS", math.inf)  # set forward is not stalled
     return clock
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import pytest
 
-from etcd_pinwheel import RangeResult, Txn, TxnResult, WaitTimedOut, mod_revision, put
+from etcd_pinwheel import RangeResult, Txn, TxnResult, WaitTimedOut, environment, mod_revision, put
 from etcd_pinwheel.client.aio.recipes import transaction
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, RangeRequest
 from etcd_pinwheel.server_stub.apply.ranges import read_range
@@ -117,7 +117,7 @@ async def add_by_hand(kv: KV) -> None:
 def additions(how: Add, clients: int, seed: int, seconds: float = 1.0) -> list[int]:
     """Let clients add as often as they can; return how often each did."""
     server = Server(seed)
-    transaction._random = Random(seed)
+    environment.REAL.random = Random(seed)
     done = [0] * clients
 
     async def work(number: int) -> None:
@@ -139,7 +139,7 @@ def additions(how: Add, clients: int, seed: int, seconds: float = 1.0) -> list[i
 
 @pytest.fixture(autouse=True)
 def randomness(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(transaction, "_random", transaction._random)
+    monkeypatch.setattr(environment.REAL, "random", environment.REAL.random)
 
 
 @pytest.mark.parametrize("seed", range(2))

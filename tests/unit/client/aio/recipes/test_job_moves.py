@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from random import Random
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from google.protobuf.message import Message
 
-from etcd_pinwheel import AsyncJob, ClaimLost, InvalidArgument
+from etcd_pinwheel import AsyncJob, ClaimLost, InvalidArgument, environment
 from etcd_pinwheel.client import results
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.recipes import job_claim
@@ -54,7 +53,7 @@ def test_a_worker_notices_that_its_clock_was_set(
 ) -> None:
     scene.put("x", delay=HOUR)
     taking = scene.begin(scene.queue().take(ttl=TTL).open())
-    monkeypatch.setattr(job_claim, "time", SimpleNamespace(time=lambda: START + HOUR))
+    monkeypatch.setattr(environment, "wall_time", lambda: START + HOUR)
     scene.wait(job_claim.CLOCK_SECONDS)
     assert taking.result().text == "x"
 
