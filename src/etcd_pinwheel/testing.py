@@ -1,4 +1,4 @@
-"""Local etcd members and clusters for tests.
+"""Local and simulated etcd clusters for tests.
 
 ::
 
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from .lazy import lazy_attributes
 
 if TYPE_CHECKING:
+    from .environment import SimulationError
     from .server_stub.local import (
         AnyMember,
         CallFailed,
@@ -27,6 +28,12 @@ if TYPE_CHECKING:
         MemberStatus,
         ReservedPorts,
     )
+    from .server_stub.simulation.cluster import SimulatedCluster
+    from .server_stub.simulation.host import SimulatedHost
+    from .server_stub.simulation.load_balancer import SimulatedLoadBalancer
+    from .server_stub.simulation.member import SimulatedMember
+    from .server_stub.simulation.runner import simulate
+    from .server_stub.simulation.timeline import Timeline, TimelineEvent
 
 __all__ = [
     "AnyMember",
@@ -38,9 +45,26 @@ __all__ = [
     "LocalMemberError",
     "MemberStatus",
     "ReservedPorts",
+    "SimulatedCluster",
+    "SimulatedHost",
+    "SimulatedLoadBalancer",
+    "SimulatedMember",
+    "SimulationError",
+    "Timeline",
+    "TimelineEvent",
+    "simulate",
 ]
 
-_HOMES = dict.fromkeys(__all__, ".server_stub.local")
+_HOMES = dict.fromkeys(__all__, ".server_stub.local") | {
+    "SimulatedCluster": ".server_stub.simulation.cluster",
+    "SimulatedHost": ".server_stub.simulation.host",
+    "SimulatedLoadBalancer": ".server_stub.simulation.load_balancer",
+    "SimulatedMember": ".server_stub.simulation.member",
+    "simulate": ".server_stub.simulation.runner",
+    "Timeline": ".server_stub.simulation.timeline",
+    "TimelineEvent": ".server_stub.simulation.timeline",
+    "SimulationError": ".environment",
+}
 
 if not TYPE_CHECKING:
     __getattr__, __dir__ = lazy_attributes(__name__, _HOMES)

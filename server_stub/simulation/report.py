@@ -1,0 +1,93 @@
+"""The description of a failed simulation."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import sys
+import textwrap
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from types import FrameType
+from typing import Any, Final
+
+from .host import name_of
+from .loop import Task
+from .network_loop import NetworkLoop
+
+SEED_VARIABLE: Final = "PINWHEEL_SEED"
+_MAX_EVENTS: Final = {"fault": 12, "member": 6, "client": 12}
+"""A limit for each kind, so that a flood of retries cannot hide the fault that caused it."""
+_WIDTH: Final = 72
+"""With pytest's prefix, this fits 80 columns."""
+_ENDPOINT: Final = re.compile(r"(?:http://)?(\d+\.\d+\.\d+\.\d+)(?::2379)?")
+_PACKAGE: Final = __name__.partition(".")[0]
+
+
+def describe_failure(loop: NetworkLoop, replay: str) -> str:
+    """Return the seed, the replay command and the end of the timeline."""
+    counts, shown = Counter[str](), list[str]()
+    for event in reversed(list(loop.timeline)):
+        counts[event.kind] += 1
+        if counts[event.kind] <= _MAX_EVENTS[event.kind]:
+            text = _ENDPOINT.sub(lambda it: loop.network.hostnames.get(it[1], it[0]), str(event))
+            shown.append(textwrap.fill(text, _WIDTH, subsequent_indent=" " * 11, max_lines=3))
+    omitted = counts.total() - len(shown)
+    return "\n".join(
+        [
+            f"Simulation failed with seed {loop.seed} after {loop.elapsed_seconds:.3f} virtual s.",
+            f"Replay: {replay}",
+            f"Timeline ({omitted} more events are in cluster.timeline):"
+            if omitted
+            else "Timeline:",
+            *reversed(shown),
+        ]
+    )
+
+
+def replay_command(seed: int) -> str:
+    """Return a command that runs the current test or program again, for sh or PowerShell."""
+    if test := os.environ.get("PYTEST_CURRENT_TEST"):
+        words = ["pytest", test.rpartition(" ")[0]]
+    else:
+        words = sys.orig_argv
+    if sys.platform == "win32":
+        quoted = " ".join("'" + word.replace("'", "''") + "'" for word in words)
+        return f"$env:{SEED_VARIABLE}={seed}; & {quoted}"
+    return f"{SEED_VARIABLE}={seed} {shlex.join(words)}"
+
+
+def describe_tasks(tasks: Iterable[Task]) -> str:
+    """Say what each task waits for. Tasks that wait at the same place are listed once."""
+    counts = Counter(map(_describe_task, tasks))
+    return "\n".join(
+        f"{f'{count} tasks' if count > 1 else 'Task'} {text}" for text, count in counts.items()
+    )
+
+
+def _describe_task(task: Task) -> str:
+    """List the application's frames, and the library function that the last of them awaits."""
+    name = task.get_name()
+    if name.startswith("Task-"):
+        name = name_of(task.get_coro()).rpartition("<locals>.")[2]
+    state = " (paused or killed)" if task.process.is_paused else ""
+    lines, awaited = [f"{name} on {task.process.name}{state}"], list[str]()
+    for frame in _await_chain(task.get_coro()):
+        code = frame.f_code
+        if frame.f_globals.get("__name__", "").partition(".")[0] in (_PACKAGE, "asyncio"):
+            awaited.append(code.co_qualname)
+        else:
+            awaited.clear()
+            lines.append(f"  at {Path(code.co_filename).name}:{frame.f_lineno} in {code.co_name}")
+    if len(lines) == 1:  # one of the client's own tasks, whose name is its first frame
+        awaited = awaited[-1:]
+    named = [each for each in awaited if "<locals>" not in each]  # skips decorators
+    return "\n".join([*lines, f"  waits for {f'{named[0]}()' if named else 'a task or future'}"])
+
+
+def _await_chain(awaitable: Any) -> Iterator[FrameType]:
+    while frame := getattr(awaitable, "cr_frame", None) or getattr(awaitable, "gi_frame", None):
+        yield frame
+        awaitable = getattr(awaitable, "cr_await", None) or getattr(awaitable, "gi_yieldfrom", None)

@@ -1,0 +1,178 @@
+"""The life cycle of a simulation."""
+
+from __future__ import annotations
+
+import inspect
+import os
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, TypeVar
+
+from ...environment import REAL, SimulationError
+from .cluster import SimulatedCluster
+from .faults import inject_random_faults
+from .loop import Task, reject_running_loop
+from .network_loop import NetworkLoop
+from .report import SEED_VARIABLE, describe_failure, describe_tasks, replay_command
+from .topology import check_positive
+
+T = TypeVar("T")
+
+DEADLINE_SECONDS: Final = 3600.0
+MAX_SIZE: Final = 15
+_CLEANUP_SECONDS: Final = 30.0
+_CLEANUP_ROUNDS: Final = 5
+"""A task may ignore a cancellation or start another task, so cleanup repeats, but not forever."""
+
+
+def simulate(
+    scenario: Callable[[SimulatedCluster], Awaitable[T]],
+    *,
+    seed: int | None = None,
+    size: int = 3,
+    flags: Sequence[str] = (),
+    faults: bool = False,
+    deadline_seconds: float = DEADLINE_SECONDS,
+    replay: str | None = None,
+) -> T:
+    """Run a scenario against a cluster of the bundled server, in virtual time.
+
+    Clients and members run their production code on a simulated clock and network. The seed
+    determines the run. An exception from the scenario propagates with a note that has the seed, a
+    replay command and a timeline.
+
+        async def scenario(cluster):
+            async with AsyncClient(cluster.endpoints) as etcd:
+                await etcd.put("session", "x", ttl=60)
+                await asyncio.sleep(61)
+                return await etcd.get("session")
+
+        assert simulate(scenario, seed=7) is None
+
+    Args:
+        scenario: An async function that takes the running cluster.
+        seed: The seed. None uses the variable ``PINWHEEL_SEED``, or else a random seed.
+        size: The number of initial members, up to 15.
+        flags: etcd flags for every member.
+        faults: Inject random faults, one at a time, until the scenario ends.
+        deadline_seconds: The virtual time after which the scenario counts as stuck.
+        replay: The command that a failure suggests. None stands for the current test or program.
+
+    Returns:
+        The scenario's result. Tasks that it leaves running are canceled.
+
+    Raises:
+        SimulationError: The deadline passed, or this thread already runs an event loop.
+        LocalMemberError: The cluster failed to start, for example because of an invalid flag.
+        TypeError: An argument has the wrong type.
+        ValueError: An argument is out of range.
+    """
+    __tracebackhide__ = True
+    seed = _default_seed() if seed is None else seed
+    _check_arguments(scenario, seed, size, flags)
+    check_positive("deadline_seconds", deadline_seconds)
+    reject_running_loop()
+    loop = NetworkLoop(seed)  # type: ignore[abstract]
+    with TemporaryDirectory(prefix="etcd-pinwheel-") as directory, closing(loop):
+        cluster = SimulatedCluster(loop, Path(directory), size, tuple(flags))
+        try:
+            result = _run(loop, cluster, scenario, faults, deadline_seconds)
+            _shut_down(loop, cluster)
+        except BaseException as error:
+            error.add_note(describe_failure(loop, replay or replay_command(seed)))
+            with suppress(Exception):  # the first error is the one to report
+                _shut_down(loop, cluster)
+            raise
+        return result
+
+
+def _default_seed() -> int:
+    text = os.environ.get(SEED_VARIABLE)
+    try:
+        return int(text) if text else REAL.random.getrandbits(32)
+    except ValueError:
+        raise ValueError(f"{SEED_VARIABLE} must be an integer; got {text!r}") from None
+
+
+def _check_arguments(scenario: object, seed: int, size: int, flags: Sequence[str]) -> None:
+    if not callable(scenario):
+        raise TypeError(f"scenario must be an async function; got {scenario!r}")
+    if not isinstance(seed, int):
+        raise TypeError(f"seed must be an integer; got {seed!r}")
+    if not isinstance(size, int) or not 1 <= size <= MAX_SIZE:
+        raise ValueError(f"size must be an integer from 1 to {MAX_SIZE}; got {size!r}")
+    if isinstance(flags, str) or not all(isinstance(flag, str) for flag in flags):
+        raise TypeError(f"flags must be a list of strings; got {flags!r}")
+
+
+def _run(
+    loop: NetworkLoop,
+    cluster: SimulatedCluster,
+    scenario: Callable[[SimulatedCluster], Awaitable[T]],
+    faults: bool,
+    deadline_seconds: float,
+) -> T:
+    __tracebackhide__ = True
+
+    async def run_scenario() -> T:
+        __tracebackhide__ = True
+        if not inspect.isawaitable(running := scenario(cluster)):
+            raise TypeError(f"scenario must be an async function; got {scenario!r}")
+        return await running
+
+    async def run_faults() -> None:
+        try:
+            await inject_random_faults(cluster, loop.new_random("faults"))
+        except Exception as error:
+            loop.fail(error)
+
+    loop.run_until_complete(cluster.start())
+    if faults:
+        loop.create_task(run_faults())
+    main = cluster.app.create_task(run_scenario())
+    main.set_name("scenario")
+    loop.run_for(deadline_seconds, until=main)
+    if not main.done():
+        tasks = [task for task in _tasks_outside(loop, cluster) if task.process is not loop.kernel]
+        raise SimulationError(
+            f"the scenario did not finish within {deadline_seconds:g} virtual s;"
+            f" raise deadline_seconds if it needs longer\n{describe_tasks(tasks)}"
+        )
+    return main.result()
+
+
+def _tasks_outside(loop: NetworkLoop, cluster: SimulatedCluster) -> list[Task]:
+    """Return the unfinished tasks that do not belong to a member."""
+    members = {member.address for member in cluster._created}
+    return [task for task in loop.tasks if task.process.address not in members and not task.done()]
+
+
+def _shut_down(loop: NetworkLoop, cluster: SimulatedCluster) -> None:
+    """Cancel the application while the cluster can still serve its cleanup, and stop the rest."""
+    loop.timeline._close()
+    try:
+        _cancel(loop, lambda: _tasks_outside(loop, cluster))
+    finally:
+        for member in cluster._created:
+            member.kill()
+        for member in cluster._created:
+            if member._run is not None:
+                loop.run_for(_CLEANUP_SECONDS, until=member._run)
+    _cancel(loop, lambda: [task for task in loop.tasks if not task.done()])
+    loop.run_for(_CLEANUP_SECONDS, until=loop.create_task(loop.shutdown_asyncgens()))
+    _cancel(loop, lambda: [task for task in loop.tasks if not task.done()])
+
+
+def _cancel(loop: NetworkLoop, unfinished: Callable[[], list[Task]]) -> None:
+    for _ in range(_CLEANUP_ROUNDS):
+        loop.run_for(0)  # a task that has not started could not clean up
+        tasks, deadline = unfinished(), loop.now + _CLEANUP_SECONDS
+        for task in tasks:
+            task.cancel()
+            task.process.resume()
+        for task in tasks:
+            loop.run_for(max(deadline - loop.now, 0), until=task)
+            if task.done() and not task.cancelled():
+                task.exception()  # an error during cleanup is expected after a fault
