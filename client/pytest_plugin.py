@@ -42,7 +42,8 @@ def etcd_client(request: pytest.FixtureRequest) -> Iterator[Client]:
 def etcd_async_client(request: pytest.FixtureRequest) -> Iterator[AsyncClient]:
     """Provide an asyncio client for ``etcd_cluster`` if the test uses it, or for ``etcd_member``.
 
-    It works with pytest-asyncio and with anyio's asyncio backend.
+    It works with pytest-asyncio and with anyio's asyncio backend. In a test with the
+    ``etcd_simulation`` marker, it connects to all members of the simulated cluster.
 
     Args:
         request: The requesting test, supplied by pytest.
@@ -55,6 +56,12 @@ def etcd_async_client(request: pytest.FixtureRequest) -> Iterator[AsyncClient]:
 
     from .aio.client import AsyncClient
 
+    if request.node.get_closest_marker("etcd_simulation"):
+        simulation = request.getfixturevalue("_etcd_simulation")
+        client = AsyncClient(simulation.cluster.endpoints)
+        simulation.cleanup.push_async_callback(client.close)
+        yield client
+        return
     loop = _test_loop(request)
     client = AsyncClient(**_settings(request))
     yield client

@@ -9,6 +9,9 @@
 ``etcd_session_member`` and ``etcd_session_cluster`` are shared by all tests of a session. Configure
 them by overriding the ``etcd_session_options`` fixture in a ``conftest.py``.
 
+In a test with the ``etcd_simulation`` marker, ``etcd_member`` and ``etcd_cluster`` are simulated,
+and ``etcd_options`` does not apply.
+
 This module imports only pytest, because every pytest run loads it.
 """
 
@@ -25,6 +28,8 @@ if TYPE_CHECKING:
 
 MARKER = "etcd_options"
 
+pytest_plugins = [f"{__name__.partition('.local.')[0]}.simulation.pytest_plugin"]
+
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker."""
@@ -38,6 +43,9 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.fixture
 def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
     """Start a cluster for this test, with three members by default."""
+    if request.node.get_closest_marker("etcd_simulation"):
+        yield request.getfixturevalue("_etcd_simulation").cluster
+        return
     flags, options = _marked(request)
     yield from _cluster(*flags, **options)
 
@@ -45,6 +53,9 @@ def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
 @pytest.fixture
 def etcd_member(request: pytest.FixtureRequest) -> Iterator[AnyMember]:
     """Start a single-member cluster for this test, and return the member."""
+    if request.node.get_closest_marker("etcd_simulation"):
+        yield request.getfixturevalue("_etcd_simulation").cluster[0]
+        return
     flags, options = _marked(request)
     yield from _member(*flags, **options)
 

@@ -131,7 +131,7 @@ def test_a_session_shares_its_members(pytester: pytest.Pytester) -> None:
     pytester.runpytest_subprocess(*QUIET).assert_outcomes(passed=2)
 
 
-@pytest.mark.parametrize("package", ["client", "server_stub.local"])
+@pytest.mark.parametrize("package", ["client", "server_stub.local", "server_stub.simulation"])
 def test_the_plugin_imports_nothing_until_it_is_used(package):
     heavy = "{'anyio', 'asyncio', 'google.protobuf', 'grpc', 'lmdb', 'pytest_asyncio', 'ssl'}"
     program = (
