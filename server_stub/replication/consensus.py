@@ -240,7 +240,8 @@ class Consensus:
             self._events.turn_begins()
             self._send()
             self._save_next()
-            self._apply()
+            if self.raft.log.applied < self.raft.log.committed or self.replica.is_applying:
+                self._apply()
             if answers := self.raft.reads():
                 self._report_state_change()
                 self._events.read_indexes(answers)

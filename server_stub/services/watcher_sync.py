@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Final
 
 from ..mvcc.watchable import WatchableStore
@@ -33,11 +32,13 @@ class WatcherSync:
         thousands of watches resume in quick succession, and serving each on arrival would reread
         the history each time.
         """
-        store, clock = self._store, self._clock
+        store, clock, loop = self._store, self._clock, asyncio.get_running_loop()
         while True:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(WATCH_SYNC_SECONDS):
-                    await self._is_wanted.wait()
+            timer = loop.call_later(WATCH_SYNC_SECONDS, self.soon)
+            try:
+                await self._is_wanted.wait()
+            finally:
+                timer.cancel()
             self._is_wanted.clear()
             began = clock()
             has_more = store.sync_watchers()
