@@ -297,7 +297,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         handle = Handle()
         handle.due, handle.callback, handle.args = due, callback, args
         handle.context = context = copy_context() if context is None else context
-        handle.process = self._process_of(context)
+        handle.process = context.get(_process) or self._process_of(context)
         return handle
 
     def _process_of(self, context: Context) -> Process:

@@ -13,6 +13,7 @@ from typing import Final, TypeVar
 from ...environment import REAL, SimulationError
 from .cluster import SimulatedCluster
 from .faults import inject_random_faults
+from .host import SimulatedHost
 from .loop import Task, reject_running_loop
 from .network_loop import NetworkLoop
 from .report import SEED_VARIABLE, describe_failure, describe_tasks, replay_command
@@ -135,7 +136,8 @@ def _run(
     main.set_name("scenario")
     loop.run_for(deadline_seconds, until=main)
     if not main.done():
-        tasks = [task for task in _tasks_outside(loop, cluster) if task.process is not loop.kernel]
+        hosts = {host.address for host in cluster.hosts if type(host) is SimulatedHost}
+        tasks = [task for task in loop.tasks if task.process.address in hosts and not task.done()]
         raise SimulationError(
             f"the scenario did not finish within {deadline_seconds:g} virtual s;"
             f" raise deadline_seconds if it needs longer\n{describe_tasks(tasks)}"
