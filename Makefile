@@ -27,7 +27,7 @@ CHECK_PYTHON = $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' |
 
 .PHONY: help demo test coverage etcds check fast docs docs-check lint mypy types format clean \
 	bench-throughput bench-failover bench-cluster bench-membership bench-startup bench-memory \
-	bench-fleet bench-registry bench-store
+	bench-fleet bench-simulation bench-registry bench-store
 # Overlapping targets would starve each other's tests
 .NOTPARALLEL:
 
@@ -95,6 +95,9 @@ bench-startup: $(STAMP)  ## startup time of three members, versus etcd
 
 bench-fleet: $(STAMP)  ## simulated load of 10,000 clients during faults
 	$(BIN)/python -m benchmarks.fleet
+
+bench-simulation: $(STAMP)  ## speed of simulate(); more with ARGS=--help
+	$(BIN)/python -m benchmarks.simulation $(ARGS)
 
 bench-registry: $(STAMP)  ## service discovery during a full etcd restart
 	$(BIN)/python -m benchmarks.registry

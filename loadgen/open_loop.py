@@ -10,7 +10,10 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
+from .. import environment
 from .stats import Call, cut_short
+
+_precise_clock = environment.virtual_in_simulation(time.perf_counter)
 
 
 class OpenLoop:
@@ -49,7 +52,7 @@ class OpenLoop:
         """
         # Before Python 3.13, time.monotonic advances every 15.6 ms on Windows, and asyncio's timers
         # fire early by up to that much.
-        self._began = began - time.monotonic() + time.perf_counter()
+        self._began = began - environment.monotonic() + _precise_clock()
         async with asyncio.TaskGroup() as calls:
             for number in range(max(1, round(seconds / self._every_seconds))):
                 due = self._first_seconds + number * self._every_seconds
@@ -62,7 +65,7 @@ class OpenLoop:
 
     @property
     def _now(self) -> float:
-        return time.perf_counter() - self._began
+        return _precise_clock() - self._began
 
     async def _make(self, number: int, due: float) -> None:
         self.late_seconds = max(self.late_seconds, self._now - due)

@@ -11,12 +11,12 @@ import asyncio
 import os
 import sys
 import threading
-import time
 import traceback
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from ... import environment
 from ...client.aio.client import AsyncClient
 from ...client.aio.lease import AsyncLease
 from ...client.aio.watch import AsyncWatch
@@ -61,7 +61,7 @@ class Load:
         self.lease = LeaseRecord()
         self.stale_reads = 0
         self.backward_reads: list[float] = []
-        self.began = time.monotonic()
+        self.began = environment.monotonic()
         self._etcd = etcd
         self._job = job
         self._acknowledged = -1
@@ -89,7 +89,7 @@ class Load:
         ]
 
     def now(self) -> float:
-        return time.monotonic() - self.began
+        return environment.monotonic() - self.began
 
     def _key(self, number: int) -> str:
         return f"{self._job.prefix}{number:08}"
@@ -116,6 +116,14 @@ class Load:
         """Record a response's revision, and return the member that sent it."""
         self._revision = max(self._revision, header.revision)
         return f"{header.member_id:x}"
+
+    async def warm_up(self) -> list[asyncio.Task[None]]:
+        """Connect to all endpoints and open the streams, on the pinned endpoint if there is one."""
+        tasks = await self.open_streams() if self._job.pin else []
+        if self._job.pin:
+            self._etcd.set_endpoints(self._job.endpoints)
+        await asyncio.sleep(WARM_UP_SECONDS)
+        return tasks or await self.open_streams()
 
     async def open_streams(self) -> list[asyncio.Task[None]]:
         """Open the watch and the lease, and return the tasks that record them until cancelled."""
@@ -150,8 +158,8 @@ class Load:
 
     async def catch_up(self, stored: dict[int, Stored]) -> None:
         """Wait until the watch has delivered every key in the store."""
-        deadline = time.monotonic() + CATCH_UP_SECONDS
-        while time.monotonic() < deadline and not self.watch_error:
+        deadline = environment.monotonic() + CATCH_UP_SECONDS
+        while environment.monotonic() < deadline and not self.watch_error:
             if {event.number for event in self.watched} >= stored.keys():
                 return
             await asyncio.sleep(0.05)
@@ -227,16 +235,12 @@ async def work(job: Job) -> None:
     load = Load(etcd, job)
     direct, reference = await connect_reference(job) if job.compares_members else (None, None)
     reference_loops = reference.loops if reference else []
-    tasks = await load.open_streams() if job.pin else []
-    if job.pin:
-        etcd.set_endpoints(job.endpoints)
-    await asyncio.sleep(WARM_UP_SECONDS)
-    tasks = tasks or await load.open_streams()
+    tasks = await load.warm_up()
     parent.send(READY)
     load.began = await parent.begins_at
     sockets, states = Sockets(etcd, job.endpoints, load.now), EndpointStates(etcd, load.now)
     sampling = asyncio.create_task(sample(sockets, states))
-    await asyncio.sleep(load.began - time.monotonic())
+    await asyncio.sleep(load.began - environment.monotonic())
     if load.loops:
         await asyncio.gather(
             *(
