@@ -28,6 +28,7 @@ from functools import partial, update_wrapper
 from types import FrameType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
+from ... import environment
 from ..errors import InvalidArgument
 from ..platforms import send_sigint
 from . import forks, reentrancy
@@ -130,6 +131,13 @@ def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], 
     return shield
 
 
+def reject_simulation() -> None:
+    """Raise SimulationError inside a simulation, whose only thread a blocking call would stop."""
+    environment.reject_in_simulation(
+        "the blocking Client", "use AsyncClient, or test in real time with LocalCluster"
+    )
+
+
 def _reject(_: object) -> NoReturn:
     raise InvalidArgument(reentrancy.SHUTTING_DOWN if sys.is_finalizing() else reentrancy.BUSY)
 
@@ -150,6 +158,8 @@ def _shield(
     ``*args``: Python runs signal handlers when such a call returns, which could lose the result.
     """
     forks.notice()
+    if environment.simulations and if_busy is _reject:  # a finalizer may still close something
+        reject_simulation()
     me = get_ident()
     if reentrancy.is_reentrant(me, sys._getframe(1).f_back):
         return if_busy(work)

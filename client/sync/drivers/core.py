@@ -10,7 +10,6 @@ from functools import partial
 from sys import _getframe, is_finalizing
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
 
-from ....environment import simulations
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
@@ -24,7 +23,7 @@ from ...runtime.flow import Flow, Metadata, Series, first_flow, next_flow
 from ...runtime.interrupts import shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
-from .runtime import SyncRuntime, reject_simulation
+from .runtime import SyncRuntime
 
 if TYPE_CHECKING:
     from ...streams.stream import StreamMachine
@@ -58,11 +57,6 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         runtime = SyncRuntime(config)
         return cls(runtime, assemble(config, runtime))
 
-    def begin(self) -> None:
-        """Start connecting. Raises ClientClosed, SimulationError."""
-        reject_simulation()
-        super().begin()
-
     def execute(
         self,
         operation: Callable[Concatenate[Caller, P], Flow[T]],
@@ -70,8 +64,6 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         **kwargs: P.kwargs,
     ) -> T:
         """Run an operation, and return its result."""
-        if simulations:
-            reject_simulation()
         if reentrancy.is_reentrant(get_ident(), _getframe().f_back):
             return reentrancy.call_reentrantly(
                 lambda depth: self.reentrant_core(depth).execute(operation, *args, **kwargs)

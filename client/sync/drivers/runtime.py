@@ -9,7 +9,6 @@ import weakref
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
-from .... import environment
 from ...channel.channel import Channel
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
@@ -29,7 +28,7 @@ from ...runtime.flow import (
     raise_from_first_step,
     reject_step,
 )
-from ...runtime.interrupts import shielded, wait
+from ...runtime.interrupts import reject_simulation, shielded, wait
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Event, sleep
@@ -43,13 +42,6 @@ EXIT_SECONDS = 1.0
 
 RESOLVER_SECONDS = 0.05
 """The interval at which ``close`` checks whether a thread is blocked in a resolver."""
-
-
-def reject_simulation() -> None:
-    """Raise SimulationError inside a simulation, whose only thread a blocking call would stop."""
-    environment.reject_in_simulation(
-        "the blocking Client", "use AsyncClient, or test in real time with LocalCluster"
-    )
 
 
 class SyncRuntime:
