@@ -85,3 +85,15 @@ def pytest_collection():
     finally:
         gc.freeze()
         gc.enable()
+
+
+@pytest.fixture
+def default_transport(monkeypatch):
+    """Ignore the transport that a make target selects, because grpcio cannot be simulated."""
+    monkeypatch.delenv("ETCD_PINWHEEL_TRANSPORT", raising=False)
+
+
+@pytest.fixture(autouse=True)
+def default_transport_in_simulations(request):
+    if request.node.get_closest_marker("etcd_simulation"):
+        request.getfixturevalue("default_transport")

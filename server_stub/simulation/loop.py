@@ -14,12 +14,14 @@ from contextvars import Context, ContextVar, copy_context
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, TypeVarTuple
 from weakref import WeakKeyDictionary
 
 from ... import environment
 from ...environment import Environment, SimulationError
 from ...ordered_set import OrderedSet
+
+Ts = TypeVarTuple("Ts")
 
 EPOCH_SECONDS: Final = 1_767_225_600
 """The wall-clock time at which every simulation starts: 2026-01-01 00:00 UTC."""
@@ -270,7 +272,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def time(self) -> float:
         return self.now
 
-    def call_soon(self, callback: Any, *args: Any, context: Context | None = None) -> Any:
+    def call_soon(
+        self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
+    ) -> Any:
         handle = self._new_handle(-math.inf, callback, args, context)
         self.ready.append(handle)
         return handle
@@ -278,14 +282,22 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     call_soon_threadsafe = call_soon
 
     def call_at(
-        self, when: float, callback: Any, *args: Any, context: Context | None = None
+        self,
+        when: float,
+        callback: Callable[[*Ts], object],
+        *args: *Ts,
+        context: Context | None = None,
     ) -> Any:
         handle = self._new_handle(_rounded(when), callback, args, context)
         heappush(self._timers, (handle.due, next(self._numbers), handle))
         return handle
 
     def call_later(
-        self, delay: float, callback: Any, *args: Any, context: Context | None = None
+        self,
+        delay: float,
+        callback: Callable[[*Ts], object],
+        *args: *Ts,
+        context: Context | None = None,
     ) -> Any:
         return self.call_at(self.now + delay, callback, *args, context=context)
 
@@ -322,7 +334,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def get_task_factory(self) -> None:
         return None
 
-    def run_in_executor(self, executor: Executor | None, func: Any, *args: Any) -> Any:
+    def run_in_executor(
+        self, executor: Executor | None, func: Callable[[*Ts], object], *args: *Ts
+    ) -> Any:
         """Call a function on this thread, because no seed determines when another thread runs."""
 
         async def call() -> Any:
@@ -333,7 +347,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def set_default_executor(self, executor: Any) -> None:
         """Do nothing, because this loop uses no threads."""
 
-    def add_signal_handler(self, sig: int, callback: Any, *args: Any) -> None:
+    def add_signal_handler(self, sig: int, callback: Callable[[*Ts], object], *args: *Ts) -> None:
         """Do nothing, because a simulated process receives no signals."""
 
     def remove_signal_handler(self, sig: int) -> bool:

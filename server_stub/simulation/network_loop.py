@@ -7,7 +7,8 @@ import socket
 from collections.abc import Callable
 from concurrent.futures import Executor
 from contextvars import copy_context
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, NoReturn, TypeVar, TypeVarTuple
+from weakref import WeakKeyDictionary
 
 from ...environment import SimulationError
 from .disk import Worker
@@ -17,6 +18,7 @@ from .sockets import ListeningSocket, Socket, StreamSocket, Tcp
 from .timeline import Timeline
 from .transport import SimulatedTransport
 
+Ts = TypeVarTuple("Ts")
 S = TypeVar("S", bound=Socket)
 
 _START_SECONDS: Final = 1000.0
@@ -46,7 +48,9 @@ class NetworkLoop(VirtualLoop):
     connect_read_pipe = connect_write_pipe = _unsupported("a pipe")
     add_writer = sock_accept = sock_recv = sock_sendall = _unsupported("a real socket")
 
-    def run_in_executor(self, executor: Executor | None, func: Any, *args: Any) -> Any:
+    def run_in_executor(
+        self, executor: Executor | None, func: Callable[[*Ts], object], *args: *Ts
+    ) -> Any:
         if isinstance(executor, Worker):
             return asyncio.wrap_future(executor.submit(func, *args), loop=self)
         return super().run_in_executor(executor, func, *args)
@@ -105,7 +109,7 @@ class NetworkLoop(VirtualLoop):
 
     # Listening
 
-    def add_reader(self, fd: Any, callback: Any, *args: Any) -> None:
+    def add_reader(self, fd: Any, callback: Callable[[*Ts], object], *args: *Ts) -> None:
         listener, context = _simulated(fd, ListeningSocket), copy_context()
 
         def accept() -> None:
@@ -136,11 +140,12 @@ class TcpServer(asyncio.AbstractServer):
         self._listener = _simulated(listener, ListeningSocket)
         self._make_protocol = make_protocol
         self._closed = asyncio.Event()
+        self._clients = WeakKeyDictionary[SimulatedTransport, None]()
         self.sockets = (self._listener,)
         self.get_loop().add_reader(self._listener, self._accept)
 
     def _accept(self) -> None:
-        SimulatedTransport(self._listener.accept()[0], self._make_protocol())
+        self._clients[SimulatedTransport(self._listener.accept()[0], self._make_protocol())] = None
 
     def get_loop(self) -> asyncio.AbstractEventLoop:
         return self._listener.process.loop
@@ -158,6 +163,14 @@ class TcpServer(asyncio.AbstractServer):
     def close(self) -> None:
         self._listener.close()
         self._closed.set()
+
+    def close_clients(self) -> None:
+        for transport in self._clients:
+            transport.close()
+
+    def abort_clients(self) -> None:
+        for transport in self._clients:
+            transport.abort()
 
     async def wait_closed(self) -> None:
         await self._closed.wait()

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import os
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from ...environment import REAL, SimulationError
 from .cluster import SimulatedCluster
@@ -134,6 +135,7 @@ def _run(
         loop.create_task(run_faults())
     main = cluster.app.create_task(run_scenario())
     main.set_name("scenario")
+    main.add_done_callback(_ignore_error)  # Ctrl-C propagates through the loop instead
     loop.run_for(deadline_seconds, until=main)
     if not main.done():
         hosts = {host.address for host in cluster.hosts if type(host) is SimulatedHost}
@@ -176,5 +178,10 @@ def _cancel(loop: NetworkLoop, unfinished: Callable[[], list[Task]]) -> None:
             task.process.resume()
         for task in tasks:
             loop.run_for(max(deadline - loop.now, 0), until=task)
-            if task.done() and not task.cancelled():
-                task.exception()  # an error during cleanup is expected after a fault
+            _ignore_error(task)  # cleanup is expected to fail after a fault
+
+
+def _ignore_error(task: asyncio.Task[Any]) -> None:
+    """Keep asyncio from logging a task's exception."""
+    if task.done() and not task.cancelled():
+        task.exception()

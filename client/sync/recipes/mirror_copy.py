@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
-from secrets import token_hex
 from typing import Any, Final
 
 from .... import environment
@@ -217,7 +216,9 @@ class MirrorCopy:
         Equal IDs are not proof, because all single-member clusters with default flags share one.
         This writes a probe key to the destination and looks for it in the source.
         """
-        probe = OWN_KEYS + b"same-store/" + token_hex(16).encode()
+        probe = (
+            OWN_KEYS + b"same-store/" + environment.current().random.randbytes(16).hex().encode()
+        )
         self._kv.put(probe)
         try:
             with suppress(PermissionDenied):

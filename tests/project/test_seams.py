@@ -1,0 +1,43 @@
+"""Code that runs in a simulation reaches clocks, randomness and sockets only through a seam."""
+
+import ast
+import re
+
+from tests.support.paths import ROOT
+
+DIRECT_ACCESS = re.compile(
+    r"time\.(time|monotonic)(_ns)?|datetime\.now|Random\(\)|random\.Random\(\)|SystemRandom"
+    r"|socket\.(socket\(.*|create_server|create_connection|gethostname)|os\.(urandom|getpid)"
+    r"|ThreadPoolExecutor|import (random|secrets|uuid)|from (secrets|uuid) import .*"
+)
+NEVER_SIMULATED = (
+    "client/doctor/",
+    "client/integrations/",
+    "client/runtime/thread_pool.py",
+    "client/sync/",
+    "client/transport/http2/thread_",
+    "client/transport/version_page.py",
+    "server_stub/local/",
+    "server_stub/process.py",
+    "server_stub/self_signed.py",
+    "server_stub/system.py",
+)
+EXCEPTIONS = {
+    ("client/telemetry/spans.py", "time.time_ns"),  # OpenTelemetry's own clock
+    ("client/recipes/discovery/address.py", "socket.socket(family, kind, protocol)"),  # guarded
+    ("server_stub/acceptor.py", "socket.socket(unix_family())"),
+    ("server_stub/services/passwords.py", "os.urandom"),  # a password that never matches
+}
+
+
+def test_the_client_and_the_server_use_the_environment_module():
+    kinds = ast.Attribute | ast.Name | ast.Call | ast.Import | ast.ImportFrom
+    found = {
+        (name, text)
+        for package in ("client", "http2", "server_stub")
+        for path in (ROOT / package).rglob("*.py")
+        if not (name := path.relative_to(ROOT).as_posix()).startswith(NEVER_SIMULATED)
+        for node in ast.walk(ast.parse(path.read_text("utf-8")))
+        if isinstance(node, kinds) and DIRECT_ACCESS.fullmatch(text := ast.unparse(node))
+    }
+    assert found == EXCEPTIONS

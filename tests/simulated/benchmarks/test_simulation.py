@@ -1,0 +1,35 @@
+"""The simulated failover benchmark agrees with the results of live etcd."""
+
+import re
+import statistics
+
+import pytest
+
+from benchmarks.simulation import failover, speed
+from etcd_pinwheel.benchmarks.failover.clients import POLICIES
+from etcd_pinwheel.benchmarks.failover.measures import FAILURE_RATE
+from tests.support.effort import scaled
+from tests.support.paths import ROOT
+
+pytestmark = pytest.mark.usefixtures("default_transport")
+
+
+def readme_row(first_cell):
+    lines = (ROOT / "README.md").read_text("utf-8").splitlines()
+    row = next(line for line in lines if line.startswith(f"| {first_cell} |"))
+    return [cell.strip() for cell in row.split("|")]
+
+
+def test_every_cell_is_within_ten_points_of_both_ends_of_the_readme_range():
+    results = failover.simulated(scaled(1, 5))
+    for policy in POLICIES:
+        live = dict(zip(readme_row("Policy"), readme_row(f"`{policy.name}`"), strict=True))
+        for fault in failover.FAULTS:
+            rate = statistics.median(FAILURE_RATE.values(results.of(fault.name, policy.name)))
+            ends = map(float, re.findall(r"[\d.]+", live[fault.title]))
+            assert max(abs(rate - end) for end in ends) <= 10, (policy.name, fault.name, rate)
+
+
+def test_the_speed_benchmark_measures_every_situation(monkeypatch):
+    monkeypatch.setattr(speed, "SECONDS", 1)
+    assert [row[1][0].isdigit() for row in speed.measure(1).rows] == [True] * 4
