@@ -1,9 +1,7 @@
 """A request-aware driver for ``health_aware``, with a simulated cluster and a virtual clock."""
 
-import heapq
 from collections import Counter
 from dataclasses import dataclass, field
-from itertools import count
 from random import Random
 from types import SimpleNamespace
 
@@ -31,6 +29,7 @@ from etcd_pinwheel.balancers import (
     TimerFired,
     WakeCalls,
 )
+from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
 
 A, B, C = MEMBERS = "a", "b", "c"
 WRITE = PickInfo(RequestKind.WRITE, is_small=True)
@@ -76,12 +75,13 @@ class Routing:
         round_trips=(),
         **options,
     ):
-        self.now = 100.0
+        self.loop = VirtualLoop(start=100.0)
+        self.run, self._after = self.loop.run_for, self.loop.call_later
         self.cluster = Cluster()
         self.cluster.round_trips.update(round_trips)
         self.balancer = make(Random(1), HealthAwareOptions(**options))
         self.actions = []
-        self._events, self._order, self._timer = [], count(), None
+        self._timer = None
         self._held, self._blocked = [], []
         labels = {url: {"zone": name} for url, name in (zones or {}).items()}
         self.report(EndpointsChanged(tuple(endpoints), labels, zone))
@@ -90,13 +90,9 @@ class Routing:
                 Connected(url, Identity(1, id_of(url), seconds=self.cluster.round_trips[url]))
             )
 
-    def run(self, seconds):
-        until = self.now + seconds
-        while self._events and self._events[0][0] <= until:
-            moment, _, event = heapq.heappop(self._events)
-            self.now = max(self.now, moment)
-            event()
-        self.now = until
+    @property
+    def now(self):
+        return self.loop.now
 
     def load(self, *kinds, seconds=1.0, every=0.04):
         """Start each kind of request at a fixed interval, and return the requests."""
@@ -129,9 +125,6 @@ class Routing:
     def report(self, event):
         self._execute(self.balancer.update_for(event, self.now))
         self._wake()
-
-    def _after(self, seconds, event):
-        heapq.heappush(self._events, (self.now + seconds, next(self._order), event))
 
     def _wake(self):
         held, self._held = self._held, []
@@ -197,8 +190,9 @@ class Routing:
                 case WakeCalls():
                     self._after(0.0, self._wake)
                 case SetBalancerTimer(moment):
-                    self._timer = moment
-                    self._after(max(moment - self.now, 0.0), lambda at=moment: self._fire(at))
+                    if self._timer:
+                        self._timer.cancel()
+                    self._timer = self.loop.call_at(moment, self.report, TimerFired())
 
     def _reporter(self, event, url):
         return lambda ok: self.report(event(url, Health(serving=ok, has_leader=ok, answered=ok)))
@@ -207,11 +201,6 @@ class Routing:
         cluster = self.cluster
         found = LeaderFound(id_of(cluster.leader) if cluster.leader else 0, cluster.term)
         self.report(found if cluster.allows_status else LeaderFound(denied=True))
-
-    def _fire(self, moment):
-        if moment == self._timer:
-            self._timer = None
-            self.report(TimerFired())
 
 
 def id_of(url):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Coroutine
+from contextvars import Context, ContextVar
 from typing import Any
 
 from etcd_pinwheel.client.aio.lease import AsyncLease
@@ -14,15 +15,17 @@ from etcd_pinwheel.client.recipes.lock_queue import LockQueue
 from etcd_pinwheel.client.streams import lease as flows
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantRequest, LeaseKeepAliveResponse
+from tests.support.virtual_time import fresh_loop, run_next_timer
 
 from .fake_store import Store
 from .store_streams import TTL, Request, StoreStreams
-from .virtual_loop import fresh_loop
 
 JOB = b"job/"
 QUEUE = LockQueue(JOB)
 LONGEST_PAUSE_SECONDS = 1.0
 """Longer timers are the application's timeouts, which fire only if the test advances the clock."""
+_WORK = ContextVar("work")
+"""A candidate's task, which the tasks that it starts inherit."""
 
 
 class Candidate:
@@ -86,7 +89,7 @@ class Candidate:
             if isinstance(request.message, LeaseGrantRequest):
                 request.message.ID = self.lease_id
             self.core.answer(request, lost=None if answered else self.unanswered)
-        elif not self._deliver_ahead() and not self.loop.skip_pause(LONGEST_PAUSE_SECONDS):
+        elif not self._deliver_ahead() and not run_next_timer(self.loop, LONGEST_PAUSE_SECONDS):
             return False
         self._go_on()
         return True
@@ -129,14 +132,14 @@ class Candidate:
         The first requests fail with ``failures``.
         """
         count, left = 0, list(failures)
-        while self.core.runtime.is_at_work:
+        while self.core.runtime.background:
             if requests := self.background:
                 count += 1
                 if left:
                     self.core.fail(requests[0], left.pop(0))
                 else:
                     self.core.answer(requests[0])
-            elif not self.loop.skip_pause(LONGEST_PAUSE_SECONDS):
+            elif not run_next_timer(self.loop, LONGEST_PAUSE_SECONDS):
                 break
         return count
 
@@ -174,12 +177,12 @@ class Candidate:
     def request(self) -> Request | None:
         """The candidate's pending request."""
         requests = self.core.runtime.requests
-        return next((each for each in requests if self._is_own(each.task)), None)
+        return next((each for each in requests if self._is_own(each)), None)
 
-    def _is_own(self, task: Any) -> bool:
-        if task in self.core.runtime.background or task in self._sweeping:
+    def _is_own(self, request: Request) -> bool:
+        if request.task in self.core.runtime.background or request.task in self._sweeping:
             return False
-        return self._work is not None and self._work in (task, self.loop.parents[task])
+        return self._work is not None and request.context.get(_WORK) is self._work
 
     @property
     def _sweeping(self) -> list[Any]:
@@ -194,7 +197,7 @@ class Candidate:
                 each for each in self.core.runtime.requests if each.task in self._sweeping
             ]:
                 self.core.answer(reads[0])
-            elif not self.loop.skip_pause(end - self.loop.now):
+            elif not run_next_timer(self.loop, end - self.loop.now):
                 return
 
     @property
@@ -218,12 +221,14 @@ class Candidate:
     # Internals
 
     def _begin(self, work: Coroutine[Any, Any, Any]) -> None:
-        self._work = self.loop.create_task(work)
+        context = Context()
+        self._work = self.loop.create_task(work, context=context)
+        context.run(_WORK.set, self._work)
         self._work.add_done_callback(lambda task: task.cancelled() or task.exception())
         self._go_on()
 
     def _go_on(self) -> None:
-        self.loop.settle()
+        self.loop.run_for(0)
         if not self.waits:
             self.work()
 

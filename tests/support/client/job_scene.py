@@ -7,13 +7,10 @@ from collections.abc import Callable, Coroutine
 from itertools import count
 from typing import Any
 
-import pytest
 from google.protobuf.message import Message
 
-from etcd_pinwheel import AsyncJob, AsyncJobQueue, ConnectionLost, environment
-from etcd_pinwheel.client.aio import watch
+from etcd_pinwheel import AsyncJob, AsyncJobQueue, ConnectionLost
 from etcd_pinwheel.client.aio.lease import AsyncLease
-from etcd_pinwheel.client.aio.recipes import job_claim, job_queue
 from etcd_pinwheel.client.errors import LeaseNotFound
 from etcd_pinwheel.client.recipes.job_keys import JobKeys
 from etcd_pinwheel.client.streams.lease import open_until_known
@@ -33,9 +30,8 @@ from etcd_pinwheel.server_stub.apply.ranges import read_range
 from etcd_pinwheel.server_stub.mvcc.slices import run_to_end
 from tests.support.client.store_streams import TTL, Request, StoreStreams
 from tests.support.client.unreliable_store import MAX_TXN_OPS, UnreliableStore
-from tests.support.client.virtual_loop import fresh_loop, seed_jitter
+from tests.support.virtual_time import fresh_loop, run_next_timer
 
-START = 2_000_000_000.0
 HOUR = 3600.0
 KEYS = JobKeys(b"q.queue/")
 BROKEN = ConnectionLost("Socket closed", code=Code.UNAVAILABLE, elapsed_seconds=1.0)
@@ -102,19 +98,19 @@ class Scene:
     def put(self, value: str, delay: float | None = None, priority: int = 0) -> str:
         self._ids += 1
         job_id = b"%04x-%016x-0" % (priority, self._ids)
-        key = KEYS.key_of(job_id, None if delay is None else START + self.loop.now + delay)
+        key = KEYS.key_of(job_id, None if delay is None else self.loop.kernel.wall_time() + delay)
         self.store.answer(PutRequest(key=key, value=value.encode()))
         return job_id.decode()
 
     def flow(self) -> None:
         """Let requests and events arrive until there are none."""
-        self.loop.settle()
+        self.loop.run_for(0)
         pump, requests = self.core.watches, self.core.runtime.requests
         while requests or any(pump.deliver(each) for each in list(pump.watches.values())):
             if requests:
                 self.sent.append(requests[0].message)
                 self.fate(requests[0])
-            self.loop.settle()
+            self.loop.run_for(0)
 
     def begin(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         task = self.loop.create_task(work)
@@ -124,12 +120,12 @@ class Scene:
     def do(self, work: Coroutine[Any, Any, Any]) -> Any:
         task = self.begin(work)
         while not task.done():
-            assert self.loop.skip_pause(), "it waits for something that never comes"
+            assert run_next_timer(self.loop), "it waits for something that never comes"
             self.flow()
         return task.result()
 
     def wait(self, seconds: float) -> None:
-        self.loop.pass_time(seconds)
+        self.loop.run_for(seconds)
         self.flow()
 
     def lease(self) -> AsyncLease:
@@ -162,12 +158,3 @@ class Scene:
         """Return the location of each key in the queue."""
         keys = (key.removeprefix(KEYS.prefix) for key in self.store.keys)
         return [key.rpartition(b"/")[0].decode() for key in keys]
-
-
-def new_scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
-    seed_jitter(monkeypatch)
-    made = Scene()
-    monkeypatch.setattr(environment, "wall_time", lambda: START + made.loop.now)
-    for each in (job_claim, job_queue, watch):
-        monkeypatch.setattr(each, "monotonic", made.loop.time)
-    return made

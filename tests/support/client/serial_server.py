@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import heapq
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import partial
-from itertools import count
 from random import Random
 from typing import Any
 
@@ -23,6 +20,7 @@ from etcd_pinwheel.client.streams.stream import (
 )
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import LeaseKeepAliveResponse
+from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
 
 
 @dataclass(eq=False)
@@ -42,7 +40,8 @@ class Simulation:
         """The time per renewal, which is a follower's round trip to the leader."""
         self.one_way_seconds = one_way_seconds
         self.machine = KeepAliveMachine(Random(1))
-        self.now = 0.0
+        self._loop = loop = VirtualLoop()
+        self.run, self._at, self._after = loop.run_for, loop.call_at, loop.call_later
         self.streams: dict[int, Stream] = {}
         self.hangs: Callable[[], bool] = lambda: False
         """Decides whether a new stream never responds."""
@@ -55,9 +54,11 @@ class Simulation:
         self.opened = self.peak_streams = self.abandoned = 0
         self._ttls: dict[int, int] = {}
         self._expiries: dict[int, float] = {}
-        self._events: list[tuple[float, int, Callable[[], None]]] = []
-        self._order = count()
         self._timer: object = None
+
+    @property
+    def now(self) -> float:
+        return self._loop.now
 
     @property
     def losses(self) -> Counter[LossReason]:
@@ -92,13 +93,6 @@ class Simulation:
         for stream in self.streams.values():
             stream.is_hung = True
 
-    def run(self, seconds: float) -> None:
-        end = self.now + seconds
-        while self._events and self._events[0][0] <= end:
-            self.now, _, event = heapq.heappop(self._events)
-            event()
-        self.now = end
-
     # The pump
 
     def do(self, actions: Any) -> None:
@@ -129,12 +123,6 @@ class Simulation:
                     self.resumed.add(renewal)
                 case _:
                     pass
-
-    def _at(self, time: float, event: Callable[..., None], *args: Any) -> None:
-        heapq.heappush(self._events, (time, next(self._order), partial(event, *args)))
-
-    def _after(self, seconds: float, event: Callable[..., None], *args: Any) -> None:
-        self._at(self.now + seconds, event, *args)
 
     def _wake(self, timer: object) -> None:
         if timer is self._timer:

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from contextvars import Context, copy_context
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from google.protobuf.message import Message
 
+from etcd_pinwheel import Config
 from etcd_pinwheel.client.aio.drivers.core import AsyncCore
 from etcd_pinwheel.client.aio.drivers.pump import AsyncPump
+from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
 from etcd_pinwheel.client.errors import EtcdError
-from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.client.streams.stream import CancelStream
 from etcd_pinwheel.protos.etcdserverpb import (
     LeaseKeepAliveRequest,
@@ -22,11 +24,12 @@ from etcd_pinwheel.protos.etcdserverpb import (
     WatchResponse,
 )
 from etcd_pinwheel.protos.mvccpb import Event
+from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
 
 from .fake_store import Store, StoreCall
-from .virtual_loop import VirtualLoop
 
 TTL = 1000
+_CONFIG = Config(transport="http2")
 
 
 @dataclass(eq=False)
@@ -37,6 +40,7 @@ class Request:
     answer: asyncio.Future[Message]
     task: Any
     """The task that sent the request."""
+    context: Context
 
 
 @dataclass(eq=False)
@@ -121,51 +125,28 @@ class StorePump(AsyncPump[Any, Any]):
         self.report(partial(self.machine.received, response))
 
 
-@dataclass(eq=False)
-class StoreRuntime:
-    """A runtime whose requests wait for the test."""
+class StoreRuntime(AsyncRuntime):
+    """The client's runtime, except that requests wait for the test instead of being sent."""
 
-    store: Store
-    loop: VirtualLoop
-    requests: list[Request] = field(default_factory=list)
-    background: set[asyncio.Task[None]] = field(default_factory=set)
-    closed: Exception | None = None
-
-    @property
-    def is_at_work(self) -> bool:
-        """Whether any background work is in progress."""
-        return bool(self.background)
+    def __init__(self, store: Store, loop: VirtualLoop) -> None:
+        super().__init__(_CONFIG)
+        self.store = store
+        self.loop = self._loop = loop
+        self.requests: list[Request] = []
+        self.background = self._tasks
+        self.closed: Exception | None = None
 
     def begin(self) -> None:
         if self.closed:
             raise self.closed
 
     def has_outlived_loop(self) -> bool:
-        return False
+        return False  # tests also use the client while its loop is not running
 
-    def in_background(self, work: Coroutine[Any, Any, None]) -> None:
-        task = self.loop.create_task(work)
-        self.background.add(task)
-        task.add_done_callback(self.background.discard)
-
-    async def run(self, flow: Any) -> Any:
-        try:
-            step = next(flow)
-            while True:
-                try:
-                    reply = await self._answer(step)
-                except BaseException as error:
-                    step = flow.throw(error)
-                else:
-                    step = flow.send(reply)
-        except StopIteration as stop:
-            return stop.value
-
-    async def _answer(self, step: Any) -> Any:
-        if isinstance(step, Sleep):
-            await asyncio.sleep(step.seconds)
-            return None
-        request = Request(step, self.loop.create_future(), asyncio.current_task())
+    async def _wait(self, step: Any) -> Any:
+        if not isinstance(step, Message):
+            return await super()._wait(step)
+        request = Request(step, self.loop.create_future(), asyncio.current_task(), copy_context())
         self.requests.append(request)
         try:
             return await request.answer
@@ -177,12 +158,10 @@ class StoreRuntime:
 class StoreStreams(AsyncCore):
     """The streams of a client whose server is a fake store."""
 
-    runtime: StoreRuntime  # type: ignore[assignment]
+    runtime: StoreRuntime
 
     def __init__(self, store: Store, loop: VirtualLoop) -> None:
-        runtime: Any = StoreRuntime(store, loop)
-        call: Any = StoreCall()
-        super().__init__(runtime, call)
+        super().__init__(StoreRuntime(store, loop), StoreCall())
 
     def _pump(self, rpc: Any, machine: Any, metadata: Any) -> StorePump:
         return StorePump(self.runtime, self.caller, rpc, machine, self.runtime.store)
@@ -208,10 +187,10 @@ class StoreStreams(AsyncCore):
                 request.answer.set_exception(lost)
             else:
                 request.answer.set_result(answer)
-        self.runtime.loop.settle()
+        self.runtime.loop.run_for(0)
 
     def fail(self, request: Request, error: EtcdError) -> None:
         """Fail a request without applying it."""
         self.runtime.requests.remove(request)
         request.answer.set_exception(error)
-        self.runtime.loop.settle()
+        self.runtime.loop.run_for(0)

@@ -113,7 +113,7 @@ def test_losing_a_follower_delays_no_write():
 def test_a_response_from_before_the_leader_was_lost_does_not_end_the_doubt():
     client = warm()
     assert client.balancer.pick_for(READ, client.now, [A, C]) == B
-    client.now += 0.001
+    client.loop.now += 0.001
     client.report(Disconnected(A))
     client.balancer.done_for(B, DoneInfo(READ, None, 0.002), client.now + 0.001)
     assert client.balancer.pick_for(WRITE, client.now + 0.001) is None

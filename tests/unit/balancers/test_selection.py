@@ -153,7 +153,7 @@ def read_at(client, endpoint, revision, wanted):
         client.balancer.pick_for(request, client.now, [e for e in (A, B, C) if e != endpoint])
         == endpoint
     )
-    client.now += 0.1
+    client.loop.now += 0.1
     outcome = DoneInfo(request, None, 0.001, SimpleNamespace(revision=revision))
     return client.balancer.done_for(endpoint, outcome, client.now)
 

@@ -7,7 +7,7 @@ from etcd_pinwheel.console.sources.bursts import MAX_BURSTS, Bursts, Point, pare
 CREATED, CHANGED, DELETED = "created", "changed", "deleted"
 
 
-class Clock:
+class Feed:
     """Adds changes, each with the next revision, as the time advances."""
 
     def __init__(self):
@@ -30,13 +30,13 @@ class Clock:
 
 
 def test_simultaneous_changes_under_a_prefix_are_one_burst():
-    clock = Clock()
-    clock.change(b"a/1", b"a/2", what=DELETED)
-    clock.change(b"b", after=1)
-    clock.change(b"a/3", what=DELETED, after=0.5)
-    clock.change(b"a/3", what=CREATED)
-    clock.change(b"a/1", what=DELETED, after=60)
-    assert clock.lines() == [
+    feed = Feed()
+    feed.change(b"a/1", b"a/2", what=DELETED)
+    feed.change(b"b", after=1)
+    feed.change(b"a/3", what=DELETED, after=0.5)
+    feed.change(b"a/3", what=CREATED)
+    feed.change(b"a/1", what=DELETED, after=60)
+    assert feed.lines() == [
         (b"a/", DELETED, [b"a/1"]),
         (b"a/", CREATED, [b"a/3"]),
         (b"a/", DELETED, [b"a/1", b"a/2", b"a/3"]),
@@ -65,83 +65,83 @@ def test_the_order_of_arrival_does_not_matter():
 
 
 def test_a_prefix_that_changes_continuously_is_only_counted():
-    clock = Clock()
-    clock.change(b"shop/banner")
+    feed = Feed()
+    feed.change(b"shop/banner")
     for n in range(130):
-        clock.change(b"shop/carts/%d" % n, b"shop/carts/%d" % (n + 1), after=1)
+        feed.change(b"shop/carts/%d" % n, b"shop/carts/%d" % (n + 1), after=1)
         if n % 50 == 0:
-            clock.lines()
-    assert clock.lines() == [(b"shop/", CHANGED, [b"shop/banner"])]
-    assert clock.steady() == {b"shop/carts/": 121}
+            feed.lines()
+    assert feed.lines() == [(b"shop/", CHANGED, [b"shop/banner"])]
+    assert feed.steady() == {b"shop/carts/": 121}
 
 
 def test_a_short_gap_does_not_end_continuous_change():
-    clock = Clock()
+    feed = Feed()
     for after in [1] * 70 + [30] + [1] * 10:
-        clock.change(
+        feed.change(
             b"carts/1", b"carts/2", b"carts/3", b"carts/4", b"carts/5", b"carts/6", after=after
         )
-    assert clock.lines() == []
+    assert feed.lines() == []
 
 
 def test_a_busy_key_does_not_hide_its_siblings():
-    clock = Clock()
+    feed = Feed()
     for n in range(100):
-        clock.change(b"shop/heartbeat", after=1)
+        feed.change(b"shop/heartbeat", after=1)
         if n == 30:
-            clock.change(b"shop/banner")
-    assert clock.lines() == [(b"shop/", CHANGED, [b"shop/banner"])]
-    assert clock.steady() == {b"shop/heartbeat": 61}
+            feed.change(b"shop/banner")
+    assert feed.lines() == [(b"shop/", CHANGED, [b"shop/banner"])]
+    assert feed.steady() == {b"shop/heartbeat": 61}
 
 
 def test_a_report_every_ten_seconds_is_continuous():
-    clock = Clock()
+    feed = Feed()
     for _ in range(40):
-        clock.change(b"reports/one", after=10)
-    assert clock.lines() == []
-    assert clock.steady() == {b"reports/one": 6}
+        feed.change(b"reports/one", after=10)
+    assert feed.lines() == []
+    assert feed.steady() == {b"reports/one": 6}
 
 
 def test_manual_edits_are_not_continuous():
-    clock = Clock()
+    feed = Feed()
     for n in range(40):
-        clock.change(b"prices/boots", after=600 * (1 + n % 3))
-    assert len(clock.lines()) == 40
-    assert clock.steady() == {}
+        feed.change(b"prices/boots", after=600 * (1 + n % 3))
+    assert len(feed.lines()) == 40
+    assert feed.steady() == {}
 
 
 def test_siblings_that_change_together_are_merged():
-    clock = Clock()
-    clock.change(b"settings/a/current", b"settings/b/current")
-    clock.change(*(b"carts/%d/items" % n for n in range(12)))
-    assert [line[:2] for line in clock.lines()] == [
+    feed = Feed()
+    feed.change(b"settings/a/current", b"settings/b/current")
+    feed.change(*(b"carts/%d/items" % n for n in range(12)))
+    assert [line[:2] for line in feed.lines()] == [
         (b"carts/", CHANGED),
         (b"settings/b/", CHANGED),
         (b"settings/a/", CHANGED),
     ]
     for n in range(100):
-        clock.change(*(b"carts/%d/items" % (n + each) for each in range(12)), after=1)
-        clock.lines()
-    assert [line[0] for line in clock.lines()] == [b"settings/b/", b"settings/a/"]
-    assert list(clock.steady()) == [b"carts/"]
+        feed.change(*(b"carts/%d/items" % (n + each) for each in range(12)), after=1)
+        feed.lines()
+    assert [line[0] for line in feed.lines()] == [b"settings/b/", b"settings/a/"]
+    assert list(feed.steady()) == [b"carts/"]
 
 
 def test_a_long_import_is_listed_after_it_ends():
-    clock = Clock()
+    feed = Feed()
     for n in range(100):
-        clock.change(b"prices/%d" % n, what=CREATED, after=1)
-    assert clock.lines() == []
-    clock.seconds += 1000
-    assert [line[:2] for line in clock.lines()] == [(b"prices/", CREATED)]
-    assert [each.count for each in clock.bursts] == [100]
-    assert clock.steady() == {}
+        feed.change(b"prices/%d" % n, what=CREATED, after=1)
+    assert feed.lines() == []
+    feed.seconds += 1000
+    assert [line[:2] for line in feed.lines()] == [(b"prices/", CREATED)]
+    assert [each.count for each in feed.bursts] == [100]
+    assert feed.steady() == {}
 
 
 def test_only_the_latest_are_kept():
-    clock = Clock()
+    feed = Feed()
     for n in range(MAX_BURSTS + 10):
-        clock.change(b"%d/key" % n, after=1000)
-    lines = clock.lines()
+        feed.change(b"%d/key" % n, after=1000)
+    lines = feed.lines()
     assert len(lines) == MAX_BURSTS
     assert lines[-1][0] == b"10/"
 

@@ -7,6 +7,7 @@ import pytest
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.screens.changes import known_span, lines_of
 from etcd_pinwheel.console.sources.bursts import Bursts, Point
+from tests.support.virtual_time import ManualClock
 
 HOUR = 3600.0
 
@@ -44,13 +45,6 @@ def test_changes_after_the_selected_revision_are_left_out(bursts):
     assert [each.revision for each in lines_of(bursts, revision=9)] == []
 
 
-class Clock:
-    now = 1_000_000.0
-
-    def __call__(self):
-        return self.now
-
-
 @pytest.mark.parametrize(
     ("noted_seconds", "since", "span"),
     [
@@ -63,7 +57,7 @@ class Clock:
 )
 def test_how_long_the_changes_are_known(noted_seconds, since, span):
     """Revisions 20 to 100, the latest, have been timed for ``noted_seconds``."""
-    clock = Clock()
+    clock = ManualClock(1_000_000.0)
     notes = Notes(clock=clock)
     notes.note(20)
     for step in range(1, 161):
@@ -77,7 +71,7 @@ def test_the_span_is_unknown_without_a_time():
 
 
 def test_the_span_is_unknown_after_a_gap_in_the_recording():
-    clock = Clock()
+    clock = ManualClock(1_000_000.0)
     notes = Notes(clock=clock)
     for seconds, revision in ((0, 1), (10, 5), (2 * HOUR, 50), (10, 60)):
         clock.now += seconds

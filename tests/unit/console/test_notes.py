@@ -8,21 +8,15 @@ import pytest
 
 from etcd_pinwheel.console.notes import MAX_NOTES, Notes
 from etcd_pinwheel.console.thinning import ERROR_SECONDS, ERROR_SHARE
+from tests.support.virtual_time import ManualClock
 
 CLUSTER = 0xC1
 DAY = 86400
 
 
-class Clock:
-    now = 1_000_000.0
-
-    def __call__(self):
-        return self.now
-
-
 @pytest.fixture
 def clock():
-    return Clock()
+    return ManualClock(1_000_000.0)
 
 
 def noted(clock, *steps, folder=None):

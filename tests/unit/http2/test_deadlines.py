@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 from etcd_pinwheel.http2.deadlines import Deadlines
+from tests.support.virtual_time import ManualClock
 
 
 class Due:
@@ -20,26 +21,19 @@ class Due:
         self.expired += 1
 
 
-class Clock:
-    now = 1000.0
-
-    def __call__(self) -> float:
-        return self.now
+@pytest.fixture
+async def clock() -> ManualClock:
+    return ManualClock()
 
 
 @pytest.fixture
-async def clock() -> Clock:
-    return Clock()
-
-
-@pytest.fixture
-async def deadlines(clock: Clock) -> AsyncIterator[Deadlines]:
+async def deadlines(clock: ManualClock) -> AsyncIterator[Deadlines]:
     watched = Deadlines(clock, asyncio.get_running_loop().call_later)
     yield watched
     watched.close()
 
 
-async def test_expires_never_early_and_soon_after(clock: Clock, deadlines: Deadlines) -> None:
+async def test_expires_never_early_and_soon_after(clock: ManualClock, deadlines: Deadlines) -> None:
     dues = [Due(1000.0 + n / 997) for n in range(1000)]
     for due in dues:
         deadlines.add(due)
@@ -54,7 +48,7 @@ async def test_expires_never_early_and_soon_after(clock: Clock, deadlines: Deadl
                 assert due.expired == 1
 
 
-async def test_discarded_deadlines_do_not_expire(clock: Clock, deadlines: Deadlines) -> None:
+async def test_discarded_deadlines_do_not_expire(clock: ManualClock, deadlines: Deadlines) -> None:
     kept, dropped = Due(1001.0), Due(1001.0)
     deadlines.add(kept)
     deadlines.add(dropped)
@@ -64,7 +58,7 @@ async def test_discarded_deadlines_do_not_expire(clock: Clock, deadlines: Deadli
     assert (kept.expired, dropped.expired) == (1, 0)
 
 
-async def test_an_old_deadline_can_be_discarded(clock: Clock, deadlines: Deadlines) -> None:
+async def test_an_old_deadline_can_be_discarded(clock: ManualClock, deadlines: Deadlines) -> None:
     """Long calls end too, and must not be kept in memory until their deadline."""
     due = Due(1000.0 + 3600)
     deadlines.add(due)
@@ -78,7 +72,7 @@ async def test_an_old_deadline_can_be_discarded(clock: Clock, deadlines: Deadlin
     assert due.expired == 0
 
 
-async def test_distant_deadlines_share_ticks(clock: Clock, deadlines: Deadlines) -> None:
+async def test_distant_deadlines_share_ticks(clock: ManualClock, deadlines: Deadlines) -> None:
     due = Due(1000.0 + 3600 * 99_999_999)
     near = Due(1000.0 + 150)
     deadlines.add(due)

@@ -19,8 +19,7 @@ from etcd_pinwheel.client.errors import NoSpaceOutcomeUnknown
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.candidates import QUEUE, Candidate, on_one_lease, settle
 from tests.support.client.fake_store import Store
-
-pytestmark = pytest.mark.usefixtures("virtual_time")
+from tests.support.virtual_time import run_next_timer
 
 KEY = QUEUE.key_of(1)
 AHEAD = b"job/ahead"
@@ -42,10 +41,10 @@ def queued(store: Store) -> tuple[Candidate, Candidate]:
 
 def time_out(candidate: Candidate) -> None:
     """Let the candidate's wait time out during an outage."""
-    candidate.loop.pass_time(3.0)
+    candidate.loop.run_for(3.0)
     while candidate.busy:
         candidate.fail(OUTAGE)
-        candidate.loop.skip_pause()
+        run_next_timer(candidate.loop)
     assert isinstance(candidate.ended_by, WaitTimedOut)
 
 
@@ -87,7 +86,7 @@ def test_a_key_created_while_the_client_closes_is_deleted() -> None:
     assert one.given
     one.loop.create_task(one.given.close())
     one.loop.create_task(one.claim._key._end_on_close(1.0))
-    one.loop.settle()
+    one.loop.run_for(0)
     [leaving] = [each for each in one.core.runtime.requests if each is not creating]
     one.core.answer(leaving)
     one.advance()
@@ -101,7 +100,7 @@ def test_the_key_of_an_abandoned_claim_is_deleted_in_the_background() -> None:
     store = Store()
     one, _ = queued(store)
     one.loop.call_soon(one.claim._leave_later)
-    one.loop.settle()
+    one.loop.run_for(0)
     one.work()
     assert list(store.keys) == [AHEAD]
 
@@ -164,7 +163,7 @@ def test_deleting_a_key_that_may_not_exist_spares_the_next_claim(in_flight: bool
     one.start()
     while one.busy:
         one.fail(OUTAGE if one.is_leaving else LOST)
-        one.loop.skip_pause()
+        run_next_timer(one.loop)
     [leaving] = one.background
     if not in_flight:  # it failed, and is retried after a backoff
         one.core.fail(leaving, OUTAGE)
@@ -186,7 +185,7 @@ def test_a_key_that_was_never_created_is_not_deleted(error: EtcdError) -> None:
     one.start()
     while one.busy:
         one.fail(error)
-        one.loop.skip_pause()
+        run_next_timer(one.loop)
     assert isinstance(one.ended_by, type(error))
     assert one.work() == 0
     assert one.core.claims == {}
@@ -231,7 +230,7 @@ def test_nothing_runs_in_the_background_of_a_closed_client(closed: Exception) ->
     one, _ = queued(store)
     one.core.runtime.closed = closed
     time_out(one)
-    assert not one.core.runtime.is_at_work
+    assert not one.core.runtime.background
     assert one.core.claims == {}
 
 

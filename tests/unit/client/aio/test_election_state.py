@@ -19,9 +19,7 @@ from etcd_pinwheel.protos.errors import Code
 from tests.support.client.candidates import JOB, QUEUE
 from tests.support.client.fake_store import Store
 from tests.support.client.store_streams import StoreStreams
-from tests.support.client.virtual_loop import fresh_loop
-
-pytestmark = pytest.mark.usefixtures("virtual_time")
+from tests.support.virtual_time import fresh_loop, run_next_timer
 
 State = tuple[int, int, bytes] | None
 
@@ -40,7 +38,7 @@ class Observer:
         """Run a coroutine to completion, failing its first requests with these errors."""
         left = list(failures)
         task = self.loop.create_task(work)
-        self.loop.settle()
+        self.loop.run_for(0)
         while not task.done():
             if requests := self.core.runtime.requests:
                 if left:
@@ -48,7 +46,7 @@ class Observer:
                 else:
                     self.core.answer(requests[0])
             else:
-                assert self.loop.skip_pause(), "it waits forever"
+                assert run_next_timer(self.loop), "it waits forever"
         return task.result()
 
     def open(self) -> Observer:
@@ -64,7 +62,7 @@ class Observer:
         """Let the server send the next revision."""
         for watch in self.watches:
             self.core.watches.deliver(watch)
-        self.loop.settle()
+        self.loop.run_for(0)
 
     def take_all(self) -> None:
         """Read all changes."""
@@ -88,7 +86,7 @@ class Observer:
         for watch in self.watches:
             if watch.next_revision <= self.store.revision:
                 self.core.watches.end(watch, compacted=self.store.revision)
-        self.loop.settle()
+        self.loop.run_for(0)
 
     def lose_one(self) -> None:
         """Consume a revision from the watch without applying it."""
@@ -218,7 +216,7 @@ def test_an_observer_can_be_closed_at_any_time() -> None:
     assert observer.watches == []
     late = Observer(store)
     opening = late.loop.create_task(late.leaders.open())
-    late.loop.settle()
+    late.loop.run_for(0)
     late.do(late.leaders.close())
     late.core.answer(late.core.runtime.requests[0])
     assert opening.done()

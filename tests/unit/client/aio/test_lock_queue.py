@@ -42,8 +42,6 @@ from etcd_pinwheel.protos.errors import Code
 from tests.support.client.candidates import JOB, QUEUE, Candidate, settle
 from tests.support.client.fake_store import Store
 
-pytestmark = pytest.mark.usefixtures("virtual_time")
-
 
 def kv(key: bytes, created: int) -> KeyValue:
     return KeyValue(key, b"", created, created, 1, 1)
@@ -234,7 +232,7 @@ def test_a_key_that_cannot_be_watched_is_reported(how: str) -> None:
     own = join(store, 1).own
     deletion = KeyDeletion(candidate.core, own, reported.append)
     candidate.loop.call_soon(deletion.start, store.revision)
-    candidate.loop.settle()
+    candidate.loop.run_for(0)
     if how == "gone":
         store.delete(own.key)
     elif how == "closed":
@@ -242,7 +240,7 @@ def test_a_key_that_cannot_be_watched_is_reported(how: str) -> None:
     candidate.compact()
     if how == "stopped":
         candidate.loop.call_soon(deletion.stop)
-        candidate.loop.settle()
+        candidate.loop.run_for(0)
     refused = PermissionDenied("...", code=Code.PERMISSION_DENIED)
     candidate.work(*[refused] * (how == "refused"))
     expected = {"stopped": [], "closed": [ClientClosed]}.get(how, [Compacted])

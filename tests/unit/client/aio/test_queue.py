@@ -24,9 +24,7 @@ from etcd_pinwheel.protos.errors import Code
 from tests.support.client.candidates import QUEUE, Candidate, on_one_lease, settle
 from tests.support.client.fake_store import Store
 from tests.support.client.store_streams import StoreStreams
-from tests.support.client.virtual_loop import fresh_loop
-
-pytestmark = pytest.mark.usefixtures("virtual_time")
+from tests.support.virtual_time import fresh_loop, run_next_timer
 
 
 def queue_of(
@@ -193,10 +191,10 @@ def test_an_outage_does_not_change_the_position_in_the_queue() -> None:
     for _ in range(5):  # the watched revision was compacted in the meantime
         (watch,) = candidate.watches_ahead
         candidate.core.watches.end(watch, compacted=store.revision)
-        candidate.loop.settle()
+        candidate.loop.run_for(0)
         assert candidate.request, "it rereads the queue"
         candidate.fail(outage)
-        assert candidate.loop.skip_pause()
+        assert run_next_timer(candidate.loop)
         settle([candidate])
     store.delete(b"job/ahead")
     settle([candidate])
@@ -228,9 +226,9 @@ def test_a_candidate_waits_only_until_its_timeout() -> None:
     (candidate,) = queue_of(store, 1, wait=3.0)
     candidate.start()
     settle([candidate])
-    candidate.loop.pass_time(2.9)
+    candidate.loop.run_for(2.9)
     assert candidate.busy
-    candidate.loop.pass_time(0.1)
+    candidate.loop.run_for(0.1)
     settle([candidate])
     assert isinstance(candidate.ended_by, WaitTimedOut)
     assert "could not acquire" in str(candidate.ended_by)
@@ -312,7 +310,7 @@ def test_closing_the_client_reports_the_loss_at_once() -> None:
     candidate = leader_of(Store())
     watches = candidate.core.watches
     candidate.loop.call_soon(watches.close, ClientClosed("the client is closed"))
-    candidate.loop.settle()
+    candidate.loop.run_for(0)
     assert candidate.claim.lost.reason is LossReason.CLOSED
 
 

@@ -10,8 +10,6 @@ from etcd_pinwheel.client.recipes.lock_queue import LockQueue
 from tests.support.client.candidates import Candidate, settle
 from tests.support.client.fake_store import Store
 
-pytestmark = pytest.mark.usefixtures("virtual_time")
-
 SHARED, ALONE = LockQueue(b"job/", is_shared=True), LockQueue(b"job/")
 PAIR = LockQueue(b"job/", limit=2)
 

@@ -11,8 +11,7 @@ from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import LeaseTimeToLiveRequest
 from tests.support.client.candidates import QUEUE, on_one_lease, settle
 from tests.support.client.fake_store import Store
-
-pytestmark = pytest.mark.usefixtures("virtual_time")
+from tests.support.virtual_time import run_next_timer
 
 KEY = QUEUE.key_of(1)
 LOST = ConnectionLost("...", code=Code.UNAVAILABLE)
@@ -37,7 +36,7 @@ def release(candidate):
 
 def reconnect(candidate):
     candidate.loop.call_soon(candidate.given._resumed)
-    candidate.loop.settle()
+    candidate.loop.run_for(0)
 
 
 def abandon_join(candidate):
@@ -45,7 +44,7 @@ def abandon_join(candidate):
     candidate.start()
     delayed = candidate.request.message
     candidate.cancel()
-    candidate.loop.pass_time(GRACE_SECONDS)
+    candidate.loop.run_for(GRACE_SECONDS)
     settle([candidate])
     assert isinstance(candidate.ended_by, asyncio.CancelledError)
     return delayed
@@ -93,7 +92,7 @@ def test_an_outage_does_not_use_up_the_checks(store):
     store.answer(abandon_join(one))
     for _ in range(100):
         while not one.core.runtime.requests:
-            assert one.loop.skip_pause()
+            assert run_next_timer(one.loop)
         one.core.fail(one.core.runtime.requests[0], NotSent("...", code=Code.UNAVAILABLE))
     one.sweep(5)
     assert store.keys == {}

@@ -7,11 +7,17 @@ from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.protos.errors import NO_LEADER
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse
 from tests.support.client.scene import A, Scene
+from tests.support.virtual_time import time_from
 
 
-def test_the_deadline_follows_the_remaining_ttl_and_renewal_is_due_at_once(monkeypatch):
+@pytest.fixture
+def scene():
     scene = Scene("round_robin", A)
-    monkeypatch.setattr(lease, "clock_that_counts_sleep", lambda: scene.now)
+    with time_from(lambda: scene.now):
+        yield scene
+
+
+def test_the_deadline_follows_the_remaining_ttl_and_renewal_is_due_at_once(scene):
     requested_at = scene.now
     response = LeaseTimeToLiveResponse(ID=7, TTL=2, grantedTTL=60)
     grant, renewal = scene.play(lease.keep_alive(scene.call, 7)(), lambda _: response)
@@ -26,11 +32,9 @@ def test_the_deadline_follows_the_remaining_ttl_and_renewal_is_due_at_once(monke
         (lease.keep_alive, LeaseTimeToLiveResponse(ID=7, TTL=7, grantedTTL=60)),
     ],
 )
-def test_the_deadline_counts_from_the_attempt_that_succeeded(monkeypatch, opening, response):
+def test_the_deadline_counts_from_the_attempt_that_succeeded(scene, opening, response):
     """A call that outlasts the TTL must not return a lease that already counts as lost."""
-    scene = Scene("round_robin", A)
     scene.attempt_seconds = 3.0
-    monkeypatch.setattr(lease, "clock_that_counts_sleep", lambda: scene.now)
     failure = AttemptFailed(NO_LEADER.code, NO_LEADER.text)
     flow = opening(scene.call, 7, timeout=60)()
     _, renewal = scene.script(flow, failure, failure, failure, response)

@@ -4,19 +4,13 @@ from __future__ import annotations
 
 from etcd_pinwheel.server_stub.lease.clock import COUNTED_HEARTBEATS, LeaseClock
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
+from tests.support.virtual_time import ManualClock
 
 BEAT_SECONDS = 0.1
 
 
-class Time:
-    now = 100.0
-
-    def __call__(self) -> float:
-        return self.now
-
-
 def test_time_counts_while_the_process_runs() -> None:
-    time = Time()
+    time = ManualClock(100.0)
     clock = LeaseClock(time, BEAT_SECONDS)
     began = clock()
     for _ in range(50):
@@ -28,7 +22,7 @@ def test_time_counts_while_the_process_runs() -> None:
 
 def test_a_lease_survives_a_suspended_server() -> None:
     """The check for expired leases may run before the first beat and before client requests."""
-    time = Time()
+    time = ManualClock(100.0)
     clock, lessor = LeaseClock(time, BEAT_SECONDS), Lessor(2)
     lessor.promote(clock(), 0.0)
     lessor.grant(1, 10, clock())

@@ -29,6 +29,7 @@ from etcd_pinwheel.server_stub.raft.log import Log
 from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.replication.consensus import GATHERING_SECONDS, Consensus
 from etcd_pinwheel.server_stub.replication.replica import Replica
+from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
 from etcd_pinwheel.server_stub.storage.wal import Wal
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS
 from tests.support.server_stub.memory_backend import MemoryBackend
@@ -359,18 +360,19 @@ async def test_a_leader_transfer_that_fails(driven: Driven) -> None:
     await eventually_async(lambda: driven.raft.log.last_index == last + 1)
 
 
-async def test_missed_ticks_are_skipped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    loop, passed = asyncio.get_running_loop(), [0.0]
-    loop_time = loop.time
-    monkeypatch.setattr(loop, "time", lambda: loop_time() + passed[0])
-    driven = Driven(tmp_path, tick_seconds=1000.0)
-    driven.start()
+def test_missed_ticks_are_skipped(tmp_path: Path) -> None:
+    async def start() -> Driven:
+        driven = Driven(tmp_path, tick_seconds=1000.0)
+        driven.start()
+        return driven
+
+    loop = VirtualLoop()
+    driven = loop.run_until_complete(start())
     for ticks, seconds in enumerate((1000.0, 1000.0, 15_000.0, 1000.0), start=1):
-        passed[0] += seconds
-        for _ in range(5):  # let due timers run
-            await asyncio.sleep(0)
+        loop.now += seconds  # a stall, during which no timer fires
+        loop.run_for(0)
         assert driven.ticks == ticks
-    await driven.stop()
+    loop.run_until_complete(driven.stop())
 
 
 async def test_it_stops_after_the_save_under_way(driven: Driven) -> None:

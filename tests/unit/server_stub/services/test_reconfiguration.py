@@ -41,6 +41,7 @@ from etcd_pinwheel.server_stub.services.learner_promotion import LearnerPromotio
 from etcd_pinwheel.server_stub.services.member_kinds import MemberKinds
 from etcd_pinwheel.server_stub.services.reconfiguration import Reconfiguration
 from tests.support.server_stub.memory_backend import MemoryBackend
+from tests.support.virtual_time import time_from
 
 FIRST = ClusterMember(1, ("http://a:1",), "a", ("http://a:2",))
 SECOND = ClusterMember(2, ("http://b:1",), "b", ("http://b:2",))
@@ -207,15 +208,13 @@ async def test_a_change_is_checked_again_after_an_earlier_one(strict: bool) -> N
         assert site.ids == {1, 4}
 
 
-async def test_the_id_of_a_removed_member_is_not_given_again(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+async def test_the_id_of_a_removed_member_is_not_given_again() -> None:
     """etcd refuses such an addition, within the second in which the member was added."""
-    monkeypatch.setattr(time, "time", lambda: 1000.0)
     site = Site(FIRST, SECOND)
-    first = await site.sites[1].add(["http://d:1"], is_learner=True)
-    site.membership.change(removing(first.id))
-    second = await site.sites[1].add(["http://d:1"], is_learner=True)
+    with time_from(lambda: 1000.0):
+        first = await site.sites[1].add(["http://d:1"], is_learner=True)
+        site.membership.change(removing(first.id))
+        second = await site.sites[1].add(["http://d:1"], is_learner=True)
     assert second.id == member_id(["http://d:1"], "", 1001)
     assert site.ids == {1, 2, second.id}
 

@@ -4,44 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import math
-import selectors
 from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Any, Final
 
 import pytest
 
-from etcd_pinwheel import RangeResult, Txn, TxnResult, WaitTimedOut, environment, mod_revision, put
+from etcd_pinwheel import RangeResult, Txn, TxnResult, WaitTimedOut, mod_revision, put
 from etcd_pinwheel.client.aio.recipes import transaction
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, RangeRequest
 from etcd_pinwheel.server_stub.apply.ranges import read_range
 from tests.support.client.unreliable_store import UnreliableStore
+from tests.support.virtual_time import fresh_loop
 
 READ_SECONDS: Final = 0.00015
 COMMIT_SECONDS: Final = 0.0003
 """Server processing time per request."""
 WAY_SECONDS: Final = 0.0005
 """One-way latency of a request or response, including the client's own work."""
-
-
-class _Clock(selectors.SelectSelector):
-    """A selector that advances virtual time instead of blocking."""
-
-    now = 0.0
-
-    def select(self, timeout: float | None = None) -> list[Any]:
-        assert timeout is not None, "nobody will ever continue"
-        self.now += timeout
-        return []
-
-
-class SimulatedLoop(asyncio.SelectorEventLoop):
-    def __init__(self) -> None:
-        self._clock = _Clock()
-        super().__init__(self._clock)
-
-    def time(self) -> float:
-        return self._clock.now
 
 
 class Server:
@@ -117,7 +97,6 @@ async def add_by_hand(kv: KV) -> None:
 def additions(how: Add, clients: int, seed: int, seconds: float = 1.0) -> list[int]:
     """Let clients add as often as they can; return how often each did."""
     server = Server(seed)
-    environment.REAL.random = Random(seed)
     done = [0] * clients
 
     async def work(number: int) -> None:
@@ -129,17 +108,11 @@ def additions(how: Add, clients: int, seed: int, seconds: float = 1.0) -> list[i
     async def work_together() -> None:
         await asyncio.gather(*map(work, range(clients)))
 
-    with asyncio.Runner(loop_factory=SimulatedLoop) as runner:
-        runner.run(work_together())
+    fresh_loop(seed).run_until_complete(work_together())
     counted = server.store.get(b"n")
     assert counted is not None
     assert int(counted.value) == sum(done), "none is lost"
     return done
-
-
-@pytest.fixture(autouse=True)
-def randomness(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(environment.REAL, "random", environment.REAL.random)
 
 
 @pytest.mark.parametrize("seed", range(2))
@@ -173,8 +146,7 @@ def test_a_run_has_what_was_there_just_before(monkeypatch: pytest.MonkeyPatch) -
         writer.cancel()
 
     monkeypatch.setattr(transaction, "pause_seconds", lambda *_: next(pauses, math.inf))
-    with asyncio.Runner(loop_factory=SimulatedLoop) as runner:
-        runner.run(update())
+    fresh_loop().run_until_complete(update())
     assert len(ages) == 5
     assert max(ages) < 10 * WAY_SECONDS
 

@@ -9,26 +9,28 @@ from typing import Any
 import pytest
 from google.protobuf.message import Message
 
-from etcd_pinwheel import AsyncJob, ClaimLost, InvalidArgument, environment
+from etcd_pinwheel import AsyncJob, ClaimLost, InvalidArgument
 from etcd_pinwheel.client import results
 from etcd_pinwheel.client.aio.lease import AsyncLease
 from etcd_pinwheel.client.aio.recipes import job_claim
 from etcd_pinwheel.client.errors import RequestTooLarge, WaitTimedOut
 from etcd_pinwheel.client.recipes.job_keys import MAX_BYTES_MOVED
 from etcd_pinwheel.client.recipes.job_rules import GIVEN_BACK, WORKER_LOST
+from etcd_pinwheel.client.runtime.events import THROTTLE_SECONDS
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
     RangeRequest,
     TxnRequest,
 )
-from tests.support.client.job_scene import BROKEN, HOUR, KEYS, START, Scene, new_scene
+from etcd_pinwheel.server_stub.simulation.loop import EPOCH_SECONDS
+from tests.support.client.job_scene import BROKEN, HOUR, KEYS, Scene
 from tests.support.client.store_streams import TTL, Request
 from tests.support.effort import scaled
 
 
 @pytest.fixture
-def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
-    return new_scene(monkeypatch)
+def scene() -> Scene:
+    return Scene()
 
 
 # Jobs that are due later
@@ -48,12 +50,10 @@ def test_a_worker_wakes_when_a_job_is_due_and_asks_nothing_before(scene: Scene) 
     assert scene.loop.now == pytest.approx(2 * HOUR)
 
 
-def test_a_worker_notices_that_its_clock_was_set(
-    scene: Scene, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_worker_notices_that_its_clock_was_set(scene: Scene) -> None:
     scene.put("x", delay=HOUR)
     taking = scene.begin(scene.queue().take(ttl=TTL).open())
-    monkeypatch.setattr(environment, "wall_time", lambda: START + HOUR)
+    scene.loop.kernel.wall_time = lambda: EPOCH_SECONDS + HOUR
     scene.wait(job_claim.CLOCK_SECONDS)
     assert taking.result().text == "x"
 
@@ -255,6 +255,7 @@ def test_a_job_that_cannot_be_moved_stays(scene: Scene, logged: list[dict[str, A
     scene.put("x" * 5000)
     scene.fate, queue = refuse_large, scene.queue(1)
     scene.leave(scene.take(queue, lease=scene.lease()), OSError())
+    scene.wait(THROTTLE_SECONDS)
     assert scene.take(queue).attempts == 2
     assert [line["event"] for line in logged] == ["recipe_failing"] * 2
 

@@ -8,15 +8,15 @@ import pytest
 from etcd_pinwheel import ClientClosed
 from etcd_pinwheel.client.aio.recipes.job_claim import MAX_UNCOUNTED_ATTEMPTS
 from etcd_pinwheel.protos.etcdserverpb import TxnRequest
-from tests.support.client.job_scene import BROKEN, HOUR, new_scene
+from tests.support.client.job_scene import BROKEN, HOUR, Scene
 from tests.support.client.store_streams import TTL
 
 FAILED = ["failed.queue/jobs", "failed.queue/notes"]
 
 
 @pytest.fixture
-def scene(monkeypatch):
-    made = new_scene(monkeypatch)
+def scene():
+    made = Scene()
     made.put("x")
     return made
 

@@ -14,6 +14,7 @@ from etcd_pinwheel.client.runtime.background import Background
 from etcd_pinwheel.client.runtime.waiting import sleep
 from etcd_pinwheel.client.sync.recipes import watch_loop
 from etcd_pinwheel.client.sync.recipes.watch_loop import WatchLoop
+from tests.support.virtual_time import time_from
 from tests.support.waiting import eventually
 
 SOON = 30.0
@@ -95,13 +96,13 @@ def test_what_wakes_it_is_not_missed() -> None:
 def test_calls_wait_until_they_see_something(
     seen: list[Any], deadline: float, last: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(watch_loop, "monotonic", lambda: NOW)
     loop = following(iter([]))
     monkeypatch.setattr(loop.condition, "wait", lambda seconds: None)
     looks = iter(seen)
-    assert loop.until(lambda: next(looks), deadline) == last
-    loop.end()
-    assert loop.until(lambda: "", SOON) == ""
+    with time_from(lambda: NOW):
+        assert loop.until(lambda: next(looks), deadline) == last
+        loop.end()
+        assert loop.until(lambda: "", SOON) == ""
 
 
 def test_its_watches_end_with_it() -> None:
