@@ -60,9 +60,18 @@ def test_events_happen_in_order_of_time_and_planning() -> None:
     clock.run_until(1.5)
     assert happened == ["first", "second"]
     assert clock.now == 1.5
-    assert clock.step()
-    assert happened[-1] == "later"
-    assert not clock.step()
+    clock.run_until(10.0)
+    assert happened == ["first", "second", "later"]
+
+
+def test_endless_events_at_one_moment_break_a_rule() -> None:
+    def repeat():
+        clock.after(0.0, repeat)
+
+    clock = Clock()
+    repeat()
+    with pytest.raises(AssertionError, match="time passes"):
+        clock.run_until(1.0)
 
 
 def test_a_power_cut_loses_unsynced_data(tmp_path: Path) -> None:

@@ -2,45 +2,37 @@
 
 from __future__ import annotations
 
-import heapq
 from collections.abc import Callable
 from typing import Any
 
-from .violation import require
+from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
+
+from .violation import Violation
 
 MAX_EVENTS = 100_000
 """More than any run needs, unless events repeat forever without time passing."""
 
 
-class Clock:
-    """Virtual seconds and scheduled events. Simultaneous events run in scheduling order."""
+class Clock(VirtualLoop):
+    """A virtual loop that counts its events, and runs none after the first error."""
 
-    def __init__(self) -> None:
-        self.now = 0.0
-        self.events = 0
-        """Number of events so far."""
-        self._planned: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
-        self._serial = 0
+    events = 0
 
     def after(self, seconds: float, action: Callable[..., None], *arguments: Any) -> None:
-        """Schedule ``action(*arguments)``."""
-        self._serial += 1
-        heapq.heappush(self._planned, (self.now + seconds, self._serial, action, arguments))
-
-    def step(self) -> bool:
-        """Run the next event. Return False if none is scheduled."""
-        if not self._planned:
-            return False
-        self.now, _, action, arguments = heapq.heappop(self._planned)
-        self.events += 1
-        require(
-            self.events < MAX_EVENTS, "time passes", f"{self.events} events by {self.now:.4f} s"
-        )
-        action(*arguments)
-        return True
+        """Schedule ``action(*arguments)``. Simultaneous events run in scheduling order."""
+        due = self.now + seconds
+        self.call_at(due, self._run, due, action, arguments, context=self.kernel_context)
 
     def run_until(self, at: float) -> None:
         """Run all events due up to ``at``, and advance the time to it."""
-        while self._planned and self._planned[0][0] <= at:
-            self.step()
-        self.now = max(self.now, at)
+        self.run_for(max(at - self.now, 0))
+
+    def default_exception_handler(self, context: dict[str, Any]) -> None:
+        raise context["exception"]
+
+    def _run(self, due: float, action: Callable[..., None], arguments: tuple[Any, ...]) -> None:
+        self.events += 1
+        # An event is late only if the loop had to force time forward, past endless events.
+        if self.events >= MAX_EVENTS or self.now - due > 1e-6:
+            raise Violation("time passes", f"{self.events} events by {self.now:.4f} s")
+        action(*arguments)
