@@ -210,13 +210,3 @@ class StoreCall:
         self.ambiguous_failures = ambiguous_failures
         reply = yield request
         return reply if then is None else then(reply)
-
-
-def run(flow: Any, store: Store) -> Any:
-    """Run a flow on the store."""
-    try:
-        request = next(flow)
-        while True:
-            request = flow.send(store.answer(request))
-    except StopIteration as stop:
-        return stop.value

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import math
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from copy import copy
 from random import Random
 from typing import Any
 
 from etcd_pinwheel.balancers.api import PickInfo, RequestKind
-from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.client.balancing import policy_of
 from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
@@ -25,11 +26,25 @@ from etcd_pinwheel.client.runtime.flow import (
     Send,
     Sleep,
     Step,
+    wrap_steps,
 )
-from etcd_pinwheel.protos.rpcs import KV_RANGE, KV_TXN
+from etcd_pinwheel.protos.rpcs import KV_PUT, KV_RANGE, KV_TXN
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 READ = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True)
+
+
+def play(flow: Flow[Any], execute: Callable[[Any], Any]) -> Any:
+    """Run a flow and return its result. ``execute`` returns or raises the outcome of each step."""
+
+    def at_once(step: Step) -> Flow[Any]:
+        yield from ()
+        return execute(step)
+
+    try:
+        next(wrap_steps(flow, at_once))
+    except StopIteration as stop:
+        return stop.value
 
 
 def answer_checks(flow: Flow[Any], then: Callable[[Any], None]) -> bool:
@@ -46,34 +61,67 @@ def answer_checks(flow: Flow[Any], then: Callable[[Any], None]) -> bool:
     return True
 
 
-class IdleWorld:
-    """A runtime that opens no connections and never responds to a probe."""
+class StubRuntime:
+    """A runtime that records a channel's actions. It never connects or responds to a probe."""
+
+    transport_name = "scripted"
 
     def __init__(self) -> None:
+        self.did: list[tuple[str, str]] = []
         self.open_links: list[Subchannel] = []
+        self.wake_time = math.inf
+        self.wake: Callable[[], None] | None = None
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
+        self.did.append(("open", subchannel.url))
         self.open_links.append(subchannel)
         subchannel.handle = object()
 
     def close(self, subchannel: Subchannel) -> None:
+        self.did.append(("close", subchannel.url))
         self.open_links.remove(subchannel)
         subchannel.handle = None
 
-    def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
+    def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
+        self.did.append(("wake_at", str(moment)))
+        self.wake_time, self.wake = moment, wake
 
     def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
         answer_checks(flow, then)
 
+    def fire_timer(self) -> None:
+        self.wake_time = math.inf
+        self.wake()
+
+    def connect(self, channel: Channel) -> None:
+        """Report the open subchannels as ready, in order."""
+        for subchannel in list(self.open_links):
+            if subchannel in self.open_links:  # the balancer may close the rest
+                channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
+
 
 class Scene:
-    """A client of one policy, all of whose endpoints are connected."""
+    """A client of one policy. The endpoints in ``ready``, or else all, are connected."""
 
-    def __init__(self, policy: str, *urls: str, seed: int = 0, **settings: Any) -> None:
+    attempt_seconds = 0.01
+    connect_seconds: float | None = 0.1
+    """How long a call waits until the requested endpoints connect. With None, they never do."""
+
+    def __init__(
+        self,
+        policy: Any,
+        *urls: str,
+        seed: int = 0,
+        ready: Sequence[str] | None = None,
+        runtime: StubRuntime | None = None,
+        **settings: Any,
+    ) -> None:
         self.now = 1000.0
-        chosen = BUILT_IN[policy]
-        self.runtime = IdleWorld()
-        self.channel = Channel(chosen.balancer(Random(seed), {}), self.runtime, lambda: self.now)
+        chosen = policy_of(policy)
+        self.runtime = runtime or StubRuntime()
+        self.balancer = chosen.build(Random(seed), settings.pop("balancer_options", {}))
+        cluster_id = settings.pop("cluster_id", None)
+        self.channel = Channel(self.balancer, self.runtime, lambda: self.now, cluster_id=cluster_id)
         self.channel.set_endpoints(map(Endpoint, urls))
         self.call = Caller(
             self.channel,
@@ -89,28 +137,30 @@ class Scene:
             **settings,
         )
         self.sent: list[Send] = []
-        self.attempt_seconds = 0.01
-        self.bring_up()
+        self.pauses: list[float] = []
+        if ready is None:
+            self.runtime.connect(self.channel)
+        for url in ready or ():
+            self.say(url, ConnectivityState.READY)
 
-    def bring_up(self) -> None:
-        """Connect every endpoint that the balancer has requested."""
-        for subchannel in list(self.runtime.open_links):
-            self.channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
+    @property
+    def sent_to(self) -> list[str]:
+        """The endpoint of each attempt."""
+        return [step.subchannel.url for step in self.sent]
+
+    def say(self, url: str, state: ConnectivityState, reason: str = "") -> None:
+        """Report the state of an endpoint's connection."""
+        self.channel.subchannel_changed(self.channel.subchannel(url), state, reason)
+
+    def get(self, timeout: float | None = None) -> Flow[Any]:
+        return self.call.invoke(KV_RANGE, KV_RANGE.request(key=b"k"), timeout)
+
+    def put(self, timeout: float | None = None) -> Flow[Any]:
+        return self.call.invoke(KV_PUT, KV_PUT.request(key=b"k"), timeout)
 
     def play(self, flow: Flow[Any], answer: Callable[[Send], Any]) -> Any:
         """Run a flow. ``answer`` returns the response of each Send, or its exception."""
-        try:
-            step = next(flow)
-            while True:
-                outcome = self._do(step, answer)
-                if isinstance(outcome, AttemptFailed):
-                    step = flow.throw(copy(outcome))
-                elif isinstance(outcome, BaseException):
-                    step = flow.throw(outcome)
-                else:
-                    step = flow.send(outcome)
-        except StopIteration as stop:
-            return stop.value
+        return play(flow, lambda step: self._do(step, answer))
 
     def script(self, flow: Flow[Any], *outcomes: Any) -> Any:
         """Run a flow whose attempts have these outcomes. The last one repeats."""
@@ -120,12 +170,18 @@ class Scene:
     def _do(self, step: Step, answer: Callable[[Send], Any]) -> Any:
         match step:
             case Sleep(seconds):
+                self.pauses.append(seconds)
+                self.now += seconds
+            case AwaitChange(_, seconds) if self.connect_seconds is None:
                 self.now += seconds
             case AwaitChange():
-                self.now += 0.1
-                self.bring_up()
+                self.now += self.connect_seconds
+                self.runtime.connect(self.channel)
             case Send():
                 self.sent.append(step)
                 self.now += self.attempt_seconds
-                return answer(step)
+                outcome = answer(step)
+                if isinstance(outcome, BaseException):
+                    raise copy(outcome) if isinstance(outcome, AttemptFailed) else outcome
+                return outcome
         return None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import weakref
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -10,11 +9,11 @@ import pytest
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from etcd_pinwheel.balancers.api import Action, Consistency, EndpointStatus, Event, Failure
-from etcd_pinwheel.client.channel.channel import Subchannel
 from etcd_pinwheel.client.channel.probe import HEALTH_CHECK
 from etcd_pinwheel.client.runtime.flow import Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse, StatusResponse
 from etcd_pinwheel.protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
+from tests.support.client.scene import StubRuntime
 
 A, B = "http://a:2379", "http://b:2379"
 
@@ -47,26 +46,8 @@ class Scripted:
         return {A: EndpointStatus(True, True), B: EndpointStatus(False, False)}
 
 
-class Runtime:
-    """A runtime that records requested actions, and responds to Status immediately."""
-
-    transport_name = "scripted"
-
-    def __init__(self) -> None:
-        self.did: list[tuple[str, str]] = []
-        self.wake: Callable[[], None] | None = None
-
-    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
-        self.did.append(("open", subchannel.endpoint.url))
-        subchannel.handle = object()
-
-    def close(self, subchannel: Subchannel) -> None:
-        self.did.append(("close", subchannel.endpoint.url))
-        subchannel.handle = None
-
-    def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
-        self.did.append(("wake_at", str(moment)))
-        self.wake = wake
+class Runtime(StubRuntime):
+    """A runtime that responds to probes immediately."""
 
     def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
         step = next(flow)

@@ -1,18 +1,13 @@
 """A client whose members, clock and background work the test controls."""
 
 from dataclasses import dataclass
-from math import inf
-from random import Random
 
-from etcd_pinwheel.client.balancing import Backoff, policy_of
-from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.interceptors import CallOptions
-from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.client.runtime.flow import DEADLINE_TEXT, AttemptFailed, Send, Sleep
 from etcd_pinwheel.protos import errors, rpcs
 from etcd_pinwheel.protos.errors import Code
+from tests.support.client.scene import Scene, StubRuntime, play
 
 A, B, C = URLS = "http://a:2379", "http://b:2379", "http://c:2379"
 OURS, THEIRS = 0xAAA, 0xBBB
@@ -34,28 +29,20 @@ def rejection(row):
     return AttemptFailed(row.code, row.text)
 
 
-class World:
-    """The runtime of a client. ``served`` lists the application's requests as (URL, request)."""
+class World(Scene, StubRuntime):
+    """A client and its runtime. ``served`` lists the application's requests as (URL, request)."""
 
     def __init__(
         self, members=None, *, policy="health_aware", cluster_id=None, interceptors=(), **options
     ):
         self.members = members or {url: Member() for url in URLS}
-        self.now, self.served, self.background = 1000.0, [], []
-        self._connecting, self._timer = [], (inf, None)
-        policy = policy_of(policy)
-        self.balancer = policy.build(Random(0), options)
-        self.channel = Channel(self.balancer, self, lambda: self.now, cluster_id=cluster_id)
-        self.caller = Caller(
-            self.channel,
-            policy.table,
-            policy.retry_rule(Backoff(Random(0))),
-            CallOptions(5.0),
-            interceptors=interceptors,
-            first_attempt_share=policy.first_attempt_share,
-            clock=lambda: self.now,
+        self.served, self.background, self._connecting = [], [], []
+        StubRuntime.__init__(self)
+        settings = {"cluster_id": cluster_id, "interceptors": interceptors}
+        super().__init__(
+            policy, *self.members, ready=(), runtime=self, balancer_options=options, **settings
         )
-        self.use(*self.members)
+        self.wait(0)
 
     # For tests
 
@@ -66,21 +53,20 @@ class World:
     def restart(self, url, member):
         """Break the connection to an endpoint, where another member may come back."""
         self.members[url] = member
-        self.channel.subchannel_changed(self.channel.subchannel(url), ConnectivityState.CLOSED, "")
+        self.say(url, ConnectivityState.CLOSED)
         self.wait(3)
 
     def wait(self, seconds):
         until = self.now + seconds
         self._connect()
-        while self._timer[0] <= until:
-            (moment, wake), self._timer = self._timer, (inf, None)
-            self.now = max(self.now, moment)
-            wake()
+        while self.wake_time <= until:
+            self.now = max(self.now, self.wake_time)
+            self.fire_timer()
             self._connect()
         self.now = max(self.now, until)
 
     def run(self, operation, *arguments, **keywords):
-        return self._play(operation(self.caller, *arguments, **keywords), self.served)
+        return self._play(operation(self.call, *arguments, **keywords), self.served)
 
     @property
     def ready(self):
@@ -90,14 +76,8 @@ class World:
     # The runtime interface
 
     def open(self, subchannel, changed):
-        subchannel.handle = object()
+        super().open(subchannel, changed)
         self._connecting.append(subchannel)
-
-    def close(self, subchannel):
-        subchannel.handle = None
-
-    def wake_at(self, moment, wake):
-        self._timer = moment, wake
 
     def spawn(self, flow, then):
         now = self.now
@@ -113,19 +93,9 @@ class World:
             self.channel.subchannel_changed(subchannel, state, "" if is_up else "refused")
 
     def _play(self, flow, log):
-        try:
-            step = next(flow)
-            while True:
-                try:
-                    outcome = self._do(step, log)
-                except AttemptFailed as failed:
-                    step = flow.throw(failed)
-                else:
-                    step = flow.send(outcome)
-        except StopIteration as stop:
-            return stop.value
+        return play(flow, lambda step: self._execute(step, log))
 
-    def _do(self, step, log):
+    def _execute(self, step, log):
         if not isinstance(step, Send):
             return self.wait(step.seconds if isinstance(step, Sleep) else min(step.seconds, 0.05))
         url = step.subchannel.url

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable
 from random import Random
 from typing import Any
 
@@ -25,8 +24,7 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel, StreamRegistration, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
-from etcd_pinwheel.client.runtime.flow import Flow
-from tests.support.client.scene import READ, answer_checks
+from tests.support.client.scene import READ, StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 C = "http://c:2379"
@@ -208,33 +206,14 @@ def test_nothing_changes_once_closed(balancer: Scripted, channel: Channel) -> No
     assert balancer.told == []
 
 
-class Crowd:
-    """A runtime whose connections come up at once, and which counts them."""
+class Crowd(StubRuntime):
+    """A runtime that records the peak number of connections."""
 
-    def __init__(self) -> None:
-        self.open_now: set[Subchannel] = set()
-        self.most = 0
-        self.up: Callable[[Subchannel, ConnectivityState, str], None]
+    most = 0
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
-        subchannel.handle = object()
-        self.open_now.add(subchannel)
-        self.most = max(self.most, len(self.open_now))
-
-    def close(self, subchannel: Subchannel) -> None:
-        if subchannel.handle is not None:
-            subchannel.handle = None
-            self.open_now.remove(subchannel)
-
-    def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
-        pass
-
-    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        answer_checks(flow, then)
-
-    def raise_all(self, channel: Channel) -> None:
-        for subchannel in list(self.open_now):
-            channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
+        super().open(subchannel, changed)
+        self.most = max(self.most, len(self.open_links))
 
 
 @pytest.mark.parametrize("policy", BUILT_IN)
@@ -249,7 +228,7 @@ def test_a_thousand_changes_leave_nothing_behind(policy: str) -> None:
     for at in range(1000):
         chosen = random.sample(everybody, random.randint(1, 5))
         channel.set_endpoints(chosen)
-        runtime.raise_all(channel)
+        runtime.connect(channel)
         urls = {each.url for each in chosen}
         assert set(channel.view()) == urls
         subchannel = pick(channel)
@@ -260,7 +239,7 @@ def test_a_thousand_changes_leave_nothing_behind(policy: str) -> None:
         channel.done(registration.subchannel, DoneInfo(READ, None, 0.01), NOW)
         registrations.append(registration)
         channel.set_endpoints(everybody[-2:])
-        runtime.raise_all(channel)
+        runtime.connect(channel)
         assert told or registration.subchannel.endpoint in everybody[-2:], (
             at,
             registration.subchannel.endpoint,
@@ -273,7 +252,7 @@ def test_a_thousand_changes_leave_nothing_behind(policy: str) -> None:
         registration.leave()
     for subchannel in in_flight:
         channel.done(subchannel, DoneInfo(READ, None, 0.01), NOW)
-    assert {subchannel.endpoint for subchannel in runtime.open_now} <= set(everybody[-2:])
-    assert len(runtime.open_now) <= 2
+    assert {subchannel.endpoint for subchannel in runtime.open_links} <= set(everybody[-2:])
+    assert len(runtime.open_links) <= 2
     assert runtime.most <= 5 + 2 + 3 + 3
     assert len(channel.close()) == 2

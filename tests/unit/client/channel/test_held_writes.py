@@ -22,7 +22,7 @@ def test_a_write_counts_once_however_long_it_is_held(leaderless):
 
 
 def test_a_write_is_current_until_it_is_canceled(leaderless):
-    write = kv.put(leaderless.caller, "k", "v")
+    write = kv.put(leaderless.call, "k", "v")
     next(write)
     assert leaderless.channel.held_writes() == HeldWrites(current=1, total=1)
     write.close()

@@ -23,8 +23,8 @@ from etcd_pinwheel.client.channel.reconnect_backoff import (
 )
 from etcd_pinwheel.client.channel.subchannel import MAX_IDLE_SECONDS, Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
-from etcd_pinwheel.client.runtime.flow import AwaitChange, Flow
-from tests.support.client.scene import READ
+from etcd_pinwheel.client.runtime.flow import AwaitChange
+from tests.support.client.scene import READ, StubRuntime
 from tests.support.client.scripted import A, B
 
 LONGEST, PATIENCE = 2.0, 4.0
@@ -35,17 +35,16 @@ READY, FAILING, CLOSED = (
 )
 
 
-class Attempted:
+class Attempted(StubRuntime):
     """A runtime with a fake clock, which counts attempts to connect."""
 
     def __init__(self, *urls: str) -> None:
+        super().__init__()
         self.now = 1000.0
         self.slept = 0.0
         """How long the machine was suspended, which the other clock does not count."""
-        self.open_links: list[Subchannel] = []
         self.attempts: list[tuple[float, str]] = []
         self.unanswered: list[str] = []
-        self.alarm: tuple[float, Callable[[], None]] | None = None
         self.has_threads = True
         self.channel = Channel(
             RoundRobin(Random(1)),
@@ -59,21 +58,13 @@ class Attempted:
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
         self.need_thread()
-        subchannel.handle = object()
-        self.open_links.append(subchannel)
+        super().open(subchannel, changed)
         self.attempts.append((self.now, subchannel.url))
         self.unanswered.append(subchannel.url)
 
-    def close(self, subchannel: Subchannel) -> None:
-        subchannel.handle = None
-        self.open_links.remove(subchannel)
-
     def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
         self.need_thread()
-        self.alarm = (moment, wake)
-
-    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        flow.close()
+        super().wake_at(moment, wake)
 
     def need_thread(self) -> None:
         if not self.has_threads:
@@ -91,10 +82,10 @@ class Attempted:
         while True:
             while self.unanswered:
                 answer(self.unanswered.pop(0))
-            if self.alarm is None or self.alarm[0] > until:
+            if self.wake_time > until:
                 break
-            (self.now, wake), self.alarm = self.alarm, None
-            wake()
+            self.now = self.wake_time
+            self.fire_timer()
         self.now = until
         return len(self.attempts) - before
 
@@ -157,10 +148,10 @@ def test_a_member_that_is_down_is_attempted_again_and_again(runtime: Attempted) 
 
 
 def test_an_attempt_that_cannot_begin_is_followed_by_the_next(runtime: Attempted) -> None:
-    alarm = runtime.alarm
+    wake_time = runtime.wake_time
     runtime.has_threads = False
     runtime.say(A, CLOSED)
-    assert runtime.alarm is alarm, "nor could a timer be set"
+    assert runtime.wake_time == wake_time, "nor could a timer be set"
     assert runtime.channel.reasons() == {A: "can't start new thread"}
     assert runtime.pick() is None
     assert runtime.channel.seconds_to_wait(math.inf) == LOOK_SECONDS

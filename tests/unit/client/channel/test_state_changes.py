@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
 from random import Random
 from typing import Any
 from unittest.mock import Mock
@@ -32,8 +31,7 @@ from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, has_changed
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.runtime.events import MAX_CHANGES, THROTTLE_SECONDS, Changes
-from etcd_pinwheel.client.runtime.flow import Flow
-from tests.support.client.scene import READ, answer_checks
+from tests.support.client.scene import READ, StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 NOW = 50.0
@@ -178,16 +176,9 @@ def test_which_health_is_news(before: Health | None, now: Health, told: bool) ->
     assert has_changed(before, now) == told
 
 
-class Deaf(Runtime):
-    """Probes are not answered here."""
-
-    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        answer_checks(flow, then)
-
-
 def begun(policy: str) -> Channel:
     """Connections to a and b, both up, a first."""
-    channel = Channel(BUILT_IN[policy].build(Random(1), {}), Deaf(), lambda: NOW)
+    channel = Channel(BUILT_IN[policy].build(Random(1), {}), StubRuntime(), lambda: NOW)
     channel.set_endpoints([Endpoint("a"), Endpoint("b")])
     for url in (A, B):
         if channel.subchannel(url).handle is not None:

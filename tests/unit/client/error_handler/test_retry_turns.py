@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import heapq
-from itertools import count
 from random import Random
 from typing import Any
 
@@ -19,6 +17,7 @@ from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send, Sleep
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse
+from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
 from tests.support.client.scene import A, B, C, Scene
 
 BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
@@ -53,8 +52,7 @@ class Crowd:
         self.scene = scene
         self._attempt_seconds = attempt_seconds
         self._failures = failures
-        self._due: list[tuple[float, int, Flow[Any], Any]] = []
-        self._order = count()
+        self._loop = VirtualLoop(start=scene.now)
         self._attempts: dict[Flow[Any], int] = {}
         self._again: set[Flow[Any]] = set()
         self.most_again = 0
@@ -65,21 +63,19 @@ class Crowd:
         self._wait(0.0, flow, None)
 
     def run(self) -> None:
-        while self._due:
-            self.scene.now, _, flow, outcome = heapq.heappop(self._due)
-            self._again.discard(flow)
-            try:
-                step = (
-                    flow.throw(outcome)
-                    if isinstance(outcome, AttemptFailed)
-                    else flow.send(outcome)
-                )
-            except StopIteration:
-                self.ended.append(None)
-            except OutcomeUnknown as error:
-                self.ended.append(error)
-            else:
-                self._take(flow, step)
+        self._loop.run_for(60)
+
+    def _resume(self, flow: Flow[Any], outcome: Any) -> None:
+        self.scene.now = self._loop.now
+        self._again.discard(flow)
+        try:
+            step = flow.throw(outcome) if isinstance(outcome, AttemptFailed) else flow.send(outcome)
+        except StopIteration:
+            self.ended.append(None)
+        except OutcomeUnknown as error:
+            self.ended.append(error)
+        else:
+            self._take(flow, step)
 
     def _take(self, flow: Flow[Any], step: Any) -> None:
         if isinstance(step, Sleep):
@@ -99,7 +95,7 @@ class Crowd:
             self._wait(self._attempt_seconds, flow, outcome)
 
     def _wait(self, seconds: float, flow: Flow[Any], outcome: Any) -> None:
-        heapq.heappush(self._due, (self.scene.now + seconds, next(self._order), flow, outcome))
+        self._loop.call_later(seconds, self._resume, flow, outcome)
 
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])

@@ -36,7 +36,7 @@ LEADER_CHANGED = AttemptFailed(Code.UNAVAILABLE, table.LEADER_CHANGED.text)
 def test_the_first_answer_is_the_calls() -> None:
     stage = Stage(A)
     assert stage.play(stage.get(), lambda *_: OK) is OK
-    assert stage.sent == [A]
+    assert stage.sent_to == [A]
     assert stage.pauses == []
     stage.assert_all_paid_back()
 
@@ -71,14 +71,14 @@ def test_calls_rotate_over_the_endpoints() -> None:
     stage = Stage(A, B, C)
     for _ in range(6):
         stage.play(stage.get(), lambda *_: OK)
-    assert sorted(stage.sent) == [A, A, B, B, C, C]
-    assert stage.sent[:3] == stage.sent[3:]
+    assert sorted(stage.sent_to) == [A, A, B, B, C, C]
+    assert stage.sent_to[:3] == stage.sent_to[3:]
 
 
 def test_a_read_whose_connection_breaks_is_sent_again() -> None:
     stage = Stage(A, B, C)
     assert stage.play(stage.get(), failing(2, BROKEN, OK)) is OK
-    assert len(set(stage.sent)) == 3
+    assert len(set(stage.sent_to)) == 3
     stage.assert_all_paid_back()
 
 
@@ -99,7 +99,7 @@ def test_a_write_that_may_have_been_applied_is_sent_once(
 def test_a_write_that_never_left_is_sent_again() -> None:
     stage = Stage(A, B, C)
     assert stage.play(stage.put(), failing(2, NOT_SENT, DONE)) is DONE
-    assert len(set(stage.sent)) == 3
+    assert len(set(stage.sent_to)) == 3
 
 
 def test_a_learners_refusal_is_taken_elsewhere_even_for_writes() -> None:
@@ -150,7 +150,7 @@ def test_nobody_connected_waits_until_the_deadline_and_says_why() -> None:
     with pytest.raises(NotSent) as caught:
         stage.play(stage.put(timeout=2.0), lambda *_: DONE)
     assert stage.now - started == pytest.approx(2.0, abs=0.01)
-    assert stage.sent == []
+    assert stage.sent_to == []
     error = caught.value
     assert error.attempts == 0
     assert error.reasons[A] == "Connection refused"
@@ -195,8 +195,7 @@ def test_a_change_between_looking_and_waiting_is_not_lost() -> None:
 def test_an_interrupted_call_is_paid_back() -> None:
     stage = Stage(A)
     flow = stage.get()
-    next(flow)
-    stage.sent.append(A)
+    stage.sent.append(next(flow))
     with pytest.raises(KeyboardInterrupt):
         flow.throw(KeyboardInterrupt)
     stage.assert_all_paid_back()
@@ -205,8 +204,7 @@ def test_an_interrupted_call_is_paid_back() -> None:
 def test_a_dropped_call_is_paid_back() -> None:
     stage = Stage(A)
     flow = stage.get()
-    next(flow)
-    stage.sent.append(A)
+    stage.sent.append(next(flow))
     flow.close()
     stage.assert_all_paid_back()
 
@@ -227,7 +225,7 @@ def test_a_directed_call_goes_once_and_only_there() -> None:
     flow = stage.call.at("b", KV_RANGE, RangeRequest(key=b"k"))
     with pytest.raises(NotSent):
         stage.play(flow, lambda *_: NOT_SENT)
-    assert stage.sent == [B]
+    assert stage.sent_to == [B]
 
 
 def test_a_place_for_a_stream_is_waited_for() -> None:

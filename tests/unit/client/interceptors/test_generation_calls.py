@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import weakref
-from collections.abc import Callable
 from contextlib import closing
-from random import Random
-from typing import Any
 
 import pytest
 
@@ -22,21 +18,14 @@ from etcd_pinwheel import (
 from etcd_pinwheel.balancers.api import Failure
 from etcd_pinwheel.balancers.pinned_multi import PinnedMulti
 from etcd_pinwheel.balancers.pinned_single import PinnedSingle
-from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
-from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.error_handler.decision import Idempotency
-from etcd_pinwheel.client.interceptors import CallOptions
-from etcd_pinwheel.client.interceptors.caller import Caller
-from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Sleep, Step
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
-from etcd_pinwheel.protos.etcdserverpb import PutRequest, RangeRequest, RangeResponse, TxnRequest
-
-A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
+from etcd_pinwheel.protos.etcdserverpb import RangeRequest, RangeResponse, TxnRequest
+from tests.support.client.scene import A, B, C, Scene
 
 NOT_SENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
 BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
@@ -49,85 +38,17 @@ OK = RangeResponse()
 PINNED = ("pinned_multi", "pinned_single")
 
 
-class Runtime:
-    """Opens and closes nothing, and says so."""
+class Stage(Scene):
+    """A client whose endpoints connect in order, as soon as a call waits for them."""
 
-    def __init__(self) -> None:
-        self.open_links: list[Subchannel] = []
-
-    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
-        self.open_links.append(subchannel)
-        subchannel.handle = object()
-
-    def close(self, subchannel: Subchannel) -> None:
-        self.open_links.remove(subchannel)
-        subchannel.handle = None
-
-    def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
-
-    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        raise NotImplementedError
-
-    def urls(self) -> list[str]:
-        return [subchannel.endpoint.url for subchannel in self.open_links]
-
-
-class Stage:
-    """A client's inside; connections come up in the order of the endpoints, but only on demand."""
+    connect_seconds = 0.0
 
     def __init__(self, policy: str, *urls: str) -> None:
-        self.now = 1000.0
-        chosen = BUILT_IN[policy]
-        self.runtime = Runtime()
-        clock = lambda: self.now  # noqa: E731
-        self.channel = Channel(chosen.balancer(Random(0), {}), self.runtime, clock)
-        self.channel.set_endpoints(map(Endpoint, urls))
-        rule = chosen.retry_rule(Backoff(Random(0)))
-        self.call = Caller(self.channel, chosen.table, rule, CallOptions(5.0), clock=clock)
-        self.sent: list[str] = []
-        self.pauses: list[float] = []
-        self.attempt_seconds = 0.01
+        super().__init__(policy, *urls, ready=())
 
-    def bring_up(self) -> None:
-        """Connect whatever is wished to be, one after the other."""
-        for subchannel in list(self.runtime.open_links):
-            if subchannel in self.runtime.open_links:
-                self.channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
-
-    def play(self, flow: Flow[Any], *outcomes: Any) -> Any:
-        """Run a flow; each Send gets the next outcome, and the last one again and again."""
-        left = list(outcomes)
-        try:
-            step = next(flow)
-            while True:
-                try:
-                    step = flow.send(self._do(step, left))
-                except AttemptFailed as failed:
-                    step = flow.throw(failed)
-        except StopIteration as stop:
-            return stop.value
-
-    def _do(self, step: Step, left: list[Any]) -> Any:
-        match step:
-            case Sleep(seconds):
-                self.pauses.append(seconds)
-                self.now += seconds
-            case AwaitChange():
-                self.bring_up()
-            case Send():
-                self.sent.append(step.subchannel.endpoint.url)
-                self.now += self.attempt_seconds
-                outcome = left.pop(0) if len(left) > 1 else left[0]
-                if isinstance(outcome, AttemptFailed):
-                    raise AttemptFailed(outcome.code, outcome.text)
-                return outcome
-        return None
-
-    def get(self, timeout: float | None = None) -> Flow[RangeResponse]:
-        return self.call.invoke(rpcs.KV_RANGE, RangeRequest(key=b"k"), timeout)
-
-    def put(self, timeout: float | None = None) -> Flow[Any]:
-        return self.call.invoke(rpcs.KV_PUT, PutRequest(key=b"k"), timeout)
+    @property
+    def open_urls(self) -> list[str]:
+        return [subchannel.url for subchannel in self.runtime.open_links]
 
     @property
     def pin(self) -> str | None:
@@ -137,7 +58,7 @@ class Stage:
 
 def pinned(policy: str, *urls: str) -> Stage:
     stage = Stage(policy, *urls)
-    stage.bring_up()
+    stage.runtime.connect(stage.channel)
     assert stage.pin == urls[0]
     return stage
 
@@ -145,14 +66,14 @@ def pinned(policy: str, *urls: str) -> Stage:
 @pytest.mark.parametrize("policy", PINNED)
 def test_a_call_waits_until_somebody_is_pinned(policy: str) -> None:
     stage = Stage(policy, A, B)
-    assert stage.play(stage.put(), OK) is OK
-    assert stage.sent == [A]
+    assert stage.script(stage.put(), OK) is OK
+    assert stage.sent_to == [A]
 
 
 @pytest.mark.parametrize("policy", PINNED)
 def test_connections_kept(policy: str) -> None:
     stage = pinned(policy, A, B, C)
-    assert stage.runtime.urls() == ([A, B, C] if policy == "pinned_multi" else [A])
+    assert stage.open_urls == ([A, B, C] if policy == "pinned_multi" else [A])
 
 
 # pinned_multi
@@ -163,8 +84,8 @@ def test_multi_a_read_is_repeated_on_the_pin_as_fast_as_it_fails(failure: Attemp
     """Its known weakness: no other endpoint is tried, and nothing slows it down."""
     stage = pinned("pinned_multi", A, B, C)
     with pytest.raises((ConnectionLost, NoLeader)):
-        stage.play(stage.get(timeout=1.0), failure)
-    assert set(stage.sent) == {A}
+        stage.script(stage.get(timeout=1.0), failure)
+    assert set(stage.sent_to) == {A}
     assert len(stage.sent) >= 99
     assert stage.pauses == []
 
@@ -185,8 +106,8 @@ def test_multi_a_read_goes_on_where_the_next_pin_is() -> None:
 def test_multi_a_write_that_was_sent_is_sent_once(failure: AttemptFailed) -> None:
     stage = pinned("pinned_multi", A, B)
     with pytest.raises((OutcomeUnknown, NoLeader)):
-        stage.play(stage.put(), failure)
-    assert stage.sent == [A]
+        stage.script(stage.put(), failure)
+    assert stage.sent_to == [A]
     assert stage.pin == A
 
 
@@ -196,21 +117,21 @@ def test_multi_a_write_that_was_sent_is_sent_once(failure: AttemptFailed) -> Non
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER])
 def test_single_a_read_switches_and_is_repeated_elsewhere_at_once(failure: AttemptFailed) -> None:
     stage = pinned("pinned_single", A, B, C)
-    assert stage.play(stage.get(), failure, OK) is OK
-    assert stage.sent == [A, B]
+    assert stage.script(stage.get(), failure, OK) is OK
+    assert stage.sent_to == [A, B]
     assert stage.pauses == []
-    assert stage.runtime.urls() == [B]
+    assert stage.open_urls == [B]
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER, LATE])
 def test_single_a_write_switches_and_is_not_repeated(failure: AttemptFailed) -> None:
     stage = pinned("pinned_single", A, B)
     with pytest.raises((OutcomeUnknown, NoLeader)):
-        stage.play(stage.put(), failure)
-    assert stage.sent == [A]
+        stage.script(stage.put(), failure)
+    assert stage.sent_to == [A]
     assert stage.pin is None
-    stage.play(stage.put(), OK)
-    assert stage.sent == [A, B]
+    stage.script(stage.put(), OK)
+    assert stage.sent_to == [A, B]
 
 
 def test_single_a_read_whose_own_deadline_passes_switches_all_the_same() -> None:
@@ -218,7 +139,7 @@ def test_single_a_read_whose_own_deadline_passes_switches_all_the_same() -> None
     stage = pinned("pinned_single", A, B)
     stage.attempt_seconds = 0.2
     with pytest.raises(TimedOut):
-        stage.play(stage.get(timeout=0.1), LATE)
+        stage.script(stage.get(timeout=0.1), LATE)
     assert stage.pin is None
     assert stage.channel.view()[A].standing.reason == "unhealthy"
 
@@ -227,8 +148,8 @@ def test_single_a_read_whose_own_deadline_passes_switches_all_the_same() -> None
 def test_single_what_the_other_side_cancels_is_told_and_switches_nothing(kind: str) -> None:
     stage = pinned("pinned_single", A, B)
     with pytest.raises(OutcomeUnknown):
-        stage.play(getattr(stage, kind)(), CANCELLED)
-    assert stage.sent == [A]
+        stage.script(getattr(stage, kind)(), CANCELLED)
+    assert stage.sent_to == [A]
     assert stage.pin == A
 
 
@@ -242,15 +163,15 @@ def test_single_a_caller_who_gives_up_switches_nothing() -> None:
 
 def test_single_a_write_that_was_not_sent_is_sent_again_without_a_switch() -> None:
     stage = pinned("pinned_single", A, B)
-    assert stage.play(stage.put(), NOT_SENT, NOT_SENT, OK) is OK
-    assert stage.sent == [A, A, A]
+    assert stage.script(stage.put(), NOT_SENT, NOT_SENT, OK) is OK
+    assert stage.sent_to == [A, A, A]
 
 
 def test_single_with_everybody_failing_goes_round_without_a_pause_until_time_is_up() -> None:
     stage = pinned("pinned_single", A, B, C)
     with pytest.raises(NoLeader):
-        stage.play(stage.get(timeout=1.0), NO_LEADER)
-    assert stage.sent[:4] == [A, B, C, A]
+        stage.script(stage.get(timeout=1.0), NO_LEADER)
+    assert stage.sent_to[:4] == [A, B, C, A]
     assert len(stage.sent) >= 99
     assert stage.pauses == []
     assert len(stage.runtime.open_links) <= 3
@@ -262,13 +183,13 @@ def test_single_of_calls_under_way_one_switches_and_the_others_go_on() -> None:
     step = next(other)
     assert isinstance(step, Send)
     with pytest.raises(ConnectionLost):
-        stage.play(stage.put(), BROKEN)
+        stage.script(stage.put(), BROKEN)
     assert step.subchannel.handle is not None  # what is on it may end
-    assert stage.runtime.urls() == [A, B]
+    assert stage.open_urls == [A, B]
     with pytest.raises(StopIteration):
         other.send(OK)
     assert step.subchannel.handle is None
-    assert stage.runtime.urls() == [B]
+    assert stage.open_urls == [B]
 
 
 # Streams, calls to one endpoint, tokens
@@ -277,7 +198,7 @@ def test_single_of_calls_under_way_one_switches_and_the_others_go_on() -> None:
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin"])
 def test_a_stream_that_breaks_switches_nothing(policy: str) -> None:
     stage = Stage(policy, A, B)
-    stage.bring_up()
+    stage.runtime.connect(stage.channel)
     pin = stage.pin
     subchannel = stage.channel.subchannel(A)
     for failed in (BROKEN, NO_LEADER, LATE):
@@ -292,10 +213,10 @@ def test_a_call_to_an_endpoint_that_is_not_connected_has_a_connection_of_its_own
     step = next(flow)
     assert isinstance(step, Send)
     assert step.subchannel.endpoint.url == B
-    assert stage.runtime.urls() == [A, B]
+    assert stage.open_urls == [A, B]
     with pytest.raises(StopIteration):
         flow.send(OK)
-    assert stage.runtime.urls() == [A]
+    assert stage.open_urls == [A]
     assert stage.pin == A
 
 
@@ -303,7 +224,7 @@ def test_a_call_to_an_endpoint_that_is_not_connected_has_a_connection_of_its_own
 def test_an_old_token_is_told_since_there_is_no_password_to_get_another(policy: str) -> None:
     stage = Stage(policy, A, B)
     with pytest.raises(Unauthenticated):
-        stage.play(stage.get(), NO_TOKEN)
+        stage.script(stage.get(), NO_TOKEN)
     assert len(stage.sent) == 1
 
 
@@ -315,7 +236,7 @@ def test_a_transaction_that_only_reads(policy: str, attempts: int) -> None:
     stage = Stage(policy, A, B)
     flow = stage.call.invoke(rpcs.KV_TXN, TxnRequest(), kind=Idempotency.IDEMPOTENT)
     try:
-        assert stage.play(flow, BROKEN, OK) is OK
+        assert stage.script(flow, BROKEN, OK) is OK
     except ConnectionLost:
         assert attempts == 1
     assert len(stage.sent) == attempts

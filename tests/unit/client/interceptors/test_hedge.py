@@ -85,7 +85,7 @@ def test_a_hedge_that_outlives_its_attempt_is_not_taken_for_the_retry():
     world.spawn = lambda flow, then: finished.append((world._play(flow, []), then))
     for member in world.members.values():
         member.seconds = 0.02
-    flow = kv.get(world.caller, "k")
+    flow = kv.get(world.call, "k")
     next(flow).hedge.start(lambda: None)
     retry = flow.throw(AttemptFailed(Code.UNKNOWN, "failed"))
     response, finish = finished[0]
@@ -124,7 +124,7 @@ def test_a_held_write_waits_for_its_whole_timeout_and_is_not_sent(endpoint_timeo
     world.members[B].has_quorum = False
     for url in (A, C):
         world.restart(url, Member(is_up=False))
-    world.caller.options = world.caller.options._replace(endpoint_timeout=endpoint_timeout)
+    world.call.options = world.call.options._replace(endpoint_timeout=endpoint_timeout)
     with pytest.raises(NotSent, match="held because no member confirmed a leader") as caught:
         world.run(kv.put, "k", "v")
     assert caught.value.is_held

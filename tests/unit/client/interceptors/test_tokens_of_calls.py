@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import math
-import weakref
 from collections import deque
 from collections.abc import Callable, Generator
-from random import Random
 from typing import Any
 
 import pytest
@@ -20,18 +18,13 @@ from etcd_pinwheel import (
     Unauthenticated,
 )
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.channel import Channel, Subchannel
 from etcd_pinwheel.client.channel.credentials import (
     MAX_REJECTION_SECONDS,
     REPLICATION_SECONDS,
     Credentials,
 )
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
-from etcd_pinwheel.client.endpoints import Endpoint
-from etcd_pinwheel.client.error_handler.backoff import Backoff
-from etcd_pinwheel.client.interceptors import CallOptions
-from etcd_pinwheel.client.interceptors.caller import Caller
-from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Sleep, Step
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Step
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code, Refusal
@@ -45,9 +38,8 @@ from etcd_pinwheel.protos.etcdserverpb import (
     StatusResponse,
 )
 from etcd_pinwheel.protos.rpc import Rpc
-from tests.support.client.scene import answer_checks
+from tests.support.client.scene import A, B, C, Scene
 
-A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 ALL = tuple(BUILT_IN)
 OK = PutResponse()
 
@@ -65,58 +57,27 @@ BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
 LEARNER = AttemptFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text)
 
 
-class NoWorld:
-    """Opens nothing, and says so."""
-
-    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[Any]) -> None:
-        subchannel.handle = object()
-
-    def close(self, subchannel: Subchannel) -> None:
-        subchannel.handle = None
-
-    def wake_at(self, moment: float, wake: Callable[[], None]) -> None: ...
-
-    def spawn(self, flow: Flow[Any], then: Callable[[Any], None]) -> None:
-        answer_checks(flow, then)
-
-
-class Stage:
+class Stage(Scene):
     """A client's inside, and servers that hand out the tokens t1, t2, ...
 
     ``logins`` are the outcomes of the next Authenticates, ``outcomes`` of other calls; after them
-    all goes well. ``sent`` has each call's token, and "login" for each Authenticate.
+    all goes well. ``tokens`` has each call's token, and "login" for each Authenticate.
     """
 
+    attempt_seconds = 0.0
+    connect_seconds = None
+
     def __init__(self, policy: str = "round_robin", *urls: str, seed: int = 1) -> None:
-        self.now = 1000.0
-        chosen = BUILT_IN[policy]
-        clock = lambda: self.now  # noqa: E731
         self.credentials = Credentials("alice", "secret")
-        self.channel = Channel(chosen.balancer(Random(seed), {}), NoWorld(), clock)
-        self.channel.set_endpoints(map(Endpoint, urls or (A, B)))
-        for url in urls or (A, B):
-            self.channel.subchannel_changed(
-                self.channel.subchannel(url), ConnectivityState.READY, ""
-            )
-        self.call = Caller(
-            self.channel,
-            chosen.table,
-            chosen.retry_rule(Backoff(Random(1))),
-            CallOptions(5.0),
-            credentials=self.credentials,
-            clock=clock,
-        )
+        super().__init__(policy, *urls or (A, B), seed=seed, credentials=self.credentials)
         self.logins: deque[Any] = deque()
         self.outcomes: deque[Any] = deque()
-        self.sent: list[str] = []
+        self.tokens: list[str] = []
         self.at: list[str] = []
         self.given = 0
         self.only_issuers_know = False
         """Whether a token is known only to the member that issued it."""
         self._issuers: dict[str, str] = {}
-
-    def put(self, timeout: float | None = None) -> Flow[Any]:
-        return self.call.invoke(rpcs.KV_PUT, PutRequest(key=b"k"), timeout)
 
     def idle(self) -> None:
         """Let so much time pass that a token is no longer new."""
@@ -130,9 +91,9 @@ class Stage:
         if is_login:
             assert step.request == AuthenticateRequest(name="alice", password="secret")
             assert step.metadata is None
-            self.sent.append("login")
+            self.tokens.append("login")
         else:
-            self.sent.append(dict(step.metadata or ()).get("token", ""))
+            self.tokens.append(dict(step.metadata or ()).get("token", ""))
         due = self.logins if is_login else self.outcomes
         outcome = due.popleft() if due else None
         if isinstance(outcome, AttemptFailed):
@@ -141,28 +102,12 @@ class Stage:
             self.given += 1
             self._issuers[f"t{self.given}"] = self.at[-1]
             return AuthenticateResponse(token=f"t{self.given}")
-        if self.only_issuers_know and self._issuers.get(self.sent[-1]) != self.at[-1]:
+        if self.only_issuers_know and self._issuers.get(self.tokens[-1]) != self.at[-1]:
             raise AttemptFailed(OLD.code, OLD.text)
         return outcome or OK
 
     def play(self, flow: Flow[Any]) -> Any:
-        try:
-            step = next(flow)
-            while True:
-                try:
-                    step = flow.send(self.do(step))
-                except AttemptFailed as failed:
-                    step = flow.throw(failed)
-        except StopIteration as stop:
-            return stop.value
-
-    def do(self, step: Step) -> Any:
-        match step:
-            case Send():
-                return self.answer(step)
-            case Sleep(seconds) | AwaitChange(_, float() as seconds):
-                self.now += seconds
-        return None
+        return super().play(flow, self.answer)
 
 
 class Crowd:
@@ -211,7 +156,7 @@ def test_the_first_call_gets_a_token_and_the_next_ones_have_it() -> None:
     stage = Stage()
     for _ in range(3):
         stage.play(stage.put())
-    assert stage.sent == ["login", "t1", "t1", "t1"]
+    assert stage.tokens == ["login", "t1", "t1", "t1"]
 
 
 @pytest.mark.parametrize("policy", ALL)
@@ -221,7 +166,7 @@ def test_a_write_whose_token_is_refused_is_sent_again_with_a_new_one(policy: str
     stage.idle()
     stage.outcomes.append(OLD)
     assert stage.play(stage.put()) is OK
-    assert stage.sent == ["login", "t1", "t1", "login", "t2"]
+    assert stage.tokens == ["login", "t1", "t1", "login", "t2"]
 
 
 @pytest.mark.parametrize(
@@ -239,7 +184,7 @@ def test_a_new_token_that_a_member_does_not_know_yet_is_sent_again(
     stage = Stage(policy)
     stage.outcomes.extend([refused(row)] * 4)
     assert stage.play(stage.put()) is OK
-    assert stage.sent == ["login", *["t1"] * 5]
+    assert stage.tokens == ["login", *["t1"] * 5]
     if policy in ("round_robin", "health_aware"):
         assert stage.at[1] != stage.at[2]  # the member that issued it knows it
 
@@ -252,12 +197,12 @@ def test_the_member_that_issued_a_token_is_found_soon(policy: str, seed: int) ->
     stage.play(stage.put())
     for _ in range(5):
         stage.idle()
-        stage.sent.clear()
+        stage.tokens.clear()
         stage.at.clear()
         stage.only_issuers_know = True
         assert stage.play(stage.put()) is OK
-        assert stage.sent.count("login") <= 1
-        assert len(stage.sent) <= 5
+        assert stage.tokens.count("login") <= 1
+        assert len(stage.tokens) <= 5
 
 
 @pytest.mark.parametrize("policy", ALL)
@@ -276,9 +221,9 @@ def test_a_call_that_is_always_refused_ends_in_time(
     with pytest.raises(Unauthenticated) as caught:
         stage.play(flow)
     assert most - 1.0 < stage.now - started <= most
-    assert caught.value.attempts == len(stage.sent) - stage.sent.count("login") < 60
+    assert caught.value.attempts == len(stage.tokens) - stage.tokens.count("login") < 60
     assert caught.value.text == table.INVALID_AUTH_TOKEN.text
-    assert 1 < stage.sent.count("login") < 10
+    assert 1 < stage.tokens.count("login") < 10
     stage.idle()
     stage.outcomes.clear()
     assert stage.play(stage.put()) is OK
@@ -294,7 +239,7 @@ def test_other_words_for_it_are_known_since_3_4(policy: str, row: Refusal) -> No
             stage.play(stage.put())
     else:
         assert stage.play(stage.put()) is OK
-        assert stage.sent == ["login", "t1", "login", "t2"]
+        assert stage.tokens == ["login", "t1", "login", "t2"]
 
 
 @pytest.mark.parametrize(
@@ -310,7 +255,7 @@ def test_maintenance_calls_refresh_where_the_generation_did(policy: str, refresh
         flow = stage.call.at(A, rpcs.MAINTENANCE_HASH_KV, HashKVRequest())
         if refreshes:
             stage.play(flow)
-            assert stage.sent == ["login", "t1", "t1", "login", "t2"]
+            assert stage.tokens == ["login", "t1", "t1", "login", "t2"]
             assert [stage.at[2], stage.at[4]] == [A, A]
         else:
             with pytest.raises(Unauthenticated):
@@ -331,10 +276,10 @@ def test_a_status_does_not_wait_for_a_token_but_gets_one_where_it_is_needed(
         return stage.play(stage.call.invoke(rpcs.MAINTENANCE_STATUS, StatusRequest()))
 
     status()
-    assert stage.sent == [""]
+    assert stage.tokens == [""]
     stage.outcomes.extend([refused(table.USER_EMPTY), StatusResponse(leader=7)])
     assert status().leader == 7
-    assert stage.sent == ["", "", "login", "t1"]
+    assert stage.tokens == ["", "", "login", "t1"]
 
 
 def test_permission_denied_is_nothing_that_a_token_would_help() -> None:
@@ -342,7 +287,7 @@ def test_permission_denied_is_nothing_that_a_token_would_help() -> None:
     stage.outcomes.append(refused(table.PERMISSION_DENIED))
     with pytest.raises(PermissionDenied):
         stage.play(stage.put())
-    assert stage.sent == ["login", "t1"]
+    assert stage.tokens == ["login", "t1"]
 
 
 # Servers that do not ask
@@ -353,7 +298,7 @@ def test_without_authentication_on_the_server_no_token_is_sent() -> None:
     stage.logins.append(NOT_ENABLED)
     for _ in range(3):
         stage.play(stage.put())
-    assert stage.sent == ["login", "", "", ""]
+    assert stage.tokens == ["login", "", "", ""]
 
 
 def test_when_it_is_enabled_later_a_token_is_asked_for() -> None:
@@ -362,7 +307,7 @@ def test_when_it_is_enabled_later_a_token_is_asked_for() -> None:
     stage.play(stage.put())
     stage.outcomes.append(refused(table.USER_EMPTY))
     assert stage.play(stage.put()) is OK
-    assert stage.sent == ["login", "", "", "login", "t1"]
+    assert stage.tokens == ["login", "", "", "login", "t1"]
 
 
 def test_when_it_is_disabled_later_the_token_is_dropped() -> None:
@@ -373,7 +318,7 @@ def test_when_it_is_disabled_later_the_token_is_dropped() -> None:
     stage.outcomes.append(OLD)
     stage.logins.append(NOT_ENABLED)
     assert stage.play(stage.put()) is OK
-    assert stage.sent == ["login", "t1", "t1", "login", ""]
+    assert stage.tokens == ["login", "t1", "t1", "login", ""]
 
 
 def test_a_server_that_knows_no_authentication_is_told_as_it_is() -> None:
@@ -383,7 +328,7 @@ def test_a_server_that_knows_no_authentication_is_told_as_it_is() -> None:
     stage.logins.append(AttemptFailed(Code.UNIMPLEMENTED, text))
     with pytest.raises(NotEtcd, match="not supported by this server"):
         stage.play(stage.put())
-    assert stage.sent == ["login"]
+    assert stage.tokens == ["login"]
 
 
 # When there is no token
@@ -396,7 +341,7 @@ def test_a_wrong_password_is_told_at_once_in_the_servers_words(policy: str, row:
     stage.logins.append(refused(row))
     with pytest.raises(Unauthenticated) as caught:
         stage.play(stage.put())
-    assert stage.sent == ["login"]
+    assert stage.tokens == ["login"]
     assert caught.value.text == row.text
     assert caught.value.rpc == rpcs.AUTH_AUTHENTICATE.path
     assert "secret" not in str(caught.value)
@@ -425,7 +370,7 @@ def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: Attempt
         return
     stage.logins.append(trouble)
     assert stage.play(stage.put()) is OK
-    assert stage.sent == ["login", "login", "t1"]
+    assert stage.tokens == ["login", "login", "t1"]
     assert stage.at[0] != stage.at[1]
 
 
@@ -434,7 +379,7 @@ def test_without_a_token_in_time_a_write_was_not_sent_whatever_became_of_the_aut
     stage.logins.extend([BROKEN] * 1000)
     with pytest.raises(NotSent, match=r"nothing was sent: no token: Stream removed") as caught:
         stage.play(stage.put(timeout=1.0))
-    assert set(stage.sent) == {"login"}
+    assert set(stage.tokens) == {"login"}
     assert caught.value.rpc == rpcs.KV_PUT.path
     assert caught.value.__cause__ is not None
     assert caught.value.elapsed_seconds <= 1.0
@@ -453,7 +398,7 @@ def test_of_a_hundred_calls_one_authenticates_and_the_others_wait() -> None:
     assert len(crowd.at(Send, rpcs.KV_PUT)) == 100
     crowd.go(*crowd.at(Send))
     assert crowd.ends == [OK] * 100
-    assert stage.sent == ["login", *["t1"] * 100]
+    assert stage.tokens == ["login", *["t1"] * 100]
 
 
 def test_of_a_hundred_calls_whose_token_is_refused_one_authenticates() -> None:
@@ -468,8 +413,8 @@ def test_of_a_hundred_calls_whose_token_is_refused_one_authenticates() -> None:
     crowd.go(*crowd.at(AwaitChange))
     crowd.go(*crowd.at(Send))
     assert crowd.ends == [OK] * 100
-    assert stage.sent.count("login") == 2
-    assert stage.sent.count("t2") == 100
+    assert stage.tokens.count("login") == 2
+    assert stage.tokens.count("t2") == 100
 
 
 def test_a_call_that_learns_late_of_an_old_token_uses_the_new_one() -> None:
@@ -486,7 +431,7 @@ def test_a_call_that_learns_late_of_an_old_token_uses_the_new_one() -> None:
     crowd.go(late)
     crowd.go(late)
     assert crowd.ends == [OK, OK]
-    assert stage.sent == ["login", "t1", "t1", "login", "t2", "t1", "t2"]
+    assert stage.tokens == ["login", "t1", "t1", "login", "t2", "t1", "t2"]
 
 
 def test_a_wrong_password_is_told_to_all_who_wait() -> None:
@@ -497,7 +442,7 @@ def test_a_wrong_password_is_told_to_all_who_wait() -> None:
     crowd.go(*crowd.at(AwaitChange))
     assert [type(end) for end in crowd.ends] == [Unauthenticated] * 100
     assert len(set(map(id, crowd.ends))) == 100  # each has a traceback of its own
-    assert stage.sent == ["login"]
+    assert stage.tokens == ["login"]
 
 
 def test_who_waits_waits_within_his_own_time() -> None:
@@ -531,7 +476,7 @@ def test_whoever_is_interrupted_while_he_authenticates_leaves_it_to_another(
     crowd.go(*crowd.at(AwaitChange))
     crowd.go(*crowd.at(Send))
     assert crowd.ends == [error, OK, OK]
-    assert stage.sent == ["login", "t1", "t1"]
+    assert stage.tokens == ["login", "t1", "t1"]
 
 
 def test_a_flow_that_is_dropped_while_it_authenticates_holds_up_nobody() -> None:
@@ -540,7 +485,7 @@ def test_a_flow_that_is_dropped_while_it_authenticates_holds_up_nobody() -> None
     next(flow)
     flow.close()
     assert stage.play(stage.put()) is OK
-    assert stage.sent == ["login", "t1"]
+    assert stage.tokens == ["login", "t1"]
 
 
 def test_closing_the_client_ends_those_who_wait_for_a_token() -> None:

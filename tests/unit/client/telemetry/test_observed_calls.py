@@ -43,7 +43,7 @@ def test_a_retried_call_has_all_attempts_and_pauses() -> None:
     stage = ObservedStage(A, B)
     assert stage.play(stage.get(), failing(2, BROKEN, OK)) is OK
     ((record, _),) = stage.records.calls
-    first, second = stage.sent[:2]
+    first, second = stage.sent_to[:2]
     assert {first, second} == {A, B}
     assert told(record) == [
         (first, "UNAVAILABLE"),
