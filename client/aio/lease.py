@@ -199,7 +199,8 @@ class AsyncLease:
         """
         self._stop(LossReason.REVOKED)
         try:
-            revocation = await self._run(flows.revoke(self._caller, self.id, timeout=timeout))
+            with self._core.revoking(self.id):
+                revocation = await self._run(flows.revoke(self._caller, self.id, timeout=timeout))
         except LeaseNotFound:
             self._forget()
             raise
@@ -226,7 +227,7 @@ class AsyncLease:
             await self.close()
             return
         self._stop(LossReason.REVOKED)
-        with suppress(LeaseNotFound):  # already revoked or expired
+        with suppress(LeaseNotFound), self._core.revoking(self.id):  # already revoked or expired
             await self._run(flows.revoke_until_known(self._caller, self.id, timeout))
         self._forget()
 
@@ -374,6 +375,9 @@ class AsyncLeases(ServiceBase[AsyncCore]):
     async def revoke(self, lease: LeaseLike, *, timeout: Duration | None = None) -> LeaseRevocation:
         """Revoke a lease, which deletes its keys.
 
+        If this client keeps the lease alive, ``lease.lost`` is set before the call returns. The
+        reason is ``expired``, as if another client had revoked the lease.
+
         Args:
             lease: The lease or its ID.
             timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
@@ -384,7 +388,9 @@ class AsyncLeases(ServiceBase[AsyncCore]):
         Raises:
             LeaseNotFound: The lease has expired, was revoked or never existed.
         """
-        return await self._core.execute(flows.revoke, lease, timeout=timeout)
+        lease_id = flows.to_id(lease)
+        with self._core.revoking(lease_id):
+            return await self._core.execute(flows.revoke, lease_id, timeout=timeout)
 
     async def time_to_live(
         self, lease: LeaseLike, *, keys: bool = False, timeout: Duration | None = None

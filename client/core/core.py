@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import threading
 import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
 from copy import copy
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeAlias, TypeVar, cast
 from weakref import WeakSet, WeakValueDictionary
@@ -16,7 +18,7 @@ from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ..channel.plain_password import InsecurePasswordWarning
 from ..channel.runtime import Runtime
 from ..config import Config
-from ..errors import CallError, EtcdError, NotSent, TimedOut
+from ..errors import CallError, EtcdError, LeaseNotFound, NotSent, TimedOut
 from ..interceptors.caller import Caller
 from ..interceptors.options import CallOptions
 from ..metadata import override
@@ -156,6 +158,28 @@ class ClientCore(Generic[AnyPump]):
                 self._keep_alive.append(self._pump(LEASE_LEASE_KEEP_ALIVE, machine, REQUIRE_LEADER))
             (pump,) = self._keep_alive
             return cast("KeepAliveMachine", pump.machine), pump
+
+    @contextmanager
+    def revoking(self, lease_id: int) -> Iterator[None]:
+        """Surround a revocation, and report the lease as lost once etcd says that it is gone."""
+        if not self._keep_alive:
+            yield
+            return
+        (pump,) = self._keep_alive  # for_leases() would reject a call from a finalizer
+        machine = cast("KeepAliveMachine", pump.machine)
+        # Looked up first, because the ID may belong to a new lease when the response arrives
+        renewals = machine.renewals_of(lease_id)
+
+        def report() -> None:
+            if renewals:
+                pump.update(lambda now: machine.revoked(renewals, now))
+
+        try:
+            yield
+        except LeaseNotFound:
+            report()
+            raise
+        report()
 
     def close(self, error: EtcdError) -> tuple[list[Any], list[Any]]:
         """End all streams with ``error``, and return the claims and the leases to release.

@@ -30,6 +30,7 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter
+from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import chain, count
@@ -67,7 +68,7 @@ class LossReason(StrEnum):
     """The reason why a lease is no longer kept alive, or a lock or leadership has ended."""
 
     EXPIRED = "expired"
-    """The lease no longer exists on the server. It expired, or another client revoked it."""
+    """The lease no longer exists. It expired, or was revoked other than through this object."""
     UNANSWERED = "unanswered"
     """No renewal was acknowledged before the client's deadline. The lease may still exist."""
     REVOKED = "revoked"
@@ -94,7 +95,7 @@ class Renewal:
     ttl_seconds: int | None
     """The lease's TTL, or None if it is unknown until the first response."""
     deadline: float = _NEVER
-    """The time at which the lease counts as lost. It only moves forward."""
+    """The time at which the lease counts as lost. Only a revocation moves it backward."""
     next_send: float = 0.0
     """The time at which the lease is due. Infinite while it is in the backlog."""
     once: bool = False
@@ -259,6 +260,22 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         self._end(renewal, reason)
         return self._settle(now)
 
+    def renewals_of(self, lease_id: int) -> tuple[Renewal, ...]:
+        """Return the renewals of a lease. The caller needs no lock."""
+        return tuple(self._renewals.get(lease_id, ()))
+
+    def revoked(self, renewals: Iterable[Renewal], now: float) -> _Actions:
+        """Mark the renewals of a lease that this client has revoked as lost.
+
+        An immediate timer notifies their subscribers. That keeps the application's callbacks off
+        the revoking thread, which may hold a lock that they need.
+        """
+        for renewal in renewals:
+            if not renewal.is_over:
+                renewal.loss, renewal.deadline = LossReason.EXPIRED, now
+                self._plan(renewal, now)
+        return self._settle(now)
+
     # Events, reported by the pump
 
     def broke(self, error: Exception | None, now: float) -> _Actions:
@@ -314,7 +331,9 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             if renewal.is_over or time != renewal.scheduled_at:
                 continue
             renewal.scheduled_at = _NEVER
-            if renewal.deadline <= now:
+            if renewal.loss is not None:  # revoked
+                self._end(renewal, renewal.loss)
+            elif renewal.deadline <= now:
                 denial = self._denied.get(renewal.lease_id)
                 renewal.cause = denial or self.last_error
                 self._end(renewal, LossReason.DENIED if denial else LossReason.UNANSWERED)
@@ -379,7 +398,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             self._denied.pop(renewal.lease_id, None)
         self._backlog.discard(renewal)
         self._count_timeout(renewal.response_timeout_seconds, -1)
-        renewal.is_over, renewal.loss = True, reason
+        renewal.is_over, renewal.loss = True, renewal.loss or reason
         self._do(Notify(renewal))
         if not self._renewals:
             self._schedule.clear()

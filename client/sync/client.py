@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack
 
 from ... import environment
 from ...lazy import lazy_attributes
+from ...protos.etcdserverpb import LeaseRevokeRequest
 from ...protos.rpc import Reply as Response
 from ...protos.rpc import Request, Rpc
 from ..arguments import Duration, flag, revision, seconds, whole_number
@@ -200,6 +201,9 @@ class Client(Namespace):
             InvalidArgument: The RPC is streaming, or the request has the wrong type.
             CallError: The call failed. The subclass says whether it may have been applied.
         """
+        if isinstance(request, LeaseRevokeRequest):
+            with self._core.revoking(request.ID):
+                return self._core.execute(raw.call, rpc, request, endpoint, timeout)
         return self._core.execute(raw.call, rpc, request, endpoint, timeout)
 
     def stream(

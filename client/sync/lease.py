@@ -200,7 +200,8 @@ class Lease:
         """
         self._stop(LossReason.REVOKED)
         try:
-            revocation = self._run(flows.revoke(self._caller, self.id, timeout=timeout))
+            with self._core.revoking(self.id):
+                revocation = self._run(flows.revoke(self._caller, self.id, timeout=timeout))
         except LeaseNotFound:
             self._forget()
             raise
@@ -227,7 +228,7 @@ class Lease:
             self.close()
             return
         self._stop(LossReason.REVOKED)
-        with suppress(LeaseNotFound):  # already revoked or expired
+        with suppress(LeaseNotFound), self._core.revoking(self.id):  # already revoked or expired
             self._run(flows.revoke_until_known(self._caller, self.id, timeout))
         self._forget()
 
@@ -375,6 +376,9 @@ class Leases(ServiceBase[SyncCore]):
     def revoke(self, lease: LeaseLike, *, timeout: Duration | None = None) -> LeaseRevocation:
         """Revoke a lease, which deletes its keys.
 
+        If this client keeps the lease alive, ``lease.lost`` is set before the call returns. The
+        reason is ``expired``, as if another client had revoked the lease.
+
         Args:
             lease: The lease or its ID.
             timeout: Timeout in seconds, including retries. None uses the client's ``timeout``.
@@ -385,7 +389,9 @@ class Leases(ServiceBase[SyncCore]):
         Raises:
             LeaseNotFound: The lease has expired, was revoked or never existed.
         """
-        return self._core.execute(flows.revoke, lease, timeout=timeout)
+        lease_id = flows.to_id(lease)
+        with self._core.revoking(lease_id):
+            return self._core.execute(flows.revoke, lease_id, timeout=timeout)
 
     def time_to_live(
         self, lease: LeaseLike, *, keys: bool = False, timeout: Duration | None = None

@@ -1,11 +1,14 @@
 """Leases and keep-alive."""
 
 import secrets
+import threading
 from contextlib import suppress
 
 import pytest
 
 from etcd_pinwheel import LeaseExists, LeaseLost, LeaseNotFound, LossReason
+from etcd_pinwheel.protos.etcdserverpb import LeaseRevokeRequest
+from etcd_pinwheel.protos.rpcs import LEASE_LEASE_REVOKE
 from tests.support.contract import BRIEF, DEADLINE, TTL
 from tests.support.waiting import eventually
 
@@ -83,6 +86,45 @@ def test_renewal_and_expiry(etcd):
     eventually(lambda: etcd.get("expiring") is None)
     eventually(lambda: remaining(manual) < TTL - 1)
     eventually(lambda: etcd.leases.keep_alive_once(manual) == TTL and remaining(manual) >= TTL - 1)
+
+
+REVOCATIONS = {
+    "object": lambda etcd, lease: etcd.leases.revoke(lease),
+    "id": lambda etcd, lease: etcd.leases.revoke(lease.id),
+    "view": lambda etcd, lease: etcd.with_options(timeout=DEADLINE).leases.revoke(lease),
+    "other-object": lambda etcd, lease: etcd.leases.keep_alive(lease).open().revoke(),
+    "rpc": lambda etcd, lease: etcd.call(LEASE_LEASE_REVOKE, LeaseRevokeRequest(ID=lease.id)),
+}
+
+
+@pytest.mark.parametrize("route", REVOCATIONS)
+def test_a_lease_that_its_client_revokes_is_lost_at_once(etcd, route):
+    threads = []
+    with etcd.lease(600) as other, etcd.namespace("app/").lease(600) as lease:
+        lease.lost.add_callback(lambda _: threads.append(threading.current_thread()))
+        with etcd.lock("lock", lease=lease) as lock:
+            REVOCATIONS[route](etcd, lease)
+            assert lease.lost.reason is LossReason.EXPIRED
+            assert lock.lost.is_set()
+            (thread,) = eventually(lambda: threads)
+        assert thread is not threading.current_thread()
+        assert not other.lost.is_set()
+
+
+def test_a_revocation_that_finds_no_lease_reports_the_loss_at_once(etcd, direct):
+    with etcd.lease(600) as lease:
+        etcd.leases.keep_alive_once(lease)  # No renewal is in flight after this one.
+        direct.leases.revoke(lease.id)
+        with pytest.raises(LeaseNotFound):
+            etcd.leases.revoke(lease)
+        assert lease.lost.reason is LossReason.EXPIRED
+
+
+def test_releasing_a_lock_ends_other_keep_alives_of_its_lease_at_once(etcd):
+    with etcd.lock("lock", ttl=600) as lock:
+        kept = etcd.leases.keep_alive(etcd.get(lock.key).lease).open()
+        etcd.leases.keep_alive_once(kept)
+    assert kept.lost.reason is LossReason.EXPIRED
 
 
 def test_loss_is_reported(etcd, direct):

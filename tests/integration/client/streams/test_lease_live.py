@@ -24,6 +24,7 @@ from etcd_pinwheel import (
     LossReason,
     NotSent,
 )
+from etcd_pinwheel.client.runtime import reentrancy
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.waiting import eventually
 
@@ -236,6 +237,13 @@ def test_leaving_during_an_outage_raises_nothing(proxy: FaultProxy, connect: Con
 
     with pytest.raises(KeyError, match="the block's own"):
         use()
+
+
+def test_a_revocation_from_a_finalizer_reports_the_loss(server):
+    with Client(server.endpoint, timeout=SOON) as client, client.lease(600) as lease:
+        client.leases.keep_alive_once(lease)  # No renewal is in flight after this one.
+        reentrancy.serve(lambda: client.leases.revoke(lease), 0)
+        assert lease.lost.wait(SOON)
 
 
 def test_a_callback_may_use_the_client(server: LocalMember) -> None:

@@ -94,6 +94,27 @@ def test_a_lease_is_renewed_after_a_third_of_its_time(script: Script) -> None:
     assert renewal.loss is None
 
 
+def test_a_late_response_does_not_revive_a_revoked_lease(script):
+    renewal = script.keep(1, 9)
+    script.do(script.machine.revoked([renewal], script.now))
+    assert renewal.loss is LossReason.EXPIRED
+    assert Notify(renewal) not in script.seen
+    script.respond(1, 9)
+    script.until(script.now)
+    assert script.seen.count(Notify(renewal)) == 1
+    assert (renewal.loss, script.machine.renewals_of(1)) == (LossReason.EXPIRED, ())
+
+
+def test_a_revocation_spares_a_later_lease_with_the_same_id(script):
+    old = script.keep(1, 9)
+    revoking = script.machine.renewals_of(1)
+    script.do(script.machine.remove(old, LossReason.CLOSED, script.now))
+    new = script.keep(1, 9)
+    script.do(script.machine.revoked(revoking, script.now))
+    script.until(script.now)
+    assert (old.loss, new.loss) == (LossReason.CLOSED, None)
+
+
 def test_all_leases_share_one_stream(script: Script) -> None:
     """aetcd#33: a stream for every refresh."""
     for lease_id in range(1, 101):
