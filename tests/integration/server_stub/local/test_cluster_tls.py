@@ -34,6 +34,7 @@ def test_the_certificate_passes_strict_verification_and_is_deleted_on_close():
         member.status()
 
 
+@pytest.mark.slow
 def test_with_mutual_and_peer_tls_only_a_client_with_the_certificate_is_served(start):
     cluster = start(*QUICK, "--client-cert-auth", size=2, tls=True, peer_scheme="https")
     leader = cluster.wait_for_leader()

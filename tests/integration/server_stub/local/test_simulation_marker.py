@@ -161,6 +161,7 @@ def test_a_test_that_cannot_be_simulated_fails_in_setup_with_the_fix(pytester, r
     )
 
 
+@pytest.mark.slow
 def test_invalid_marker_arguments_fail_the_collection(pytester, run_pytest):
     problems = {
         "5": "flags must be strings; got 5 (did you mean seeds= or size=?)",
