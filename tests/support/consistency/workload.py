@@ -19,18 +19,14 @@ from etcd_pinwheel import (
     NotSent,
     OutcomeUnknown,
     Refused,
-    WatchBatch,
     WatchInterrupted,
     mod_revision,
 )
-from etcd_pinwheel import KeyValue as ClientKeyValue
-from etcd_pinwheel import delete as delete_op
-from etcd_pinwheel import get as get_op
-from etcd_pinwheel import put as put_op
 from tests.support.waiting import eventually
 
+from .conversion import to_op, to_outcome, to_state, to_stored, to_watched
 from .history import CompactedHistory, Operation, Timeline, WatchedRevision, explain
-from .model import Change, Delete, Get, Outcome, Put, Read, Request, State, Step, Stored, Txn
+from .model import Delete, Get, Outcome, Put, Read, Request, Step, Txn
 from .watching import check_watch
 
 PREFIX: Final = b"history/"
@@ -240,40 +236,17 @@ def _ask(client: Client, request: Request) -> tuple[int, Outcome]:
     match request:
         case Put(key, value):
             put = client.put(key, value, prev_kv=True)
-            return put.revision, _stored(put.prev_kv)
+            return put.revision, to_stored(put.prev_kv)
         case Delete(key):
             deleted = client.delete(key, prev_kv=True)
-            return deleted.revision, _stored(deleted.prev_kvs[0] if deleted.prev_kvs else None)
+            return deleted.revision, to_stored(deleted.prev_kvs[0] if deleted.prev_kvs else None)
         case Read(at, serializable):
             found = client.get_prefix(PREFIX, revision=at, serializable=serializable)
-            return found.revision, _state(found)
+            return found.revision, to_state(found)
         case Txn(key, modified, then, otherwise):
             txn = client.txn().when(mod_revision(key) == modified)
-            reply = txn.then(*map(_op, then)).otherwise(*map(_op, otherwise)).commit()
-            return reply.revision, (reply.succeeded, tuple(map(_answer, reply.responses)))
-
-
-def _op(step: Step) -> object:
-    match step:
-        case Put(key, value):
-            return put_op(key, value, prev_kv=True)
-        case Delete(key):
-            return delete_op(key, prev_kv=True)
-        case Get(key):
-            return get_op(key)
-
-
-def _answer(response: object) -> Stored | None:
-    kvs = getattr(response, "kvs", None) or getattr(response, "prev_kvs", None)
-    return _stored(kvs[0] if kvs else getattr(response, "prev_kv", None))
-
-
-def _state(kvs: object) -> State:
-    return {kv.key: stored for kv in kvs if (stored := _stored(kv)) is not None}  # type: ignore[attr-defined]
-
-
-def _stored(kv: ClientKeyValue | None) -> Stored | None:
-    return Stored(kv.value, kv.create_revision, kv.mod_revision, kv.version) if kv else None
+            reply = txn.then(*map(to_op, then)).otherwise(*map(to_op, otherwise)).commit()
+            return reply.revision, (reply.succeeded, tuple(map(to_outcome, reply.responses)))
 
 
 class _Watcher:
@@ -321,16 +294,8 @@ class _Watcher:
                         raise
                     continue
                 if batch is not None and batch.events:
-                    self.received.append(_seen(batch))
+                    self.received.append(to_watched(batch))
                     self._next = batch.revision + 1
 
     def _is_done(self) -> bool:
         return self._must_end.is_set() and self._next > self._end
-
-
-def _seen(batch: WatchBatch) -> WatchedRevision:
-    changes = (
-        Change(event.key, _stored(event.prev_kv), _stored(event.kv) if event.value else None)
-        for event in batch.events
-    )
-    return WatchedRevision(batch.revision, tuple(changes))
