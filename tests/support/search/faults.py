@@ -1,0 +1,261 @@
+"""The kinds of faults. Each is a coroutine that injects its fault, waits, and repairs it."""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from typing import NamedTuple
+
+from etcd_pinwheel.testing import LocalMemberError
+
+from .record import Span
+
+PATIENCE_SECONDS = 150
+"""The timeout of an operator's change, which may have to outlast the other faults."""
+REPEAT_SECONDS = 4
+BUMP_REVISIONS = 1_000_000
+DIRECTIONS = ("two_way", "resets", "inbound", "outbound")
+
+
+class Kind(NamedTuple):
+    inject: Callable
+    weight: int
+    variants: tuple
+    amounts: tuple | None
+
+
+KINDS = {}
+
+
+def kind(weight=1, variants=(None,), amounts=None):
+    """Register a kind of fault, with its relative frequency and the values to draw from."""
+
+    def register(function):
+        KINDS[function.__name__] = Kind(function, weight, variants, amounts)
+        return function
+
+    return register
+
+
+async def inject(world, fault):
+    """Run one fault from its start to its repair."""
+    await asyncio.sleep(fault.start_seconds)
+    start = world.now
+    await KINDS[fault.kind].inject(world, fault, world.by_role(fault.targets))
+    world.record.faults.append(Span(start, world.now, fault))
+
+
+# Processes and disks
+
+
+@kind()
+async def kill(world, fault, members):
+    async with _launched_afterward(world, members):
+        for member in members:
+            member.kill()
+        await asyncio.sleep(fault.seconds)
+
+
+@kind()
+async def stop(world, fault, members):
+    async with _launched_afterward(world, members):
+        for member in members:
+            await _stop(world, member)
+        await asyncio.sleep(fault.seconds)
+
+
+@kind()
+async def restart(world, fault, members):
+    """Restart the members one at a time."""
+    for member in members:
+        async with _launched_afterward(world, [member]):
+            await _stop(world, member)
+        await asyncio.sleep(REPEAT_SECONDS)
+
+
+@kind(weight=2)
+async def pause(world, fault, hosts):
+    for host in hosts:
+        host.pause()
+    await asyncio.sleep(fault.seconds)
+    for host in hosts:
+        host.resume()
+
+
+@kind()
+async def pause_clients(world, fault, _):
+    """Pause the applications in the zones that ``targets`` names."""
+    apps = [app for app in world.plan.apps if app.zone in fault.targets]
+    await pause(world, fault, [world.hosts[app.name] for app in apps])
+
+
+@kind(weight=3, variants=("slow", "slow", "stalled"), amounts=(0.1, 2))
+async def slow_disk(world, fault, members):
+    """Add ``amount`` seconds to each fsync, or let none finish."""
+    for member in members:
+        member.slow_disk(fault.seconds if fault.variant == "stalled" else fault.amount)
+    await asyncio.sleep(fault.seconds)
+    for member in members:
+        member.slow_disk(0)
+
+
+async def _stop(world, member):
+    start = world.now
+    with suppress(LocalMemberError):  # it was killed after the timeout
+        await member.stop()
+    world.record.stops.append(Span(start, world.now, member.name))
+
+
+@asynccontextmanager
+async def _launched_afterward(world, members):
+    """Keep other faults from starting or stopping these members, and start them at the end."""
+    async with AsyncExitStack() as locks:
+        for name in sorted(member.name for member in members):
+            await locks.enter_async_context(world.locks[name])
+        yield
+        for member in members:
+            if not member.is_alive:
+                member.launch()
+
+
+# The network
+
+
+@kind(weight=3, variants=(*DIRECTIONS, "one_link"))
+async def partition_peers(world, fault, members):
+    links = _links(world, members, "peers")
+    await _cut(world, fault, links[:1] if fault.variant == "one_link" else links)
+
+
+@kind(weight=2, variants=DIRECTIONS)
+async def partition_clients(world, fault, members):
+    await _cut(world, fault, _links(world, members, "clients"))
+
+
+@kind(weight=2, variants=("peers", "clients"), amounts=(0.02, 2))
+async def latency(world, fault, members):
+    """Delay the links by ``amount`` seconds in each direction."""
+    usual = world.plan.peer_latency_seconds if fault.variant == "peers" else 0
+    await _degrade(world, fault, members, world.cluster.delay, usual)
+
+
+@kind(weight=2, variants=("peers", "clients", "clients"), amounts=(3e4, 1e6))
+async def bandwidth(world, fault, members):
+    """Limit the links to ``amount`` bytes per second."""
+    await _degrade(world, fault, members, world.cluster.limit_bandwidth, None)
+
+
+@kind(variants=("peers", "clients"))
+async def reset(world, fault, members):
+    async for _ in _repeatedly(world, fault):
+        world.record.oracle.interrupt(world.now)
+        for link in _links(world, members, fault.variant):
+            world.cluster.reset_connections(*link)
+
+
+def _links(world, members, side):
+    others = world.cluster.members if side == "peers" else world.fronts
+    return [(member, other) for member in members for other in others if other is not member]
+
+
+async def _cut(world, fault, links):
+    if fault.variant != "outbound":
+        inbound = [(other, member) for member, other in links]
+        links = inbound if fault.variant == "inbound" else links + inbound
+    names = " ".join(dict.fromkeys(f"{a.name}>{b.name}" for a, b in links))
+    heal = world.cluster._cut(f"cut {names}", links, resets=fault.variant == "resets")
+    await asyncio.sleep(fault.seconds)
+    heal()
+
+
+async def _degrade(world, fault, members, change, usual):
+    links = _links(world, members, fault.variant)
+    for link in links:
+        change(*link, fault.amount)
+    await asyncio.sleep(fault.seconds)
+    for link in links:
+        change(*link, usual)
+
+
+async def _repeatedly(world, fault):
+    end = world.now + fault.seconds
+    while world.now < end:
+        yield
+        await asyncio.sleep(min(REPEAT_SECONDS, fault.seconds))
+
+
+# Operations
+
+
+@kind(weight=2)
+async def move_leader(world, fault, _):
+    async for _ in _repeatedly(world, fault):
+        world.record.oracle.interrupt(world.now)
+        with suppress(LocalMemberError):  # another fault may prevent it
+            await world.cluster.move_leader(*world.by_role([fault.targets[-1] or 1]), 3)
+
+
+@kind()
+async def compact(world, fault, _):
+    async for _ in _repeatedly(world, fault):
+        with suppress(LocalMemberError):
+            await world.cluster.compact(timeout_seconds=3)
+
+
+@kind(variants=("learner", "voter"))
+async def add_member(world, fault, _):
+    """Add a learner, optionally promote it, and remove it again."""
+    cluster = world.cluster
+    async with world.locks["membership"]:
+        member = await cluster.add_learner(start=False, timeout_seconds=PATIENCE_SECONDS)
+        await world.ensure_serving(member)
+        if fault.variant == "voter":
+            await cluster.promote(member, PATIENCE_SECONDS)
+        await asyncio.sleep(fault.seconds)
+        await cluster.remove(member, PATIENCE_SECONDS)
+
+
+@kind()
+async def remove_member(world, fault, members):
+    """Remove one member, and replace it later."""
+    if world.plan.size > 1:
+        async with world.locks["membership"], _launched_afterward(world, members[:1]):
+            await world.cluster.remove(members[0], PATIENCE_SECONDS)
+            await asyncio.sleep(fault.seconds)
+            await _replace(world, members[0])
+
+
+@kind(weight=2, variants=("down", "stray", "stray"))
+async def wipe(world, fault, members):
+    """Wipe one member, and replace it later. A stray runs as its own cluster in between."""
+    if world.plan.size > 1:
+        async with world.locks["membership"], _launched_afterward(world, members[:1]):
+            members[0].wipe(standalone=fault.variant == "stray")
+            if fault.variant == "stray":
+                members[0].launch()
+            await asyncio.sleep(fault.seconds)
+            await _replace(world, members[0])
+
+
+@kind(weight=2, variants=("plain", "bump", "new_id"), amounts=(0.5, 5))
+async def restore(world, fault, members):
+    """Restore a snapshot that is ``amount`` seconds old to the targets, and add the rest later."""
+    cluster, bump = world.cluster, BUMP_REVISIONS if fault.variant == "bump" else 0
+    async with world.locks["membership"], _launched_afterward(world, world.members):
+        snapshot = await cluster.snapshot(PATIENCE_SECONDS)
+        await asyncio.sleep(fault.amount)
+        world.record.ledger.begin_epoch(world.now, bump)
+        with suppress(LocalMemberError):  # another fault may delay the start
+            await cluster.restore(
+                snapshot, members, bump_revision=bump, new_cluster_id=fault.variant == "new_id"
+            )
+        await asyncio.gather(*map(world.ensure_serving, members))
+        await asyncio.sleep(fault.seconds)
+        for member in world.members:
+            if member not in members:
+                await _replace(world, member)
+
+
+async def _replace(world, member):
+    with suppress(LocalMemberError):  # another fault may delay the start
+        await world.cluster.replace(member, PATIENCE_SECONDS)
+    await world.ensure_serving(member)

@@ -1,0 +1,18 @@
+"""The thresholds of the properties."""
+
+DETECTION_SECONDS = 3.0
+"""The time that a client gets to adapt after the leader or the state of any member changes."""
+RECOVERY_SECONDS = 20.0
+"""The time after the last repair by which every policy is back at its baseline. It is the default
+``probe_interval``, and longer than a keepalive ping and a reconnect take."""
+OBSERVATION_SECONDS = 4.0
+"""How long the calls continue after that."""
+HEALTHY_CALL_SECONDS = 1.0
+"""The longest call on a cluster without faults."""
+STOP_SECONDS = 2.0
+"""The longest graceful stop of a member in a cluster without other faults."""
+MIN_REGRET_CALLS = 3
+MIN_REGRET_SHARE = 0.2
+"""Regret is material from this many more failed calls, and this share of those during faults."""
+REGRET_SEEDS = 3
+"""The number of timings that must all show the regret. One policy can be lucky in one run."""

@@ -1,0 +1,117 @@
+"""Property 2: ``health_aware`` finds a usable member within the detection time."""
+
+from math import inf
+
+from etcd_pinwheel import AnswerLost, WrongCluster
+
+from .ledger import SMALL
+from .limits import DETECTION_SECONDS, STOP_SECONDS
+from .oracle import MAX_WRITE_SECONDS, STUCK, UNREACHABLE
+from .recipes import TTL_SECONDS
+from .record import Violation
+from .safety import may_use_stray
+
+
+def check(record):
+    if record.plan.policy != "health_aware":
+        return
+    histories = record.ledger.histories(SMALL)
+    for app in record.plan.apps:
+        yield from _check_calls(record, app)
+        if not may_use_stray(record, app):
+            yield from _check_leases(record, app)
+            yield from _check_watches(record, app, histories)
+    yield from _check_maintenance(record)
+
+
+def has_failed(record, call):
+    """Return whether a call failed, other than in a way that protects the application."""
+    if isinstance(call.error, WrongCluster):
+        periods = record.oracle.periods(call.app, call.start - DETECTION_SECONDS, call.end)
+        return all(period.reaches_majority for period in periods)
+    return call.error is not None and not isinstance(call.error, AnswerLost)
+
+
+def _check_calls(record, app):
+    failed = [call for call in record.apps[app].calls if has_failed(record, call)]
+    for call in failed:
+        period = record.oracle.served_throughout(app, call.start - DETECTION_SECONDS, call.end)
+        if period and not _is_unforeseeable(call, period, failed):
+            states = ", ".join(period.states.values())
+            yield Violation("liveness.call", app, call.start, f"{call}; members: {states}", call)
+
+
+def _is_unforeseeable(call, period, failed):
+    """Return whether a write that cannot be retried was the client's first sign of a silent member.
+
+    The detection time of a quiet client starts with its first lost write to that member.
+    """
+    if not (call.is_write and call.is_unknown and call.app.retry == "safe"):
+        return False
+    endpoint = call.error.endpoint
+    was_warned = not call.app.is_new and any(
+        period.start <= each.start <= call.start - DETECTION_SECONDS
+        for each in failed
+        if each.error.endpoint == endpoint
+    )
+    return bool(period.states_behind(endpoint) & {STUCK, UNREACHABLE}) and not was_warned
+
+
+def _served_periods(record, app, start, end):
+    """Yield the periods with a usable member in a cluster that the client has to accept."""
+    for period in record.oracle.periods(app, start, end):
+        may_reject = not period.reaches_majority and record.ledger.was_restored(end=period.end)
+        if period.is_served and not may_reject:
+            yield max(start, period.start), min(end, period.end)
+
+
+def _check_leases(record, app):
+    for granted_at, lost_at, reason in record.apps[app].lost_leases:
+        due_at = lost_at - TTL_SECONDS * 2 / 3
+        periods = _served_periods(record, app, due_at, lost_at)
+        had_time = any(
+            end - start > DETECTION_SECONDS + MAX_WRITE_SECONDS for start, end in periods
+        )
+        if had_time and not record.ledger.was_restored(granted_at, lost_at):
+            yield Violation("liveness.lease", app, lost_at, f"lost a lease: {reason}")
+
+
+def _check_watches(record, app, histories):
+    for watched in record.apps[app].watches:
+        arrivals = {batch.revision: seconds for seconds, batch in watched.batches}
+        for revision, committed_at, epoch_end in _commits(watched, histories):
+            due_at = max(committed_at, watched.opened_at)
+            until = min(arrivals.get(revision, inf), watched.end, epoch_end)
+            for start, end in _served_periods(record, app, due_at, until):
+                if end - start > DETECTION_SECONDS + MAX_WRITE_SECONDS:
+                    text = f"an event was {end - start:.1f} s late"
+                    yield Violation("liveness.watch", app, start, text)
+
+
+def _commits(watched, histories):
+    """Yield the revisions that a watch has to deliver."""
+    for history in histories:
+        epoch = history.epoch
+        if epoch.start <= watched.start <= epoch.end:
+            for revision in history.revisions:
+                if revision > watched.revision and revision in epoch.commits:
+                    yield revision, epoch.commits[revision][0], epoch.end
+
+
+def _check_maintenance(record):
+    """Check planned changes to an otherwise healthy cluster, which need no detection time."""
+
+    def kinds(start, end):
+        faults = record.faults_during(start - DETECTION_SECONDS, end)
+        return [fault.kind for fault in faults if fault.kind != "compact"]
+
+    if record.plan.size == 1:
+        return
+    for start, end, name in record.stops:
+        if end - start > STOP_SECONDS and kinds(start, end) == ["restart"]:
+            yield Violation("liveness.stop", None, start, f"{name} took {end - start:.1f} s")
+    for call in record.calls:
+        if call.error and kinds(call.start, call.end) in (["restart"], ["move_leader"]):
+            was_in_flight = call.is_write and call.is_unknown and call.error.attempts == 1
+            if has_failed(record, call) and not was_in_flight:
+                yield Violation("liveness.maintenance", call.app, call.start, str(call), call)

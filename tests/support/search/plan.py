@@ -1,0 +1,156 @@
+"""The plan of one run, as plain data, and the random draw of a plan.
+
+Each ingredient has its own random stream, so a new ingredient leaves a seed's other draws alone.
+The defaults are the simplest values, which the shrinker tries to restore.
+"""
+
+import math
+from dataclasses import dataclass
+from random import Random
+
+from .faults import KINDS
+from .recipes import RECIPES
+
+MAX_FAULTS = 3
+CLIENTS = 5
+INTERVAL_SECONDS = {"busy": (0.1, 0.5), "quiet": (1, 15), "new": (1, 4)}
+
+
+@dataclass(frozen=True)
+class App:
+    """An application on its own host, which starts calls at random times."""
+
+    name: str
+    interval_seconds: float = 1.0
+    """The mean time between calls. A call does not wait for the previous one."""
+    is_new: bool = False
+    """Whether each call gets a new client, like a script."""
+    start_seconds: float = 0.0
+    idle_after_seconds: float | None = None
+    """The time of the last call. The client and its recipes stay open."""
+    mix: str = "mixed"
+    large_bytes: int = 0
+    """The size of the occasional large value, or 0 for none."""
+    retry: str = "safe"
+    view_timeout_seconds: float | None = None
+    """The timeout of a view that also has metadata and the retry mode, or None for no view."""
+    interceptor: str | None = None
+    zone: int = 0
+    recipes: tuple[str, ...] = ()
+
+    @property
+    def timeout_seconds(self):
+        return self.view_timeout_seconds or 5.0
+
+
+@dataclass(frozen=True)
+class Fault:
+    """A fault. The function of its kind in faults.py explains ``variant`` and ``amount``."""
+
+    kind: str
+    start_seconds: float
+    seconds: float
+    targets: tuple[int, ...] = (0,)
+    """Members by their role when the fault starts: 0 is the leader, and the rest are followers."""
+    variant: str | None = None
+    amount: float | None = None
+
+
+@dataclass(frozen=True)
+class Plan:
+    """Everything that determines a run. The seed drives the timing and the choice of calls."""
+
+    seed: int
+    size: int = 3
+    access: str = "direct"
+    peer_latency_seconds: float = 0.0
+    policy: str = "health_aware"
+    user: str | None = None
+    namespace: str = ""
+    apps: tuple[App, ...] = ()
+    faults: tuple[Fault, ...] = ()
+
+    @property
+    def lists_members(self):
+        """Whether the clients have one endpoint per member."""
+        return self.access in ("direct", "zones")
+
+    @property
+    def has_load_balancer(self):
+        return self.access in ("load_balancer", "checked_load_balancer")
+
+
+class Dice:
+    """Named random streams."""
+
+    def __init__(self, *scope):
+        self._scope = scope
+
+    def random(self, name):
+        return Random(repr((*self._scope, name)))
+
+    def pick(self, name, weights):
+        return self.random(name).choices(list(weights), list(weights.values()))[0]
+
+    def chance(self, name, probability):
+        return self.random(f"has {name}").random() < probability
+
+    def uniform(self, name, low, high):
+        return round(self.random(name).uniform(low, high), 1)
+
+    def magnitude(self, name, low, high):
+        """Draw each order of magnitude equally often, with two significant digits."""
+        return float(f"{math.exp(self.random(name).uniform(math.log(low), math.log(high))):.2g}")
+
+
+def draw(seed):
+    """Return the plan of a seed."""
+    dice = Dice(seed)
+    size = dice.pick("size", {1: 1, 3: 8, 5: 1})
+    access = {"direct": 5, "zones": 2, "dns": 1, "load_balancer": 1, "checked_load_balancer": 1}
+    policies = {"health_aware": 17, "round_robin": 1, "pinned_single": 1, "pinned_multi": 1}
+    count = dice.random("faults").randint(1, MAX_FAULTS)
+    faults = [_draw_fault(Dice(seed, "fault", number), size) for number in range(count)]
+    return Plan(
+        seed,
+        size=size,
+        access=dice.pick("access", access),
+        peer_latency_seconds=dice.pick("latency", {0.0: 2, 0.002: 1, 0.03: 1}),
+        policy=dice.pick("policy", policies),
+        user=dice.pick("user", {None: 4, "root": 1, "app": 1}),
+        namespace=dice.pick("namespace", {"": 2, "tenant/": 1}),
+        apps=tuple(_draw_app(Dice(seed, "app", n), f"c{n + 1}", size) for n in range(CLIENTS)),
+        faults=tuple(sorted(faults, key=lambda fault: fault.start_seconds)),
+    )
+
+
+def _draw_app(dice, name, size):
+    pace = dice.pick("pace", {"busy": 3, "quiet": 4, "new": 2})
+    return App(
+        name,
+        interval_seconds=dice.magnitude("interval", *INTERVAL_SECONDS[pace]),
+        is_new=pace == "new",
+        start_seconds=dice.uniform("start", 0, 20) if dice.chance("start", 0.25) else 0.0,
+        idle_after_seconds=dice.uniform("idle", 5, 30) if dice.chance("idle", 0.25) else None,
+        mix=dice.pick("mix", {"mixed": 2, "reads": 1, "writes": 2}),
+        large_bytes=int(dice.magnitude("large", 1e5, 1e6)) if dice.chance("large", 0.15) else 0,
+        retry=dice.pick("retry", {"safe": 3, "exactly_once": 2, "at_least_once": 1}),
+        view_timeout_seconds=dice.pick("view", {None: 4, 3.0: 1, 8.0: 1}),
+        interceptor=dice.pick("interceptor", {None: 4, "per_call": 1, "per_attempt": 1}),
+        zone=dice.random("zone").randrange(size),
+        recipes=tuple(each for each in RECIPES if pace != "new" and dice.chance(each, 0.25)),
+    )
+
+
+def _draw_fault(dice, size):
+    name = dice.pick("kind", {name: kind.weight for name, kind in KINDS.items()})
+    kind = KINDS[name]
+    count = min(size, dice.pick("count", {1: 5, 2: 2, math.inf: 3}))
+    return Fault(
+        name,
+        start_seconds=dice.uniform("start", 2, 12),
+        seconds=dice.uniform("seconds", *dice.pick("length", {(0.2, 5): 1, (5, 30): 3})),
+        targets=tuple(sorted(dice.random("targets").sample(range(size), count))),
+        variant=dice.random("variant").choice(kind.variants),
+        amount=kind.amounts and dice.magnitude("amount", *kind.amounts),
+    )

@@ -1,0 +1,142 @@
+"""The observations of one run, which the properties are checked against. Times are in seconds."""
+
+import hashlib
+from collections import defaultdict
+from dataclasses import dataclass, field
+from math import inf
+from typing import Any, NamedTuple
+
+from etcd_pinwheel import OutcomeUnknown
+from tests.support.consistency.model import Get, Read
+
+from .ledger import Ledger
+from .oracle import Oracle
+
+
+class Span(NamedTuple):
+    """An interval, and the fault, member or result that it belongs to."""
+
+    start: float
+    end: float
+    subject: Any
+
+    def overlaps(self, start, end):
+        return self.start <= end and start <= self.end
+
+
+@dataclass
+class Call:
+    """A key-value call. Its application and number identify it across runs of one schedule."""
+
+    app: Any
+    number: int
+    prefix: bytes
+    request: Any
+    start: float
+    end: float = inf
+    header: Any = None
+    outcome: Any = None
+    error: Exception | None = None
+
+    @property
+    def is_write(self):
+        return not isinstance(self.request, Get | Read)
+
+    @property
+    def is_unknown(self):
+        return isinstance(self.error, OutcomeUnknown)
+
+    @property
+    def is_first(self):
+        """Whether the client had made no call before."""
+        return self.app.is_new or self.number == 0
+
+    def __str__(self):
+        result = type(self.error).__name__ if self.error else "ok"
+        attempts = f", attempts={self.error.attempts}" if self.error else ""
+        return f"{type(self.request).__name__}: {result} in {self.end - self.start:.1f} s{attempts}"
+
+
+@dataclass
+class Watched:
+    """One watch, from the read that it follows until an error ends it."""
+
+    start: float
+    revision: int
+    opened_at: float
+    batches: list = field(default_factory=list)
+    """Pairs of the arrival time and a ``WatchedRevision``."""
+    end: float = inf
+    error: Exception | None = None
+
+    @property
+    def position(self):
+        """The revision up to which the application knows the keys."""
+        return self.batches[-1][1].revision if self.batches else self.revision
+
+
+@dataclass
+class AppRecord:
+    """The observations of one application."""
+
+    calls: list = field(default_factory=list)
+    watches: list = field(default_factory=list)
+    cache: dict | None = None
+    """The watch cache's keys and values at the end."""
+    lost_leases: list = field(default_factory=list)
+    """Spans from the grant to the loss, with the reason."""
+    locks: list = field(default_factory=list)
+    """Spans in which the application believed that it held the lock, with the fencing token."""
+    jobs_put: dict = field(default_factory=dict)
+    """The span of each payload's ``put``, with its error."""
+    jobs_taken: list = field(default_factory=list)
+    jobs_done: list = field(default_factory=list)
+    ejected: list = field(default_factory=list)
+    """The endpoints that were out of the rotation at the end."""
+    failover_seconds: float | None = None
+    """The time that the watch needed to leave a silent member at the end."""
+    leaks: list = field(default_factory=list)
+
+
+class Record:
+    """The observations of a run. Its phases end at ``repaired_at`` and ``finished_at``."""
+
+    def __init__(self, plan):
+        self.plan = plan
+        self.apps = defaultdict(AppRecord)
+        self.ledger = Ledger(plan.namespace.encode())
+        self.oracle = Oracle(plan)
+        self.faults = []
+        self.stops = []
+        self.repaired_at = self.finished_at = inf
+        self.crash = None
+        self.timeline = None
+
+    @property
+    def calls(self):
+        return [call for seen in self.apps.values() for call in seen.calls]
+
+    def faults_during(self, start, end):
+        return [each.subject for each in self.faults if each.overlaps(start, end)]
+
+    def is_from_stray(self, call):
+        return call.header is not None and call.header.cluster_id in self.oracle.stray_ids
+
+    def digest(self):
+        """Hash everything that the applications saw."""
+        return hashlib.sha256(repr(list(self.apps.values())).encode()).hexdigest()
+
+
+@dataclass(frozen=True)
+class Violation:
+    """A broken rule, such as ``liveness.call``. The prefix names the property."""
+
+    rule: str
+    app: Any
+    seconds: float
+    text: str
+    call: Call | None = None
+
+    def __str__(self):
+        subject = f" {self.app.name}" if self.app else ""
+        return f"{self.rule}{subject} at {self.seconds:.1f} s: {self.text}"

@@ -1,0 +1,56 @@
+"""Property 3: after the last repair, clients behave as if there had been no fault."""
+
+from .ledger import SMALL
+from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, RECOVERY_SECONDS
+from .record import Violation
+
+_MIN_CALLS = 5
+"""A client with fewer calls during the observation has too little traffic to judge its routing."""
+
+
+def check(record):
+    last_revision = record.ledger.histories(SMALL)[-1].revisions[-1]
+    for app in record.plan.apps:
+        yield from _check_calls(record, app)
+        yield from _check_recipes(record, app, last_revision)
+        if record.plan.policy == "health_aware" and not app.is_new:
+            yield from _check_routing(record, app)
+
+
+def _check_calls(record, app):
+    seconds = DETECTION_SECONDS if record.plan.policy == "health_aware" else RECOVERY_SECONDS
+    last = record.oracle.periods(app)[-1]
+    if not last.is_healthy or last.start > record.repaired_at + RECOVERY_SECONDS:
+        yield Violation("recovery.cluster", app, last.start, f"the members are {last.states}")
+    recovered_at = max(record.repaired_at + seconds, last.start + DETECTION_SECONDS)
+    for call in record.apps[app].calls:
+        is_slow = call.end - call.start > HEALTHY_CALL_SECONDS
+        if call.start > recovered_at and (call.error or is_slow):
+            yield Violation("recovery.call", app, call.start, str(call), call)
+
+
+def _check_recipes(record, app, last_revision):
+    seen, end = record.apps[app], record.finished_at
+    if seen.failover_seconds and seen.failover_seconds > DETECTION_SECONDS:
+        text = f"the watch left a silent member after {seen.failover_seconds:.1f} s"
+        yield Violation("recovery.detection", app, end, text)
+    if "watch" in app.recipes and not (seen.watches and seen.watches[-1].position >= last_revision):
+        yield Violation("recovery.watch", app, end, "the watch missed the last event")
+    if "lock" in app.recipes and not any(each.start > record.repaired_at for each in seen.locks):
+        yield Violation("recovery.lock", app, end, "never got the lock again")
+
+
+def _check_routing(record, app):
+    seen, plan, end = record.apps[app], record.plan, record.finished_at
+    start = record.repaired_at + RECOVERY_SECONDS
+    calls = [call for call in seen.calls if call.start > start and call.header]
+    if len(calls) >= _MIN_CALLS and seen.ejected:
+        yield Violation("recovery.rotation", app, end, f"still avoids {', '.join(seen.ejected)}")
+    writers = [call.header.member_id for call in calls if call.is_write]
+    leader = record.oracle.periods(app)[-1].leader
+    # Only root may ask a member whether it leads
+    if len(writers) >= _MIN_CALLS and leader and plan.lists_members and plan.user != "app":
+        direct = writers.count(leader[0])
+        if 2 * direct < len(writers):
+            text = f"sent {direct} of {len(writers)} writes to the leader"
+            yield Violation("recovery.leader", app, end, text)

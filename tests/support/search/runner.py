@@ -1,0 +1,118 @@
+"""The phases of a run: setup, faults, recovery, a failover drill, and closing."""
+
+import asyncio
+import logging
+import warnings
+from contextlib import ExitStack
+from unittest import mock
+
+from etcd_pinwheel import InsecurePasswordWarning, environment
+from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
+from etcd_pinwheel.testing import simulate
+from tests.support.consistency.model import Put
+
+from .faults import inject
+from .ledger import LARGE, SMALL
+from .limits import DETECTION_SECONDS, OBSERVATION_SECONDS, RECOVERY_SECONDS
+from .plan import App
+from .record import Call, Record
+from .workload import LARGE_KEY, make_call, run_app
+from .world import World
+
+OPERATOR = App("operator")
+COMMAND = "python -m tests.support.search"
+_DEADLINE_SECONDS = 400
+_MAX_DRILL_SECONDS = 20
+
+
+def run(plan):
+    """Simulate a plan, and return its record."""
+    record = Record(plan)
+
+    async def scenario(cluster):
+        record.timeline = cluster.timeline
+        world = World(cluster, record)
+        with _recording_commits(world):
+            await _run_phases(world)
+
+    with warnings.catch_warnings(), ExitStack() as cleanup:
+        warnings.simplefilter("ignore", InsecurePasswordWarning)
+        cleanup.callback(logging.disable, logging.root.manager.disable)
+        logging.disable()
+        options = {"deadline_seconds": _DEADLINE_SECONDS, "replay": f"{COMMAND} --seed {plan.seed}"}
+        try:
+            simulate(scenario, seed=plan.seed, size=plan.size, **options)
+        except Exception as error:
+            record.crash = error
+    return record
+
+
+def _recording_commits(world):
+    """Tap the stores, because faults would hide commits from a watch."""
+    publish = WatchableStore._publish
+
+    def record_and_publish(store, changes):
+        process = environment.current()
+        is_stray = any(each._is_standalone and each._process is process for each in world.members)
+        if not (is_stray or process.is_killed):
+            world.record.ledger.add(world.now, store.revision, changes)
+        publish(store, changes)
+
+    return mock.patch.object(WatchableStore, "_publish", record_and_publish)
+
+
+async def _run_phases(world):
+    plan, record = world.plan, world.record
+    if plan.user:
+        await world.enable_auth()
+    size = max((app.large_bytes for app in plan.apps), default=0)
+    await _write(world, LARGE, Put(LARGE_KEY, b"first".ljust(size, b".")))
+    async with asyncio.TaskGroup() as group:
+        oracle = group.create_task(record.oracle.observe(world))
+        apps = [world.hosts[a.name].call(group.create_task, run_app(world, a)) for a in plan.apps]
+        last_start = asyncio.sleep(max((app.start_seconds for app in plan.apps), default=0))
+        await asyncio.gather(last_start, *(inject(world, fault) for fault in plan.faults))
+        await asyncio.gather(*map(world.ensure_serving, world.members))
+        await world.cluster.wait_for_leader()
+        record.repaired_at = world.now
+        record.finished_at = world.now + RECOVERY_SECONDS + OBSERVATION_SECONDS
+        await asyncio.sleep(record.finished_at - world.now + 1)
+        for app, client in world.clients.items():
+            views = client.endpoints.values()
+            record.apps[app].ejected = [each.url for each in views if not each.standing.eligible]
+        oracle.cancel()
+        await _drill(world)
+        await asyncio.sleep(DETECTION_SECONDS)
+        world.closing.set()
+        await asyncio.gather(*apps)
+    await asyncio.sleep(0.01)  # asyncio closes a socket in a later iteration of the loop
+    for app in plan.apps:
+        record.apps[app].leaks = world.hosts[app.name].resources()
+
+
+async def _write(world, prefix, request):
+    async with world.operator() as etcd:
+        await make_call(world, etcd, call := Call(OPERATOR, 0, prefix, request, world.now))
+    if call.error:
+        raise call.error
+    return call.header.revision
+
+
+async def _drill(world):
+    """Cut each watching application off from the member with its streams, and time an event."""
+    plan, waiting = world.plan, []
+    if plan.policy == "health_aware" and plan.lists_members and plan.size > 1:
+        for app, client in world.clients.items():
+            if world.record.apps[app].watches:
+                streams = {m: client.endpoints[m.client_url].streams for m in world.members}
+                member = max(streams, key=streams.get)
+                world.cluster.cut(world.hosts[app.name], member, two_way=True)
+                waiting.append(world.record.apps[app])
+    revision = await _write(world, SMALL, Put(SMALL + b"last", b"last"))
+    start = world.now
+    while waiting and world.now < start + _MAX_DRILL_SECONDS:
+        await asyncio.sleep(0.1)
+        for seen in waiting:
+            seen.failover_seconds = world.now - start
+        waiting = [seen for seen in waiting if seen.watches[-1].position < revision]
+    world.cluster.heal()

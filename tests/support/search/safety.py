@@ -1,0 +1,184 @@
+"""Property 1: nothing that a client reports is wrong, under any policy."""
+
+from collections import Counter
+from itertools import combinations
+from math import inf
+
+from etcd_pinwheel import Compacted, HistoryLost, NotSent, Refused
+from tests.support.consistency import history as checker
+from tests.support.consistency.history import Operation, WatchedRevision
+from tests.support.consistency.model import Delete, Put, Txn
+from tests.support.consistency.watching import check_watch
+
+from .ledger import LARGE, SMALL
+from .limits import DETECTION_SECONDS
+from .recipes import TTL_SECONDS
+from .record import Violation
+
+_MAX_DUPLICATE_DELETES = 4
+
+
+def check(record):
+    for prefix in (SMALL, LARGE):
+        for history in record.ledger.histories(prefix):
+            yield from _check_calls(record, history, prefix)
+    histories = record.ledger.histories(SMALL)
+    apps = [app for app in record.plan.apps if not may_use_stray(record, app)]
+    for app in apps:
+        yield from _check_watches(record, app, histories)
+        yield from _check_cache(record, app, histories[-1])
+    yield from _check_locks(record, apps)
+    if all(app in apps for app in record.plan.apps if "jobs" in app.recipes):
+        yield from _check_jobs(record)
+    for app in record.plan.apps:
+        yield from _check_cluster(record, app)
+        if leaks := record.apps[app].leaks:
+            yield Violation("safety.leak", app, record.finished_at, ", ".join(leaks))
+
+
+def may_use_stray(record, app):
+    """Return whether a stray member existed that the application could not always outvote."""
+    wipes = [each for each in record.faults if each.subject.variant == "stray"]
+    if not _can_outvote(record.plan):
+        return bool(wipes)
+    periods = [p for each in wipes for p in record.oracle.periods(app, each.start, each.end)]
+    return not all(period.reaches_majority for period in periods)
+
+
+def _can_outvote(plan):
+    return plan.policy == "health_aware" and not plan.has_load_balancer
+
+
+def _check_cluster(record, app):
+    for call in record.apps[app].calls:
+        if record.is_from_stray(call) and _can_outvote(record.plan):
+            periods = record.oracle.periods(app, call.start - DETECTION_SECONDS, call.end)
+            if all(period.reaches_majority for period in periods):
+                yield Violation("safety.cluster", app, call.start, f"a stray served {call}", call)
+
+
+def _check_calls(record, history, prefix):
+    epoch, timeline = history.epoch, history.timeline
+    positions = range(history.first + 1, timeline.last + 1)
+    commits = [WatchedRevision(each, timeline.changed(each)) for each in positions]
+    applied = Counter(c.after.value for commit in commits for c in commit.changes if c.after)
+    operations, violations = [], []
+    for call in record.calls:
+        if call.prefix == prefix and call.start <= epoch.end:
+            times = applied[_value(call.request)]
+            violations += _check_write(call, times)
+            operations += _operations(record, history, call, times)
+    yield from violations
+    if not violations:
+        try:
+            checker.explain(operations, timeline.state(history.first), history.first, commits)
+        except (checker.Violation, checker.Undecided) as error:
+            yield Violation("safety.linearizable", None, max(epoch.start, 0), str(error))
+
+
+def _value(request):
+    """Return the unique value that a request may write."""
+    match request:
+        case Put(_, value) | Txn(then=(Put(_, value),)):
+            return value
+    return None
+
+
+def _check_write(call, times):
+    if times and isinstance(call.error, NotSent | Refused):
+        yield Violation("safety.not_applied", call.app, call.start, f"applied, but {call}", call)
+    if times > 1 and call.app.retry != "at_least_once":
+        yield Violation("safety.once", call.app, call.start, f"applied {times} times: {call}", call)
+
+
+def _operations(record, history, call, times):
+    """Return a call's operation, and one with an unknown outcome for each permitted duplicate."""
+    epoch = history.epoch
+    if isinstance(call.error, NotSent | Refused) or (not call.error and call.end < epoch.start):
+        return []
+    begun = call.app.name, history.renumber(call.request), call.start
+    may_repeat = call.app.retry == "at_least_once"
+    if isinstance(call.request, Delete):
+        times = _MAX_DUPLICATE_DELETES if may_repeat else 1
+    unknown = [Operation(*begun) for _ in range(times)]
+    spans_restore = call.start < epoch.start or call.end > epoch.end
+    if call.error or spans_restore or record.is_from_stray(call):
+        return unknown
+    position = history.position(call.header.revision)
+    known = Operation(*begun, call.end, position, history.renumber(call.outcome))
+    return [known, *unknown[known.wrote :]] if may_repeat else [known]
+
+
+def _check_watches(record, app, histories):
+    for watched in record.apps[app].watches:
+        problems = [
+            _watch_problem(record, watched, history)
+            for history in histories
+            if history.epoch.start <= watched.end and watched.start <= history.epoch.end
+        ]
+        if problems and all(problems):
+            yield Violation("safety.watch", app, watched.start, problems[0])
+        is_explained = {
+            Compacted: record.oracle.compacted_revision > watched.position,
+            HistoryLost: record.ledger.was_restored(end=watched.end),
+        }
+        if watched.error and not is_explained.get(type(watched.error)):
+            yield Violation("safety.watch_error", app, watched.end, repr(watched.error))
+
+
+def _watch_problem(record, watched, history):
+    # Only a revision bump guarantees that a watch notices a restore
+    until = _first_unbumped_restore(record, watched.start)
+    received = [
+        WatchedRevision(history.position(batch.revision), history.renumber(batch.changes))
+        for seconds, batch in watched.batches
+        if seconds < until
+    ]
+    start = history.position(watched.revision) + 1
+    compacted = history.position(record.oracle.compacted_revision)
+    try:
+        check_watch("watch", received, history.timeline, start, compacted)
+    except checker.Violation as error:
+        return str(error)
+    return None
+
+
+def _first_unbumped_restore(record, after):
+    return next((e.start for e in record.ledger.epochs if e.start > after and not e.bump), inf)
+
+
+def _check_cache(record, app, history):
+    cache = record.apps[app].cache
+    stored = {key: each.value for key, each in history.timeline.states[-1].items()}
+    if "cache" in app.recipes and cache != stored:
+        yield Violation("safety.cache", app, record.finished_at, f"has {cache}, not {stored}")
+
+
+def _check_locks(record, apps):
+    holds = [(hold, app) for app in apps for hold in record.apps[app].locks]
+    holds.sort(key=lambda each: each[0])
+    for (first, holder), (second, app) in combinations(holds, 2):
+        if record.ledger.was_restored(first.start - TTL_SECONDS, second.start):
+            # A holder cannot know of a restore at once, and revisions may repeat
+            is_wrong = first.end > second.start + TTL_SECONDS
+        else:
+            is_wrong = first.end > second.start or first.subject >= second.subject
+        if is_wrong:
+            yield Violation("safety.lock", app, second.start, f"{second}; {holder.name}: {first}")
+
+
+def _check_jobs(record):
+    taken = [each for seen in record.apps.values() for each in seen.jobs_taken]
+    done = [each for seen in record.apps.values() for each in seen.jobs_done]
+    for app, seen in record.apps.items():
+        for payload, put in seen.jobs_put.items():
+            if record.ledger.was_restored(put.start):
+                continue
+            runs = [each for each in taken if each.subject == payload]
+            ends = [each.end for each in done if each.subject == payload]
+            if put.subject is None and not runs:
+                yield Violation("safety.job", app, put.start, f"job {payload} never ran")
+            elif runs and isinstance(put.subject, NotSent | Refused):
+                yield Violation("safety.job", app, put.start, f"rejected job {payload} ran")
+            elif any(run.end > end for run in runs for end in ends):
+                yield Violation("safety.job", app, put.start, f"finished job {payload} ran again")

@@ -1,0 +1,119 @@
+"""The topology of a plan, and the state that its faults and applications share."""
+
+import asyncio
+from collections import defaultdict
+from contextlib import asynccontextmanager, suppress
+from itertools import combinations
+
+from etcd_pinwheel import AsyncClient, Endpoint, Interceptor
+from etcd_pinwheel.testing import LocalMemberError
+
+PASSWORD = "a long password"
+
+
+class Tagging(Interceptor):
+    """An interceptor that adds a header."""
+
+    def __init__(self, per_attempt):
+        self.per_attempt = per_attempt
+
+    def before(self, call):
+        call.metadata["x-tenant"] = "acme"
+
+    on_stream = before
+
+
+class World:
+    """A running cluster with a host for each application."""
+
+    def __init__(self, cluster, record):
+        self.cluster, self.record, self.plan = cluster, record, record.plan
+        self.members = list(cluster)
+        """The initial members. Every fault restores this membership."""
+        self.hosts = {app.name: cluster.add_host(app.name) for app in self.plan.apps}
+        self.load_balancer = None
+        if self.plan.has_load_balancer:
+            seconds = 1 if self.plan.access == "checked_load_balancer" else None
+            self.load_balancer = cluster.load_balancer(health_check_seconds=seconds)
+        self.fronts = [self.load_balancer] if self.load_balancer else list(self.hosts.values())
+        """The hosts that connect to the members' client ports."""
+        self.locks = defaultdict(asyncio.Lock)
+        self.clients = {}
+        """The long-lived client of each application."""
+        self.modified = {}
+        """The revision of the last put of each key, which transactions compare with."""
+        self.closing = asyncio.Event()
+        self._loop = asyncio.get_running_loop()
+        if self.plan.peer_latency_seconds:
+            for pair in combinations(cluster, 2):
+                cluster.delay(*pair, self.plan.peer_latency_seconds)
+
+    @property
+    def now(self):
+        return self._loop.now
+
+    def by_role(self, ranks):
+        """Return members by rank, where the leader comes first."""
+        leader = self.cluster.leader()
+        ranked = sorted(self.members, key=lambda member: member is not leader)
+        return list(dict.fromkeys(ranked[rank % len(ranked)] for rank in ranks))
+
+    async def ensure_serving(self, member):
+        """Start a member until it serves, like a process supervisor."""
+        while member._serving is None:
+            if not member.is_alive:
+                member.launch()
+            with suppress(LocalMemberError):
+                return await member.wait_until_ready()
+            await asyncio.sleep(1)
+        return None
+
+    async def enable_auth(self):
+        async with AsyncClient(self.cluster.endpoints, balancer="round_robin") as etcd:
+            await etcd.auth.add_role("app")
+            for prefix in ("tenant/", "small/", "large/", "recipes/", "__etcd_pinwheel/"):
+                await etcd.auth.grant_permission("app", prefix, prefix=True)
+            for name in ("root", "app"):
+                await etcd.auth.add_user(name, PASSWORD)
+                await etcd.auth.grant_role(name, name)
+            await etcd.auth.enable()
+
+    @asynccontextmanager
+    async def operator(self):
+        """Open a client that is not under test, on a host that no fault affects."""
+        leader = await self.cluster.wait_for_leader()
+        async with AsyncClient(leader.endpoint, balancer="round_robin", **self._login()) as client:
+            yield self._namespaced(client)
+
+    @asynccontextmanager
+    async def connect(self, app):
+        """Open an application's client, and yield its view or namespace."""
+        settings = {"balancer": self.plan.policy, **self._login(), **self._addresses(app)}
+        if app.interceptor:
+            settings["interceptors"] = [Tagging(app.interceptor == "per_attempt")]
+        if not app.view_timeout_seconds:
+            settings["retry"] = app.retry
+        async with AsyncClient(**settings) as client:
+            if not app.is_new:
+                self.clients[app] = client
+            etcd = self._namespaced(client)
+            if app.view_timeout_seconds:
+                options = {"timeout": app.view_timeout_seconds, "metadata": {"x-app": app.name}}
+                etcd = etcd.with_options(retry=app.retry, **options)
+            yield etcd
+
+    def _namespaced(self, client):
+        return client.namespace(self.plan.namespace) if self.plan.namespace else client
+
+    def _login(self):
+        return {"username": self.plan.user, "password": PASSWORD} if self.plan.user else {}
+
+    def _addresses(self, app):
+        if self.load_balancer:
+            return {"endpoints": self.load_balancer.endpoint}
+        if self.plan.access == "dns":
+            return {"endpoints": self.cluster.dns_name()}
+        if self.plan.access == "zones":
+            zoned = [Endpoint(each.endpoint, zone=f"z{n}") for n, each in enumerate(self.members)]
+            return {"endpoints": zoned, "zone": f"z{app.zone % len(zoned)}"}
+        return {"endpoints": [member.endpoint for member in self.members]}
