@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import shutil
 from collections.abc import Sequence
+from functools import cache
 from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self
 
+from ... import environment
 from ..extras import how_to_install
 from ..local.base_member import READY_SECONDS, STOP_SECONDS
 from ..local.errors import LocalMemberError
@@ -104,8 +107,6 @@ class SimulatedMember(SimulatedHost):
         """Kill the member, as SIGKILL would. Does nothing if it is not running."""
         if self.is_alive:
             self._record("fault", "kill")
-            if self._serving is not None:
-                self._serving.backend.abandon()
             self._serving = None
             self._process.kill()
             self._stopping.set()
@@ -188,10 +189,7 @@ class SimulatedMember(SimulatedHost):
         )
 
     def _settings(self) -> Settings:
-        try:
-            import_module("..process", __package__)
-        except ModuleNotFoundError as error:
-            raise LocalMemberError(f"{error}; {how_to_install(error)}") from error
+        _load_server()
         from ..config import FlagError, parse
 
         flags = (
@@ -287,3 +285,21 @@ class SimulatedMember(SimulatedHost):
                 self._record("member", "stepped_down")
             was_leader = member.raft.is_leader
             await member.leadership.change()
+
+
+@cache
+def _load_server() -> None:
+    """Import the server, and keep a killed member from logging while it releases its files."""
+    package = __name__.partition(".simulation.")[0]
+    try:
+        import_module(f"{package}.process")
+    except ModuleNotFoundError as error:
+        raise LocalMemberError(f"{error}; {how_to_install(error)}") from error
+    for name in list(logging.root.manager.loggerDict):
+        if name.startswith(package):
+            logging.getLogger(name).addFilter(_is_from_live_process)
+
+
+def _is_from_live_process(record: logging.LogRecord) -> bool:
+    process = environment.current()
+    return not (isinstance(process, HostProcess) and process.is_killed)

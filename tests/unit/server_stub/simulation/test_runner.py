@@ -31,6 +31,19 @@ def test_a_value_survives_the_leader():
     assert simulate(scenario, seed=7, size=3).text == "blue"
 
 
+def test_killed_members_log_nothing(caplog):
+    async def scenario(cluster):
+        async with AsyncClient(cluster.endpoints) as etcd:
+            await etcd.put("key")
+        caplog.clear()
+        for member in cluster:
+            member.kill()
+        await asyncio.sleep(5)
+
+    simulate(scenario, seed=0)
+    assert caplog.messages == []
+
+
 def test_the_variable_supplies_only_a_missing_seed(monkeypatch):
     monkeypatch.setenv("PINWHEEL_SEED", "12")
     assert (simulate(get_seed, size=1), simulate(get_seed, seed=0, size=1)) == (12, 0)
