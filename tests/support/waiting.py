@@ -10,6 +10,7 @@ from typing import Any
 import psutil
 
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.environment import monotonic
 
 TIMEOUT_SECONDS = 30.0
 
@@ -65,9 +66,9 @@ async def eventually_async(
 
 
 def _polls(timeout_seconds):
-    """Yield until the deadline, and once more after it."""
-    deadline = time.monotonic() + timeout_seconds
-    while time.monotonic() < deadline:
+    """Yield until the deadline, and once more after it. A simulation's time is virtual."""
+    deadline = monotonic() + timeout_seconds
+    while monotonic() < deadline:
         yield
     yield
 

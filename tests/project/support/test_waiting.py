@@ -1,7 +1,6 @@
 """The polling helper, in its sync and async forms."""
 
 import asyncio
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -44,8 +43,7 @@ def test_an_ignored_exception_becomes_the_cause_of_the_timeout(poll):
 
 
 def test_the_condition_is_polled_again_after_a_stall(poll, monkeypatch):
-    clock = SimpleNamespace(monotonic=Mock(side_effect=[0, 0, 1000]), sleep=Mock())
-    monkeypatch.setattr(waiting, "time", clock)
+    monkeypatch.setattr(waiting, "monotonic", Mock(side_effect=[0, 0, 1000]))
     assert poll(Mock(side_effect=[False, "done"])) == "done"
 
 
