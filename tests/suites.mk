@@ -15,7 +15,7 @@ endef
 STAGES = gate-integration gate-oldest gate-smoke gate-windows
 AREAS = prove-client prove-releases prove-compat prove-frameworks prove-cli prove-console \
 	prove-server prove-mixed prove-kubernetes prove-consistency prove-simulation prove-properties \
-	prove-benchmarks prove-docs prove-packaging prove-types prove-versions prove-pythons \
+	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-versions prove-pythons \
 	prove-windows prove-macos
 
 .PHONY: test-all integration prove combinations soak proofs releases versions $(STAGES) $(AREAS)
@@ -25,7 +25,8 @@ test-all: test integration  ## all tests of the gate; needs etcd, Chromium and W
 
 integration: $(STAGES)  ## only the part that test-all adds
 
-GATE_TESTS = tests/integration tests/interop/differential tests/promises tests/project
+GATE_TESTS = tests/simulated tests/integration tests/interop/differential tests/promises \
+	tests/project
 # Collecting first compiles the tests and their imports once, instead of in all workers at once
 gate-integration: etcds
 	$(BIN)/python -m pytest --collect-only $(GATE_TESTS) | tail -n 1
@@ -92,6 +93,9 @@ prove-simulation: soak  ## the Raft simulation and its mutants
 
 prove-properties:  ## the randomized unit tests with all their examples
 	$(PYTEST) tests/unit -m "hypothesis or scaled"
+
+prove-search:  ## the simulated client: more seeds, and the bug search
+	$(PYTEST) tests/simulated tests/proofs/search
 
 prove-benchmarks: etcds  ## a short run of each benchmark
 	$(PYTEST) tests/integration/benchmarks tests/proofs/benchmarks

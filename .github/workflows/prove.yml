@@ -34,6 +34,7 @@ jobs:
           - prove-consistency
           - prove-simulation
           - prove-properties
+          - prove-search
           - prove-benchmarks
           - prove-docs
           - prove-packaging

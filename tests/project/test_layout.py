@@ -48,7 +48,7 @@ def test_modules_are_named_for_their_subject(directory):
         assert not re.fullmatch(r"(utils?|helpers?|common|misc|managers?)\.py", path.name), path
 
 
-@pytest.mark.parametrize("tier", ["unit", "integration"])
+@pytest.mark.parametrize("tier", ["unit", "simulated", "integration"])
 def test_a_tier_mirrors_the_source_tree(tier):
     folders = {path.parent.relative_to(TESTS / tier) for path in (TESTS / tier).rglob("*.py")}
     assert [folder for folder in folders if not (ROOT / folder).is_dir()] == []
