@@ -82,6 +82,8 @@ nav:
       - Observability: client/monitoring.md
       - Threads, forks and web servers: client/processes.md
       - Transports: client/transports.md
+      - Testing your application: client/testing.md
+      - Simulation: client/simulation.md
   - Load balancing:
       - load-balancing/index.md
       - Routing: load-balancing/health-aware.md
@@ -137,6 +139,7 @@ nav:
       - Bundled server: benchmarks/server.md
       - Large stores: benchmarks/store.md
       - Large fleets: benchmarks/fleet.md
+      - Simulation: benchmarks/simulation.md
   - Reference:
       - reference/index.md
       - Client API: reference/client.md
@@ -154,5 +157,6 @@ nav:
       - Console API: reference/console.md
       - Upgrade guide: reference/upgrading.md
   - Development:
-      - Simulation testing: development/simulation.md
+      - Client bug search: development/search.md
+      - Raft simulation: development/simulation.md
       - Server protocols: development/server-protocols.md

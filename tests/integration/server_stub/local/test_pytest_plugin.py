@@ -3,27 +3,39 @@
 from __future__ import annotations
 
 import re
+import shlex
 import subprocess
 import sys
 
 import pytest
 
 from tests.support.async_plugins import COMBINATIONS
+from tests.support.effort import scaled
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.process
 
-PAGE = ROOT / "docs" / "server" / "index.md"
+PAGE = ROOT / "docs" / "client" / "testing.md"
 FILE = re.compile(r"^```python\n(# (\S+\.py)\n.*?)^```$", re.MULTILINE | re.DOTALL)
 QUIET = ("-p", "no:cacheprovider", "-p", "no:asyncio", "-W", "error")
 
 
 def test_the_page_s_example_runs(pytester: pytest.Pytester) -> None:
     files = {name: code for code, name in FILE.findall(PAGE.read_text())}
-    assert set(files) == {"test_jobs.py", "conftest.py"}
-    for name, code in files.items():
-        (pytester.path / name).write_text(code)
+    for name in ("test_jobs.py", "conftest.py"):
+        (pytester.path / name).write_text(files[name])
     pytester.runpytest_subprocess(*QUIET, "--strict-markers").assert_outcomes(passed=2)
+
+
+@pytest.mark.usefixtures("default_transport")
+def test_the_documented_seed_exposes_the_unfenced_write_and_fencing_fixes_it(pytester):
+    page = PAGE.read_text()
+    unfenced, test, fenced = (code for code, name in FILE.findall(page) if "invoices" in name)
+    replay = shlex.split(re.search(r"Replay: python -m pytest (.*)", page)[1])
+    pytester.makepyfile(invoices=unfenced, test_invoices=test)
+    pytester.runpytest_subprocess(*QUIET, *replay).stdout.re_match_lines([r"E +assert \d+ == "])
+    pytester.makepyfile(invoices=fenced)
+    pytester.runpytest_subprocess(*QUIET, *scaled(replay, [])).assert_outcomes(passed=scaled(1, 20))
 
 
 def test_markers_set_the_options(pytester: pytest.Pytester) -> None:
