@@ -1,10 +1,8 @@
-"""What clients can rely on in a cluster: three members in this process, with a cuttable network."""
+"""What clients can rely on in a cluster: three simulated members under partitions."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -26,16 +24,18 @@ from etcd_pinwheel.protos.errors import (
 )
 from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.api.call import Call
-from tests.support.server_stub.inprocess.cuttable import CuttableCluster
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
-from tests.support.waiting import eventually_async
+from tests.support.server_stub.inprocess.simulated import (
+    ServedCluster,
+    until,
+)
+
+pytestmark = pytest.mark.etcd_simulation("--strict-reconfig-check=false", deadline_seconds=60)
 
 
 @pytest.fixture
-async def cluster(tmp_path: Path) -> AsyncIterator[CuttableCluster]:
-    async with CuttableCluster(tmp_path) as cluster:
-        await cluster.settled()
-        yield cluster
+def cluster(etcd_cluster) -> ServedCluster:
+    return ServedCluster(etcd_cluster)
 
 
 async def value(served: Served, key: bytes = b"k", **fields: Any) -> bytes | None:
@@ -48,7 +48,7 @@ async def call(
 ) -> Refusal | None:
     """Call a unary method; return its refusal, if any."""
     try:
-        await served.methods[rpc.path].serve(rpc.request(**fields), Call(metadata))
+        await served.run(served.methods[rpc.path].serve(rpc.request(**fields), Call(metadata)))
     except Refused as refused:
         return refused.refusal
     return None
@@ -66,7 +66,7 @@ async def outcome(task: asyncio.Task[Any]) -> Any:
 # Reads
 
 
-async def test_any_member_reads_what_any_member_has_written(cluster: CuttableCluster) -> None:
+async def test_any_member_reads_what_any_member_has_written(cluster: ServedCluster) -> None:
     for number in range(30):
         writer, reader = cluster.all[number % 3], cluster.all[(number + 1 + number // 3) % 3]
         revision = await writer.put(b"k", b"%d" % number)
@@ -75,7 +75,7 @@ async def test_any_member_reads_what_any_member_has_written(cluster: CuttableClu
         assert reply.header.revision >= revision
 
 
-async def test_readers_of_all_members_at_once(cluster: CuttableCluster) -> None:
+async def test_readers_of_all_members_at_once(cluster: ServedCluster) -> None:
     async def read_after_write(number: int) -> None:
         key, writer, reader = b"k%d" % number, cluster.all[number % 3], cluster.all[number // 3 % 3]
         for round_number in range(10):
@@ -85,7 +85,7 @@ async def test_readers_of_all_members_at_once(cluster: CuttableCluster) -> None:
     await asyncio.gather(*(read_after_write(number) for number in range(18)))
 
 
-async def test_a_deposed_leader_cannot_answer(cluster: CuttableCluster) -> None:
+async def test_a_deposed_leader_cannot_answer(cluster: ServedCluster) -> None:
     old = cluster.leader
     await old.put(b"k", b"old")
     cluster.isolate(old)
@@ -100,7 +100,7 @@ async def test_a_deposed_leader_cannot_answer(cluster: CuttableCluster) -> None:
 
 
 async def test_a_deposed_leader_that_does_not_know_it_cannot_answer(
-    cluster: CuttableCluster,
+    cluster: ServedCluster,
 ) -> None:
     """As after a pause of its process: it still believes that it leads."""
     old = cluster.leader
@@ -116,27 +116,23 @@ async def test_a_deposed_leader_that_does_not_know_it_cannot_answer(
     await asyncio.wait([*reading, looking], timeout=0.3)
     assert not any(each.done() for each in (*reading, looking))
     cluster.heal(old)
-    old.member.consensus._tick()
+    old.host.call(old.member.consensus._tick)
     for each in reading:
         assert await outcome(each) in (b"new", LEADER_CHANGED)
     looked = await outcome(looking)
     assert looked is LEADER_CHANGED or len(looked.members) == 3
 
 
-async def test_a_member_without_a_leader_reads_only_what_it_has(
-    cluster: CuttableCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_member_without_a_leader_reads_only_what_it_has(cluster: ServedCluster) -> None:
     await cluster.leader.put(b"k", b"v")
     lonely = cluster.followers[0]
     assert await value(lonely) == b"v"
     cluster.isolate(lonely)
-    await eventually_async(lambda: not lonely.member.raft.leader)
+    await until(lambda: not lonely.member.raft.leader)
     assert await value(lonely, serializable=True) == b"v"
     reading = asyncio.create_task(value(lonely))
     await asyncio.wait([reading], timeout=0.2)
     assert not reading.done()
-    monkeypatch.setattr(lonely.member.reads, "_clock", lambda: lonely.member.clock() + 100.0)
-    lonely.member.reads._on_timer()
     with pytest.raises(Refused) as caught:
         await reading
     assert caught.value.refusal is TIMEOUT
@@ -145,10 +141,10 @@ async def test_a_member_without_a_leader_reads_only_what_it_has(
 # Writes and leaders
 
 
-async def test_a_write_waits_for_a_leader(cluster: CuttableCluster) -> None:
+async def test_a_write_waits_for_a_leader(cluster: ServedCluster) -> None:
     lonely = cluster.followers[0]
     cluster.isolate(lonely)
-    await eventually_async(lambda: not lonely.member.raft.leader)
+    await until(lambda: not lonely.member.raft.leader)
     writing = asyncio.create_task(lonely.put(b"k", b"v"))
     await asyncio.wait([writing], timeout=0.2)
     assert not writing.done()
@@ -158,25 +154,20 @@ async def test_a_write_waits_for_a_leader(cluster: CuttableCluster) -> None:
     assert await value(cluster.leader) == b"v"
 
 
-async def test_a_write_without_a_leader_gives_up(
-    cluster: CuttableCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_write_without_a_leader_gives_up(cluster: ServedCluster) -> None:
     lonely = cluster.leader
     cluster.isolate(lonely)
     writing = asyncio.create_task(lonely.put(b"k", b"v"))
-    await eventually_async(lambda: not lonely.member.raft.leader)
-    proposals = lonely.member.proposals
-    monkeypatch.setattr(proposals, "_clock", lambda: lonely.member.clock() + 100.0)
-    proposals.expire()
+    await until(lambda: not lonely.member.raft.leader)
     with pytest.raises(Refused) as caught:
         await writing
     assert caught.value.refusal in (TIMEOUT, TIMEOUT_CONNECTION_LOST, TIMEOUT_LEADER_FAILURE)
 
 
-async def test_calls_that_require_a_leader_are_refused_at_once(cluster: CuttableCluster) -> None:
+async def test_calls_that_require_a_leader_are_refused_at_once(cluster: ServedCluster) -> None:
     lonely, requires = cluster.followers[0], {"hasleader": "true"}
     cluster.isolate(lonely)
-    await eventually_async(lambda: not lonely.member.raft.leader)
+    await until(lambda: not lonely.member.raft.leader)
     assert await call(lonely, rpcs.KV_PUT, requires, key=b"k") is NO_LEADER
     assert await call(lonely, rpcs.KV_RANGE, requires, key=b"k", serializable=True) is NO_LEADER
     assert await call(lonely, rpcs.KV_RANGE, {}, key=b"k", serializable=True) is None
@@ -186,7 +177,7 @@ async def test_calls_that_require_a_leader_are_refused_at_once(cluster: Cuttable
         assert caught.value.refusal is NO_LEADER
 
 
-async def test_streams_that_require_a_leader_are_cut_off(cluster: CuttableCluster) -> None:
+async def test_streams_that_require_a_leader_are_cut_off(cluster: ServedCluster) -> None:
     lonely = cluster.followers[0]
     asked = {"create_request": {"key": b"k"}}
     requiring = lonely.stream(rpcs.WATCH_WATCH, hasleader="true")
@@ -197,7 +188,7 @@ async def test_streams_that_require_a_leader_are_cut_off(cluster: CuttableCluste
     waiting = [asyncio.create_task(stream.next()) for stream in (requiring, renewing)]
     staying = asyncio.create_task(patient.next())
     cluster.isolate(lonely)
-    await eventually_async(lambda: not lonely.member.raft.leader)
+    await until(lambda: not lonely.member.raft.leader)
     assert not any(task.done() for task in waiting), "not at once"
     for task in waiting:
         with pytest.raises(Refused) as caught:
@@ -210,9 +201,8 @@ async def test_streams_that_require_a_leader_are_cut_off(cluster: CuttableCluste
     assert (await staying).events[0].kv.value == b"v"
 
 
-async def test_an_election_in_time_ends_no_stream(cluster: CuttableCluster) -> None:
+async def test_an_election_in_time_ends_no_stream(cluster: ServedCluster) -> None:
     watcher = cluster.followers[0]
-    watcher.member.stream_cutoff._after_seconds = PATIENCE_SECONDS  # however slow the machine is
     watching = watcher.stream(rpcs.WATCH_WATCH, hasleader="true")
     await watching.ask(create_request={"key": b"k"})
     cluster.isolate(cluster.leader)
@@ -224,7 +214,7 @@ async def test_an_election_in_time_ends_no_stream(cluster: CuttableCluster) -> N
 # Moving leadership
 
 
-async def test_leadership_is_moved(cluster: CuttableCluster) -> None:
+async def test_leadership_is_moved(cluster: ServedCluster) -> None:
     old, new = cluster.leader, cluster.followers[0]
     changes = new.member.leadership.state.changes
     refused = await call(new, rpcs.MAINTENANCE_MOVE_LEADER, {}, targetID=new.member.id)
@@ -241,23 +231,18 @@ async def test_leadership_is_moved(cluster: CuttableCluster) -> None:
     assert await value(new) == b"v"
 
 
-async def test_leadership_that_cannot_be_moved(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async with CuttableCluster(tmp_path) as cluster:
-        leader = await cluster.settled()
-        target = cluster.followers[0]
-        cluster.isolate(target)
-        member = leader.member
-        monkeypatch.setattr(type(member.settings), "request_timeout_seconds", 0.3)
-        refused = await call(leader, rpcs.MAINTENANCE_MOVE_LEADER, {}, targetID=target.member.id)
-        assert refused is LEADER_TRANSFER_TIMEOUT
+async def test_leadership_that_cannot_be_moved(cluster: ServedCluster) -> None:
+    leader = await cluster.settled()
+    target = cluster.followers[0]
+    cluster.isolate(target)
+    refused = await call(leader, rpcs.MAINTENANCE_MOVE_LEADER, {}, targetID=target.member.id)
+    assert refused is LEADER_TRANSFER_TIMEOUT
 
 
 # Leases
 
 
-async def test_a_lease_is_renewed_through_any_member(cluster: CuttableCluster) -> None:
+async def test_a_lease_is_renewed_through_any_member(cluster: ServedCluster) -> None:
     await cluster.all[0](rpcs.LEASE_LEASE_GRANT, ID=7, TTL=60)
     await cluster.all[1].put(b"k", lease=7)
     for served in cluster.all:
@@ -274,7 +259,7 @@ async def test_a_lease_is_renewed_through_any_member(cluster: CuttableCluster) -
         assert (await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=8)).TTL == -1
 
 
-async def test_a_lease_outlives_its_leader_and_expires_once(cluster: CuttableCluster) -> None:
+async def test_a_lease_outlives_its_leader_and_expires_once(cluster: ServedCluster) -> None:
     old = cluster.leader
     await old(rpcs.LEASE_LEASE_GRANT, ID=7, TTL=60)
     await old.put(b"k", lease=7)
@@ -283,7 +268,7 @@ async def test_a_lease_outlives_its_leader_and_expires_once(cluster: CuttableClu
     new = await cluster.settled()
     assert new.member.lessor.time_to_live(7, new.member.clock()) >= 50, "it has its TTL again"
     cluster.heal(old)
-    await eventually_async(lambda: old.member.raft.leader == new.member.id)
+    await until(lambda: old.member.raft.leader == new.member.id)
     assert not old.member.lessor.is_primary
     watching = old.stream(rpcs.WATCH_WATCH)
     await watching.ask(create_request={"key": b"k"})
@@ -300,7 +285,7 @@ async def test_a_lease_outlives_its_leader_and_expires_once(cluster: CuttableClu
     assert sum(served.member.lessor.counters.expired for served in cluster.all) == 1
 
 
-async def test_a_deposed_leader_revokes_nothing(cluster: CuttableCluster) -> None:
+async def test_a_deposed_leader_revokes_nothing(cluster: ServedCluster) -> None:
     """It believes that a lease has expired that its successor keeps alive."""
     old = cluster.leader
     await old(rpcs.LEASE_LEASE_GRANT, ID=7, TTL=60)
@@ -314,19 +299,19 @@ async def test_a_deposed_leader_revokes_nothing(cluster: CuttableCluster) -> Non
     lessor.lease(7).expiry = now
     lessor._due[:] = [(now, 0, lessor.lease(7))]
     old.member.leadership.state.proof.given(now)  # as if it had just proved that it leads
-    revoking = asyncio.create_task(old.member.lease_expiry.revoke_expired())
+    revoking = old.run(old.member.lease_expiry.revoke_expired())
     await asyncio.wait([revoking], timeout=0.1)
     assert (await new.stream(rpcs.LEASE_LEASE_KEEP_ALIVE).ask(ID=7)).TTL == 60
     cluster.heal(old)
-    old.member.consensus._tick()
-    await eventually_async(lambda: old.member.raft.leader == new.member.id)
+    old.host.call(old.member.consensus._tick)
+    await until(lambda: old.member.raft.leader == new.member.id)
     await new.put(b"k", b"v")
-    await eventually_async(lambda: old.member.applier.index >= new.member.applier.index)
+    await until(lambda: old.member.applier.index >= new.member.applier.index)
     assert all(served.member.lessor.exists(7) for served in cluster.all)
     revoking.cancel()
 
 
-async def test_a_leader_that_was_stopped_renews_nothing(cluster: CuttableCluster) -> None:
+async def test_a_leader_that_was_stopped_renews_nothing(cluster: ServedCluster) -> None:
     old = cluster.leader
     await old(rpcs.LEASE_LEASE_GRANT, ID=7, TTL=60)
     cluster.isolate(old)
@@ -335,51 +320,47 @@ async def test_a_leader_that_was_stopped_renews_nothing(cluster: CuttableCluster
     timer.cancel()
     await cluster.settled()
     assert old.member.lessor.is_primary
-    await eventually_async(lambda: not old.member.leadership.state.proof.holds(old.member.clock()))
-    renewing = asyncio.create_task(old.member.lease_renewal.renew(7))
+    await until(lambda: not old.member.leadership.state.proof.holds(old.member.clock()))
+    renewing = old.run(old.member.lease_renewal.renew(7))
     await asyncio.wait([renewing], timeout=0.3)
     assert not renewing.done()
     cluster.heal(old)
-    old.member.consensus._tick()
+    old.host.call(old.member.consensus._tick)
     with pytest.raises(Refused) as caught:
         await renewing
     assert caught.value.refusal is LEADER_CHANGED
 
 
-async def test_a_new_leader_goes_on_from_a_checkpoint(tmp_path: Path) -> None:
-    async with CuttableCluster(tmp_path, lease_checkpoints=True) as cluster:
-        old = await cluster.settled()
-        await old(rpcs.LEASE_LEASE_GRANT, ID=7, TTL=1000)
-        lessor, followers = old.member.lessor, cluster.followers
-        for each in followers:
-            await each(rpcs.KV_RANGE, key=b"k")  # it has applied the grant then
-        lessor.lease(7).expiry -= 400
-        lessor._next_checkpoint[7] = 0.0  # due
-        for each in followers:
-            await eventually_async(
-                lambda lessor=each.member.lessor: lessor.lease(7).remaining_seconds > 0
-            )
-            assert 590 <= each.member.lessor.lease(7).remaining_seconds <= 600
-        cluster.isolate(old)
-        new = await cluster.settled()
-        looked = await new(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7)
-        assert 580 <= looked.TTL <= 601
-        assert (await followers[0].stream(rpcs.LEASE_LEASE_KEEP_ALIVE).ask(ID=7)).TTL == 1000
-        await new.put(b"behind the end of the checkpoint")
-        for each in followers:
-            assert (await each(rpcs.KV_RANGE, key=b"k")).count == 0
-            assert each.member.lessor.lease(7).remaining_seconds == 0
+@pytest.mark.etcd_simulation("--enable-lease-checkpoint")
+async def test_a_new_leader_goes_on_from_a_checkpoint(cluster: ServedCluster) -> None:
+    old = await cluster.settled()
+    await old(rpcs.LEASE_LEASE_GRANT, ID=7, TTL=1000)
+    lessor, followers = old.member.lessor, cluster.followers
+    for each in followers:
+        await each(rpcs.KV_RANGE, key=b"k")  # it has applied the grant then
+    lessor.lease(7).expiry -= 400
+    lessor._next_checkpoint[7] = 0.0  # due
+    for each in followers:
+        await until(lambda lessor=each.member.lessor: lessor.lease(7).remaining_seconds > 0)
+        assert 590 <= each.member.lessor.lease(7).remaining_seconds <= 600
+    cluster.isolate(old)
+    new = await cluster.settled()
+    looked = await new(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7)
+    assert 580 <= looked.TTL <= 601
+    assert (await followers[0].stream(rpcs.LEASE_LEASE_KEEP_ALIVE).ask(ID=7)).TTL == 1000
+    await new.put(b"behind the end of the checkpoint")
+    for each in followers:
+        assert (await each(rpcs.KV_RANGE, key=b"k")).count == 0
+        assert each.member.lessor.lease(7).remaining_seconds == 0
 
 
 # Learners
 
 
-async def test_a_learner_serves_what_it_can(cluster: CuttableCluster) -> None:
+async def test_a_learner_serves_what_it_can(cluster: ServedCluster) -> None:
     await cluster.leader.put(b"k", b"v")
     learner = await cluster.added_learner()
-    await eventually_async(
-        lambda: learner.member.applier.index >= cluster.leader.member.applier.index
-    )
+    await until(lambda: learner.member.applier.index >= cluster.leader.member.applier.index)
     assert await value(learner, serializable=True) == b"v"
     status = await learner(rpcs.MAINTENANCE_STATUS)
     assert status.isLearner
@@ -402,8 +383,8 @@ async def test_a_learner_serves_what_it_can(cluster: CuttableCluster) -> None:
     assert refused is BAD_LEADER_TRANSFEREE
 
 
-async def test_a_learner_with_linearizable_reads_is_up_to_date(cluster: CuttableCluster) -> None:
-    learner = await cluster.added_learner(learner_reads="linearizable")
+async def test_a_learner_with_linearizable_reads_is_up_to_date(cluster: ServedCluster) -> None:
+    learner = await cluster.added_learner("--learner-reads=linearizable")
     watching = learner.stream(rpcs.WATCH_WATCH)
     assert (await watching.ask(create_request={"key": b"k"})).created
     for number in range(10):
@@ -429,22 +410,22 @@ async def test_a_learner_with_linearizable_reads_is_up_to_date(cluster: Cuttable
 # The membership
 
 
-async def test_of_two_members_removed_at_once_one_stays(tmp_path: Path) -> None:
-    async with CuttableCluster(tmp_path, size=2) as cluster:
-        leader = await cluster.settled()
-        ids = [served.member.id for served in (*cluster.followers, leader)]
-        removals = [call(leader, rpcs.CLUSTER_MEMBER_REMOVE, {}, ID=each) for each in ids]
-        async with asyncio.timeout(PATIENCE_SECONDS):
-            assert await asyncio.gather(*removals) == [None, NOT_ENOUGH_STARTED]
-        await leader.put(b"k", b"v")
-        await leader.restart()
-        assert await value(leader) == b"v"
+@pytest.mark.etcd_simulation(size=2)
+async def test_of_two_members_removed_at_once_one_stays(cluster: ServedCluster) -> None:
+    leader = await cluster.settled()
+    ids = [served.member.id for served in (*cluster.followers, leader)]
+    removals = [call(leader, rpcs.CLUSTER_MEMBER_REMOVE, {}, ID=each) for each in ids]
+    async with asyncio.timeout(PATIENCE_SECONDS):
+        assert await asyncio.gather(*removals) == [None, NOT_ENOUGH_STARTED]
+    await leader.put(b"k", b"v")
+    await leader.restart()
+    assert await value(leader) == b"v"
 
 
 # Metrics
 
 
-async def test_metrics_of_a_cluster(cluster: CuttableCluster) -> None:
+async def test_metrics_of_a_cluster(cluster: ServedCluster) -> None:
     leader, follower = cluster.leader, cluster.followers[0]
     await follower.put(b"k", b"v")
     assert await value(follower) == b"v"

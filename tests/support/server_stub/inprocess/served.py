@@ -36,7 +36,14 @@ class Served:
         await self.stop()
 
     async def start(self) -> None:
-        self.member = await lifecycle.start(self.settings)
+        self._attach(await lifecycle.start(self.settings))
+
+    def run(self, work: Any) -> Any:
+        """Return an awaitable that runs a coroutine in the member's process."""
+        return work
+
+    def _attach(self, member: Member) -> None:
+        self.member = member
         self.methods = services(self.member)
         self.routes = http_routes(self.member, self.methods, ClientBytes())
 
@@ -53,7 +60,7 @@ class Served:
 
     async def __call__(self, rpc: Rpc[Any, Any], /, **fields: Any) -> Any:
         """Call a unary method with a request made of `fields`."""
-        reply = await self.methods[rpc.path].serve(rpc.request(**fields), Call({}))
+        reply = await self.run(self.methods[rpc.path].serve(rpc.request(**fields), Call({})))
         return rpc.reply.FromString(reply.joined()) if isinstance(reply, Pieces) else reply
 
     async def put(self, key: bytes, value: bytes = b"", **fields: Any) -> int:
@@ -77,20 +84,20 @@ class Served:
 
     def stream(self, rpc: Rpc[Any, Any], **metadata: str) -> Stream:
         """Open a bidirectional stream."""
-        stream = Stream(rpc, self.methods[rpc.path].serve, metadata)
+        stream = Stream(rpc, self.methods[rpc.path].serve, metadata, self.run)
         self._streams.append(stream)
         return stream
 
     async def http(self, path: str, method: str = "GET", **query: list[str]) -> HttpResponse:
         """Send a plain HTTP request."""
-        return await self.routes[path](HttpRequest(method, path, query))
+        return await self.run(self.routes[path](HttpRequest(method, path, query)))
 
 
 class Stream:
     """The client's side of a bidirectional stream."""
 
-    def __init__(self, rpc: Rpc[Any, Any], serve: Any, metadata: dict[str, str]) -> None:
-        self._rpc = rpc
+    def __init__(self, rpc: Rpc[Any, Any], serve: Any, metadata: dict[str, str], run: Any) -> None:
+        self._rpc, self._run = rpc, run
         self._requests: asyncio.Queue[Any] = asyncio.Queue()
         self._replies: AsyncGenerator[Any, None] = serve(self._sent(), Call(metadata))
 
@@ -106,6 +113,9 @@ class Stream:
 
     async def next(self) -> Any:
         """Return the next reply."""
+        return await self._run(self._next())
+
+    async def _next(self) -> Any:
         async with asyncio.timeout(PATIENCE_SECONDS):
             return await anext(self._replies)
 

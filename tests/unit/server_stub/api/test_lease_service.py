@@ -1,52 +1,37 @@
-"""The Lease service of a member in this process, with a clock of the test."""
+"""The Lease service of a simulated member."""
 
 from __future__ import annotations
 
 import asyncio
-import math
-import time
-from collections.abc import AsyncIterator
-from pathlib import Path
 
 import pytest
 
-from etcd_pinwheel import environment
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import LEASE_EXISTS, LEASE_NOT_FOUND, LEASE_TTL_TOO_LARGE
-from etcd_pinwheel.server_stub.lease import clock as lease_clock
 from tests.support.server_stub.inprocess.served import Served
+from tests.support.server_stub.inprocess.simulated import (
+    ServedMember,
+)
 
-
-class Clock:
-    """The real clock, which a test can set forward."""
-
-    def __init__(self) -> None:
-        self.ahead_seconds = 0.0
-
-    def monotonic(self) -> float:
-        return time.monotonic() + self.ahead_seconds
+pytestmark = pytest.mark.etcd_simulation
 
 
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    """The clock of members, but not of the event loop."""
-    clock = Clock()
-    monkeypatch.setattr(environment, "monotonic", clock.monotonic)
-    monkeypatch.setattr(lease_clock, "COUNTED_HEARTBEATS", math.inf)  # set forward is not stalled
-    return clock
+def served(etcd_member) -> Served:
+    return ServedMember(etcd_member)
 
 
-@pytest.fixture
-async def served(tmp_path: Path, clock: Clock) -> AsyncIterator[Served]:
-    async with Served(tmp_path / "data") as served:
-        yield served
+async def sleep_until_expired(served: Served, lease_id: int) -> None:
+    """Return after a lease expires, but before the periodic check revokes it."""
+    lessor = served.member.lessor
+    await asyncio.sleep(lessor.lease(lease_id).expiry - served.member.clock() + 1e-6)
+    assert lessor.exists(lease_id)
 
 
 async def test_grant_list_look_and_revoke(served: Served) -> None:
     granted = await served(rpcs.LEASE_LEASE_GRANT, TTL=60)
     assert granted.ID > 0
     assert (granted.TTL, granted.header.revision) == (60, 1)
-    began = time.monotonic()
     await served(rpcs.LEASE_LEASE_GRANT, TTL=30, ID=7)
     listed = await served(rpcs.LEASE_LEASE_LEASES)
     assert [lease.ID for lease in listed.leases] == [7, granted.ID]
@@ -54,7 +39,7 @@ async def test_grant_list_look_and_revoke(served: Served) -> None:
         await served.put(key, lease=7)
     looked = await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7, keys=True)
     assert (looked.grantedTTL, list(looked.keys)) == (30, [b"a", b"b"])
-    assert 29 - (time.monotonic() - began) <= looked.TTL <= 30
+    assert 29 <= looked.TTL <= 30
     assert not (await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7)).keys
     revoked = await served(rpcs.LEASE_LEASE_REVOKE, ID=7)
     assert revoked.header.revision == 4
@@ -77,10 +62,10 @@ async def test_new_ids_differ(served: Served) -> None:
     assert all(reply.ID > 0 for reply in granted)
 
 
-async def test_keep_alive_renews_and_reports_a_missing_lease(served: Served, clock: Clock) -> None:
+async def test_keep_alive_renews_and_reports_a_missing_lease(served: Served) -> None:
     await served(rpcs.LEASE_LEASE_GRANT, TTL=60, ID=7)
     stream = served.stream(rpcs.LEASE_LEASE_KEEP_ALIVE)
-    clock.ahead_seconds = 40
+    await asyncio.sleep(40)
     assert (await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7)).TTL <= 20
     renewed = await stream.ask(ID=7)
     assert (renewed.ID, renewed.TTL, renewed.header.revision) == (7, 60, 1)
@@ -92,13 +77,13 @@ async def test_keep_alive_renews_and_reports_a_missing_lease(served: Served, clo
         await stream.next()
 
 
-async def test_an_expired_lease_is_revoked_with_its_keys(served: Served, clock: Clock) -> None:
+async def test_an_expired_lease_is_revoked_with_its_keys(served: Served) -> None:
     await served(rpcs.LEASE_LEASE_GRANT, TTL=60, ID=7)
     watch = served.stream(rpcs.WATCH_WATCH)
     await watch.ask(create_request={"key": b"k"})
     await served.put(b"k", lease=7)
     assert (await watch.next()).events[0].kv.lease == 7
-    clock.ahead_seconds = 61
+    await sleep_until_expired(served, 7)
     keep_alive = served.stream(rpcs.LEASE_LEASE_KEEP_ALIVE)
     answer = await keep_alive.ask(ID=7)
     assert answer.TTL == 0
@@ -106,10 +91,10 @@ async def test_an_expired_lease_is_revoked_with_its_keys(served: Served, clock: 
     assert (await watch.next()).events[0].type == 1
 
 
-async def test_many_leases_expire(served: Served, clock: Clock) -> None:
+async def test_many_leases_expire(served: Served) -> None:
     for lease_id in range(1, 41):
         await served(rpcs.LEASE_LEASE_GRANT, TTL=60, ID=lease_id)
-    clock.ahead_seconds = 61
+    await sleep_until_expired(served, 40)
     keep_alive = served.stream(rpcs.LEASE_LEASE_KEEP_ALIVE)
     for lease_id in range(1, 41):
         assert (await keep_alive.ask(ID=lease_id)).TTL == 0
@@ -119,8 +104,7 @@ async def test_many_leases_expire(served: Served, clock: Clock) -> None:
 async def test_a_restart_renews_what_is_left(served: Served) -> None:
     await served(rpcs.LEASE_LEASE_GRANT, TTL=60, ID=7)
     await served.put(b"k", lease=7)
-    began = time.monotonic()
     await served.restart()
     looked = await served(rpcs.LEASE_LEASE_TIME_TO_LIVE, ID=7, keys=True)
     assert (looked.grantedTTL, list(looked.keys)) == (60, [b"k"])
-    assert 60 - (time.monotonic() - began) <= looked.TTL <= 61
+    assert 60 <= looked.TTL <= 61

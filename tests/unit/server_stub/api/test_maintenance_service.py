@@ -42,6 +42,9 @@ from etcd_pinwheel.server_stub.storage.backend import BackendError, LmdbBackend
 from etcd_pinwheel.server_stub.storage.etcd_format import load
 from etcd_pinwheel.server_stub.version import CLUSTER_VERSION, SERVER_VERSION
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.server_stub.inprocess.simulated import (
+    ServedMember,
+)
 
 
 def snapshots_of(served: Served, **options: float) -> Snapshots:
@@ -260,20 +263,15 @@ def test_a_client_may_stall_but_not_be_too_slow(
     assert (min(seconds) > 0) is is_taken
 
 
-async def test_a_client_that_stalls_all_the_time_loses_its_snapshot(
-    served: Served, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.mark.etcd_simulation
+async def test_a_client_that_stalls_all_the_time_loses_its_snapshot(etcd_member) -> None:
+    served = ServedMember(etcd_member)
     for number in range(100):
         await served.put(b"k%d" % number, b"x" * 10_000)
-    loop, passed = asyncio.get_running_loop(), [0.0]
-    loop_time = loop.time
-    monkeypatch.setattr(loop, "time", lambda: loop_time() + passed[0])
     stream = snapshots_of(served).Snapshot(rpcs.MAINTENANCE_SNAPSHOT.request(), Call({}))
 
     async def piece_after(seconds: float) -> Any:
-        passed[0] += seconds
-        for _ in range(5):  # let due timers run
-            await asyncio.sleep(0)
+        await asyncio.sleep(seconds)
         return await anext(stream)
 
     assert (await piece_after(0.0)).remaining_bytes > 3 * BLOB_BYTES

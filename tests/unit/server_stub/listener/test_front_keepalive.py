@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import closing
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -10,7 +12,7 @@ from hyperframe.frame import PingFrame
 
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
-from tests.support.waiting import eventually_async
+from tests.support.server_stub.front import RawClient
 
 PING = PingFrame(0, b"12345678")
 
@@ -64,20 +66,12 @@ async def test_a_silent_client_is_pinged_and_disconnected(serve: Any, raw: Any) 
     assert not served.front._context.connections
 
 
-async def test_a_client_that_answers_stays(
-    serve: Any, raw: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    loop, passed = asyncio.get_running_loop(), [0.0]
-    loop_time = loop.time
-    monkeypatch.setattr(loop, "time", lambda: loop_time() + passed[0])
-    served = await serve(
-        keepalive_interval_seconds=0.05, keepalive_timeout_seconds=60.0, head_seconds=3600.0
-    )
-    client, traffic = await raw(served), served.front._context.traffic
-    for _ in range(3):
-        ping = await client.until(PingFrame)
-        before = traffic.received
-        client.send(PingFrame(0, ping.opaque_data, flags=["ACK"]))
-        await eventually_async(lambda before=before: traffic.received > before)
-        passed[0] += 60.0
-    await client.round_trip()
+@pytest.mark.etcd_simulation("--grpc-keepalive-interval=2s", "--grpc-keepalive-timeout=1s")
+async def test_a_client_that_answers_stays(etcd_member) -> None:
+    client = await RawClient.connect(SimpleNamespace(host=etcd_member.address, port=2379))
+    with closing(client.writer):
+        for _ in range(3):
+            ping = await client.until(PingFrame)
+            client.send(PingFrame(0, ping.opaque_data, flags=["ACK"]))
+        await asyncio.sleep(1.5)
+        await client.round_trip()

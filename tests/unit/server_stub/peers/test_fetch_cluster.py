@@ -5,9 +5,6 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
-from collections.abc import AsyncIterator
-from contextlib import closing
-from socket import create_server
 from typing import Any
 
 import pytest
@@ -30,28 +27,20 @@ async def test_the_members_are_returned(make: Any) -> None:
 
 
 @pytest.fixture
-async def quiet(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[str]:
-    """A URL that never responds. Connecting to it advances the loop's clock by a minute."""
-    loop = asyncio.get_running_loop()
-    loop_time = loop.time
-
-    def advance() -> None:
-        loop.remove_reader(silent)
-        monkeypatch.setattr(loop, "time", lambda: loop_time() + 60)
-
-    with closing(create_server(("127.0.0.1", 0))) as silent:
-        loop.add_reader(silent, advance)
-        yield f"http://127.0.0.1:{silent.getsockname()[1]}"
-        loop.remove_reader(silent)
+def quiet(etcd_cluster) -> str:
+    """A URL that accepts connections and never responds."""
+    etcd_cluster[0].pause()
+    return etcd_cluster[0].peer_url
 
 
-async def test_urls_are_tried_in_turn(make: Any, quiet: str) -> None:
-    a = await make(A)
-    urls = ["http://127.0.0.1:1", "not a url", quiet, a.url]
-    info = await fetch_cluster(urls, None, 600, PeerLimits(connect_seconds=60))
-    assert info.cluster_id == CLUSTER
+@pytest.mark.etcd_simulation(size=2)
+async def test_urls_are_tried_in_turn(etcd_cluster, quiet: str) -> None:
+    urls = ["http://127.0.0.1:1", "not a url", quiet, etcd_cluster[1].peer_url]
+    info = await fetch_cluster(urls, None, 60, PeerLimits(connect_seconds=1))
+    assert {each.id for each in info.members} == {each.id for each in etcd_cluster}
 
 
+@pytest.mark.etcd_simulation(size=1)
 async def test_no_url_answers(quiet: str) -> None:
     urls = ["http://127.0.0.1:1", "ftp://x", quiet]
     with pytest.raises(PeerUnreachable) as caught:

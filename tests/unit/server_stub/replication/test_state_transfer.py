@@ -6,8 +6,6 @@ import asyncio
 import os
 import shutil
 import tempfile
-import threading
-from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
@@ -17,6 +15,7 @@ import pytest
 
 from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.bbolt.writer import BboltWriter
+from etcd_pinwheel.server_stub.local.errors import LocalMemberError
 from etcd_pinwheel.server_stub.mvcc.backend import RULES_KEY, RULES_UPGRADED, Bucket
 from etcd_pinwheel.server_stub.peers import UnusableSnapshot
 from etcd_pinwheel.server_stub.raft.messages import Message
@@ -24,12 +23,12 @@ from etcd_pinwheel.server_stub.replication import state_transfer
 from etcd_pinwheel.server_stub.replication.state_transfer import StateTransfer
 from etcd_pinwheel.server_stub.storage.backend import BackendError
 from etcd_pinwheel.server_stub.storage.read_only import ReadOnlyBackend
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS
-from tests.support.server_stub.inprocess.trio import NAMES, Trio
-from tests.support.waiting import eventually_async
-
-SHORT_LOG: dict[str, Any] = {"snapshot_count": 20, "snapshot_catchup_entries": 5}
-
+from tests.support.server_stub.inprocess.simulated import (
+    SHORT_LOG,
+    ServedCluster,
+    ServedMember,
+    until,
+)
 
 # What is offered to Raft
 
@@ -153,14 +152,15 @@ class Slow:
     """Makes members take long to read a received state, as if it were large."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.is_reading, self._go_on = threading.Event(), threading.Event()
-        self._read = state_transfer._restored
-        monkeypatch.setattr(state_transfer, "_restored", self._restored)
+        self.is_reading, self._go_on = asyncio.Event(), asyncio.Event()
+        self._to_thread = asyncio.to_thread
+        monkeypatch.setattr(asyncio, "to_thread", self._delayed)
 
-    def _restored(self, path: Path) -> Any:
-        self.is_reading.set()
-        assert self._go_on.wait(PATIENCE_SECONDS)
-        return self._read(path)
+    async def _delayed(self, function: Any, *args: Any, **kwargs: Any) -> Any:
+        if function is state_transfer._restored:
+            self.is_reading.set()
+            await self._go_on.wait()
+        return await self._to_thread(function, *args, **kwargs)
 
     def go_on(self) -> None:
         self._go_on.set()
@@ -169,8 +169,8 @@ class Slow:
 class Sent:
     """The last state that a leader has sent, to be sent again."""
 
-    def __init__(self, trio: Trio, leader: str, kept: Path) -> None:
-        self._peers = trio[leader].member.peers
+    def __init__(self, leader: ServedMember, kept: Path) -> None:
+        self._peers = leader.member.peers
         self._kept = kept
         self.message: Message | None = None
         self.is_acknowledged = False
@@ -191,48 +191,50 @@ class Sent:
 
 
 @pytest.fixture
-async def trio(tmp_path: Path) -> AsyncIterator[Trio]:
-    async with Trio(tmp_path, **SHORT_LOG) as trio:
-        yield trio
+def cluster(etcd_cluster) -> ServedCluster:
+    return ServedCluster(etcd_cluster)
 
 
-async def left_behind(trio: Trio) -> tuple[str, str]:
-    """Stop a follower until it needs the state; return the leader's name and its own."""
-    leader = await trio.led()
-    away = next(name for name in NAMES if name != leader)
-    await trio.stop(away)
+async def left_behind(cluster: ServedCluster) -> tuple[ServedMember, ServedMember]:
+    """Stop a follower until it needs the state; return the leader and that follower."""
+    leader = await cluster.settled()
+    away = cluster.followers[0]
+    await away.stop()
     for number in range(100):
-        await trio[leader].put(b"k%d" % (number % 50), b"x" * 1000)
-    await eventually_async(lambda: trio[leader].member.raft.log.first_index > 50)
+        await leader.put(b"k%d" % (number % 50), b"x" * 1000)
+    await until(lambda: leader.member.raft.log.first_index > 50)
     return leader, away
 
 
 @pytest.mark.parametrize("is_cut_short", [False, True], ids=["whole", "cut short"])
+@pytest.mark.etcd_simulation(*SHORT_LOG)
 async def test_a_state_that_comes_again_while_it_is_installed(
-    trio: Trio, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_cut_short: bool
+    cluster: ServedCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_cut_short: bool
 ) -> None:
     """As when the acknowledgement is lost: the leader sends it again."""
-    leader, away = await left_behind(trio)
-    sent, slow = Sent(trio, leader, tmp_path / "sent"), Slow(monkeypatch)
-    starting = asyncio.create_task(trio.start(away))
+    leader, away = await left_behind(cluster)
+    sent, slow = Sent(leader, tmp_path / "sent"), Slow(monkeypatch)
+    starting = asyncio.create_task(away.start())
     try:
         # Until it has responded to the first transfer, the member rejects a second one.
-        await eventually_async(lambda: slow.is_reading.is_set() and sent.is_acknowledged)
-        assert await sent.again(is_cut_short=is_cut_short), "it is not needed, so not looked at"
+        await until(lambda: slow.is_reading.is_set() and sent.is_acknowledged)
+        is_accepted = await leader.run(sent.again(is_cut_short=is_cut_short))
+        assert is_accepted, "it is not needed, so not looked at"
     finally:
         slow.go_on()
         await starting
-    await trio.alike()
-    await trio[away].restart()
-    await trio.alike()
-    assert not list(trio[away].settings.snap_path.glob("*.snap.db*"))
+    await cluster.converged()
+    await away.restart()
+    await cluster.converged()
+    assert not list(away.settings.snap_path.glob("*.snap.db*"))
 
 
+@pytest.mark.etcd_simulation(*SHORT_LOG)
 async def test_the_log_does_not_start_with_an_unreadable_state(
-    trio: Trio, monkeypatch: pytest.MonkeyPatch
+    cluster: ServedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next start goes on from the old state."""
-    _, away = await left_behind(trio)
+    _, away = await left_behind(cluster)
 
     def lost(path: Path) -> Any:
         path.unlink()
@@ -240,8 +242,7 @@ async def test_the_log_does_not_start_with_an_unreadable_state(
 
     with monkeypatch.context() as patched:
         patched.setattr(state_transfer, "_restored", lost)
-        starting = asyncio.create_task(trio[away].start())
-        with pytest.raises(BackendError, match="cannot be read"):
-            await asyncio.wait_for(starting, PATIENCE_SECONDS)
-    await trio.start(away)
-    await trio.alike()
+        with pytest.raises(LocalMemberError, match="cannot be read"):
+            await away.start()
+    await away.start()
+    await cluster.converged()
