@@ -27,8 +27,8 @@ from etcd_pinwheel.server_stub.api.call import Call
 from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
 from tests.support.server_stub.inprocess.simulated import (
     ServedCluster,
-    until,
 )
+from tests.support.waiting import eventually_async
 
 pytestmark = pytest.mark.etcd_simulation("--strict-reconfig-check=false", deadline_seconds=60)
 
@@ -128,7 +128,7 @@ async def test_a_member_without_a_leader_reads_only_what_it_has(cluster: ServedC
     lonely = cluster.followers[0]
     assert await value(lonely) == b"v"
     cluster.isolate(lonely)
-    await until(lambda: not lonely.member.raft.leader)
+    await eventually_async(lambda: not lonely.member.raft.leader)
     assert await value(lonely, serializable=True) == b"v"
     reading = asyncio.create_task(value(lonely))
     await asyncio.wait([reading], timeout=0.2)
@@ -144,7 +144,7 @@ async def test_a_member_without_a_leader_reads_only_what_it_has(cluster: ServedC
 async def test_a_write_waits_for_a_leader(cluster: ServedCluster) -> None:
     lonely = cluster.followers[0]
     cluster.isolate(lonely)
-    await until(lambda: not lonely.member.raft.leader)
+    await eventually_async(lambda: not lonely.member.raft.leader)
     writing = asyncio.create_task(lonely.put(b"k", b"v"))
     await asyncio.wait([writing], timeout=0.2)
     assert not writing.done()
@@ -158,7 +158,7 @@ async def test_a_write_without_a_leader_gives_up(cluster: ServedCluster) -> None
     lonely = cluster.leader
     cluster.isolate(lonely)
     writing = asyncio.create_task(lonely.put(b"k", b"v"))
-    await until(lambda: not lonely.member.raft.leader)
+    await eventually_async(lambda: not lonely.member.raft.leader)
     with pytest.raises(Refused) as caught:
         await writing
     assert caught.value.refusal in (TIMEOUT, TIMEOUT_CONNECTION_LOST, TIMEOUT_LEADER_FAILURE)
@@ -167,7 +167,7 @@ async def test_a_write_without_a_leader_gives_up(cluster: ServedCluster) -> None
 async def test_calls_that_require_a_leader_are_refused_at_once(cluster: ServedCluster) -> None:
     lonely, requires = cluster.followers[0], {"hasleader": "true"}
     cluster.isolate(lonely)
-    await until(lambda: not lonely.member.raft.leader)
+    await eventually_async(lambda: not lonely.member.raft.leader)
     assert await call(lonely, rpcs.KV_PUT, requires, key=b"k") is NO_LEADER
     assert await call(lonely, rpcs.KV_RANGE, requires, key=b"k", serializable=True) is NO_LEADER
     assert await call(lonely, rpcs.KV_RANGE, {}, key=b"k", serializable=True) is None
@@ -188,7 +188,7 @@ async def test_streams_that_require_a_leader_are_cut_off(cluster: ServedCluster)
     waiting = [asyncio.create_task(stream.next()) for stream in (requiring, renewing)]
     staying = asyncio.create_task(patient.next())
     cluster.isolate(lonely)
-    await until(lambda: not lonely.member.raft.leader)
+    await eventually_async(lambda: not lonely.member.raft.leader)
     assert not any(task.done() for task in waiting), "not at once"
     for task in waiting:
         with pytest.raises(Refused) as caught:
@@ -268,7 +268,7 @@ async def test_a_lease_outlives_its_leader_and_expires_once(cluster: ServedClust
     new = await cluster.settled()
     assert new.member.lessor.time_to_live(7, new.member.clock()) >= 50, "it has its TTL again"
     cluster.heal(old)
-    await until(lambda: old.member.raft.leader == new.member.id)
+    await eventually_async(lambda: old.member.raft.leader == new.member.id)
     assert not old.member.lessor.is_primary
     watching = old.stream(rpcs.WATCH_WATCH)
     await watching.ask(create_request={"key": b"k"})
@@ -304,9 +304,9 @@ async def test_a_deposed_leader_revokes_nothing(cluster: ServedCluster) -> None:
     assert (await new.stream(rpcs.LEASE_LEASE_KEEP_ALIVE).ask(ID=7)).TTL == 60
     cluster.heal(old)
     old.host.call(old.member.consensus._tick)
-    await until(lambda: old.member.raft.leader == new.member.id)
+    await eventually_async(lambda: old.member.raft.leader == new.member.id)
     await new.put(b"k", b"v")
-    await until(lambda: old.member.applier.index >= new.member.applier.index)
+    await eventually_async(lambda: old.member.applier.index >= new.member.applier.index)
     assert all(served.member.lessor.exists(7) for served in cluster.all)
     revoking.cancel()
 
@@ -320,7 +320,7 @@ async def test_a_leader_that_was_stopped_renews_nothing(cluster: ServedCluster) 
     timer.cancel()
     await cluster.settled()
     assert old.member.lessor.is_primary
-    await until(lambda: not old.member.leadership.state.proof.holds(old.member.clock()))
+    await eventually_async(lambda: not old.member.leadership.state.proof.holds(old.member.clock()))
     renewing = old.run(old.member.lease_renewal.renew(7))
     await asyncio.wait([renewing], timeout=0.3)
     assert not renewing.done()
@@ -341,7 +341,9 @@ async def test_a_new_leader_goes_on_from_a_checkpoint(cluster: ServedCluster) ->
     lessor.lease(7).expiry -= 400
     lessor._next_checkpoint[7] = 0.0  # due
     for each in followers:
-        await until(lambda lessor=each.member.lessor: lessor.lease(7).remaining_seconds > 0)
+        await eventually_async(
+            lambda lessor=each.member.lessor: lessor.lease(7).remaining_seconds > 0
+        )
         assert 590 <= each.member.lessor.lease(7).remaining_seconds <= 600
     cluster.isolate(old)
     new = await cluster.settled()
@@ -360,7 +362,9 @@ async def test_a_new_leader_goes_on_from_a_checkpoint(cluster: ServedCluster) ->
 async def test_a_learner_serves_what_it_can(cluster: ServedCluster) -> None:
     await cluster.leader.put(b"k", b"v")
     learner = await cluster.added_learner()
-    await until(lambda: learner.member.applier.index >= cluster.leader.member.applier.index)
+    await eventually_async(
+        lambda: learner.member.applier.index >= cluster.leader.member.applier.index
+    )
     assert await value(learner, serializable=True) == b"v"
     status = await learner(rpcs.MAINTENANCE_STATUS)
     assert status.isLearner

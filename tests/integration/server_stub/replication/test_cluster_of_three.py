@@ -21,8 +21,8 @@ from tests.support.server_stub.inprocess.simulated import (
     SHORT_LOG,
     ServedCluster,
     ServedMember,
-    until,
 )
+from tests.support.waiting import eventually_async
 
 pytestmark = pytest.mark.etcd_simulation(deadline_seconds=60)
 
@@ -95,7 +95,7 @@ async def test_without_a_quorum_nothing_is_written_and_old_data_is_read(
     await cluster.converged()
     await b.crash()
     await c.crash()
-    await until(lambda: not a.member.raft.leader)
+    await eventually_async(lambda: not a.member.raft.leader)
     waiting = asyncio.create_task(a.put(b"k", b"2"))
     stale = await a(rpcs.KV_RANGE, key=b"k", serializable=True)
     assert stale.kvs[0].value == b"1"
@@ -147,7 +147,7 @@ async def test_a_member_that_was_down_for_long_gets_the_state(
     await away.stop()
     for number in range(200):
         await cluster.leader.put(b"k%d" % (number % 50), b"x" * 100)
-    await until(lambda: cluster.leader.member.raft.log.first_index > 150)
+    await eventually_async(lambda: cluster.leader.member.raft.log.first_index > 150)
     await away.start()
     await cluster.converged()
     index = away.member.raft.log.compacted[0]
@@ -217,7 +217,7 @@ async def test_a_crash_while_a_state_is_installed(
     await away.stop()
     for number in range(100):
         await leader.put(b"k%d" % (number % 50), b"x" * 100)
-    await until(lambda: leader.member.raft.log.first_index > 50)
+    await eventually_async(lambda: leader.member.raft.log.first_index > 50)
     with monkeypatch.context() as patched:
         patched.setattr(owner, step, crash)
         with pytest.raises(LocalMemberError, match="no power"):
@@ -239,7 +239,7 @@ async def test_a_watch_goes_on_through_an_installed_state(cluster: ServedCluster
     cluster.isolate(away, resets=True)
     for number in range(200):
         await leader.put(b"k%d" % number)
-    await until(lambda: leader.member.raft.log.first_index > 150)
+    await eventually_async(lambda: leader.member.raft.log.first_index > 150)
     cluster.heal(away)
     assert await watched(stream, 200) == [(b"k%d" % n, n + 3) for n in range(200)]
     await away.put(b"k", b"after")

@@ -1,20 +1,12 @@
 """Direct access to the services and internal state of a simulated cluster's members."""
 
-import asyncio
-
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.server_stub.storage.backend import BackendError
 from tests.support.waiting import eventually_async
 
-from .served import PATIENCE_SECONDS, Served
+from .served import Served
 
 SHORT_LOG = ("--snapshot-count=20", "--snapshot-catchup-entries=5")
-
-
-async def until(condition):
-    """Poll a condition, with a timeout in virtual time."""
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        await eventually_async(condition)
 
 
 class ServedMember(Served):
@@ -35,7 +27,7 @@ class ServedMember(Served):
         """Stop as after a disk failure, without notifying the other members."""
         error = BackendError(self.settings.data_dir, "the disk is gone")
         self.host.call(self.member.consensus.fail, error)
-        await until(lambda: not self.host.is_alive)
+        await eventually_async(lambda: not self.host.is_alive)
 
     def run(self, work):
         return self.host.create_task(work)
@@ -79,7 +71,7 @@ class ServedCluster:
             ready = {each.member.id for each in self.up if each.member.lessor.is_primary}
             return len(ready) == 1 and ready == {each.member.raft.leader for each in self.up}
 
-        await until(is_settled)
+        await eventually_async(is_settled)
         return self.leader
 
     async def converged(self):
@@ -89,6 +81,6 @@ class ServedCluster:
             applied = {each.member.applier.index for each in self.up}
             return len(applied | {each.member.raft.commit_index for each in self.up}) == 1
 
-        await until(is_applied)
+        await eventually_async(is_applied)
         hashes = [(await each(rpcs.MAINTENANCE_HASH_KV)).hash for each in self.up]
         assert len(set(hashes)) == 1, hashes

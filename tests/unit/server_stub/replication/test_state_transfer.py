@@ -27,8 +27,8 @@ from tests.support.server_stub.inprocess.simulated import (
     SHORT_LOG,
     ServedCluster,
     ServedMember,
-    until,
 )
+from tests.support.waiting import eventually_async
 
 # What is offered to Raft
 
@@ -202,7 +202,7 @@ async def left_behind(cluster: ServedCluster) -> tuple[ServedMember, ServedMembe
     await away.stop()
     for number in range(100):
         await leader.put(b"k%d" % (number % 50), b"x" * 1000)
-    await until(lambda: leader.member.raft.log.first_index > 50)
+    await eventually_async(lambda: leader.member.raft.log.first_index > 50)
     return leader, away
 
 
@@ -217,7 +217,7 @@ async def test_a_state_that_comes_again_while_it_is_installed(
     starting = asyncio.create_task(away.start())
     try:
         # Until it has responded to the first transfer, the member rejects a second one.
-        await until(lambda: slow.is_reading.is_set() and sent.is_acknowledged)
+        await eventually_async(lambda: slow.is_reading.is_set() and sent.is_acknowledged)
         is_accepted = await leader.run(sent.again(is_cut_short=is_cut_short))
         assert is_accepted, "it is not needed, so not looked at"
     finally:
