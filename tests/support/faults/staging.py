@@ -228,3 +228,12 @@ def stream_of(client: Any) -> str:
     """Return the endpoint that serves a stream, or an empty string."""
     urls = [str(url) for url, view in client.endpoints.items() if view.streams]
     return urls[0] if len(urls) == 1 else ""
+
+
+def serves_stream(client: Any, url: str) -> bool:
+    """Return whether an endpoint serves a watch or keep-alive stream.
+
+    ``EndpointView.streams`` also counts the probes in flight.
+    """
+    subchannel = getattr(client, "_inner", client)._caller.channel.subchannel(url)
+    return any(each.can_move for each in tuple(subchannel.registrations))

@@ -1,0 +1,145 @@
+"""The routing of the default policy under faults."""
+
+import asyncio
+
+import pytest
+
+from etcd_pinwheel import NotSent, StaleRead, TimedOut
+from etcd_pinwheel.balancers.health_record import HealthAwareOptions
+from tests.support.faults.simulated import (
+    PROMPT,
+    RECONNECT,
+    SILENT_FAULTS,
+    Fault,
+    Load,
+    followers,
+    raises_after,
+    recover,
+    simulated,
+    streaming,
+    until,
+    view_of,
+    warm,
+)
+
+pytestmark = simulated
+
+
+def zones(cluster):
+    """Return endpoints that put each member in a zone with the member's name."""
+    return [{"url": each.endpoint, "zone": each.name} for each in cluster]
+
+
+async def reads_served(client, member, count, **options):
+    """Read several times, and return how many of the reads went to a member."""
+    before = view_of(client, member).calls
+    for _ in range(count):
+        assert (await client.get("k", **options)).text == "v"
+    return view_of(client, member).calls - before
+
+
+@pytest.mark.parametrize("fault", [Fault.KILLED, *SILENT_FAULTS])
+async def test_a_faulted_follower_is_ejected_and_readmitted_under_load(cluster, etcd, fault):
+    member = followers(cluster)[0]
+    async with Load(await warm(etcd)) as load:
+        await fault.inject(cluster, member)
+        await until(lambda: not view_of(etcd, member).standing.eligible, 4)
+        ejected_at = load.started
+        await load.progress(40)
+        await recover(cluster)
+        await until(lambda: view_of(etcd, member).standing.eligible, RECONNECT)
+        await load.progress()
+    assert [number for number in load.errors if number >= ejected_at] == []
+
+
+async def test_sequential_reads_survive_a_paused_follower(cluster, etcd):
+    member = followers(cluster)[0]
+    await warm(etcd)
+    member.pause()
+    assert await reads_served(etcd, member, 12) <= HealthAwareOptions().eject_after
+    member.resume()
+    await until(lambda: reads_served(etcd, member, 1), 5)
+    assert view_of(etcd, member).standing.eligible
+
+
+async def test_a_restarted_member_regains_its_share_of_reads(cluster, etcd):
+    member = followers(cluster)[0]
+    await warm(etcd)
+    member.kill()
+    assert await reads_served(etcd, member, 20) <= 1
+    await member.start()
+    await asyncio.sleep(RECONNECT + HealthAwareOptions().slow_start)
+    assert 30 <= await reads_served(etcd, member, 150) <= 75
+
+
+@simulated(size=1)
+async def test_a_learner_serves_only_serializable_reads_until_it_is_promoted(cluster, connect):
+    learner = await cluster.add_learner()
+    client = await warm(connect())
+    async with Load(client) as load:
+        await until(lambda: view_of(client, learner).standing.reason == "a learner", 2)
+        calls = view_of(client, learner).calls
+        await load.progress(30)
+        assert view_of(client, learner).calls == calls
+    assert load.errors == {}
+    assert await reads_served(client, learner, 60, serializable=True) > 0
+    await cluster.promote(learner)
+    await until(lambda: reads_served(client, learner, 1), 5)
+    assert view_of(client, learner).standing.eligible
+
+
+async def test_a_write_after_the_leader_is_killed_waits_for_the_election(cluster, etcd):
+    await warm(etcd)
+    leader = cluster.leader()
+    leader.kill()
+    await until(lambda: not view_of(etcd, leader).standing.connected, PROMPT)
+    await etcd.put("k", "v", timeout=30)
+    assert (await etcd.get("k")).version == 2
+
+
+async def test_writes_are_held_while_the_only_endpoint_has_no_quorum(cluster, connect):
+    member = followers(cluster)[0]
+    client = await warm(connect(member.endpoint))
+    cluster.isolate(member)
+    with raises_after(1, TimedOut):
+        await client.put("lost", "v", timeout=1)
+    with raises_after(0.2, NotSent, match="the write was held"):
+        await client.put("held", "v", timeout=0.2)
+    await recover(cluster)
+    await client.put("k", "v")
+    assert await client.get("held") is None
+    assert client.held_writes.current == 0 < client.held_writes.total
+
+
+async def test_serializable_reads_do_not_go_backward_on_a_partitioned_member(cluster, connect):
+    near = followers(cluster)[0]
+    client = await warm(connect(zones(cluster), zone=near.name))
+    cluster.isolate(near)
+    for number in range(5):
+        await client.put("n", str(number), retry="at_least_once")
+        assert (await client.get("n", serializable=True)).text == str(number)
+
+
+async def test_a_strict_read_fails_on_a_member_that_lacks_a_watched_revision(cluster, connect):
+    behind, current = followers(cluster)
+    client = connect(current.endpoint, balancer_options={"monotonic_reads": "strict"})
+    cluster.isolate(behind)
+    async with client.watch("k") as watch:
+        await connect(current.endpoint).put("k", "new")
+        await watch.next_event(PROMPT)
+    client.set_endpoints(behind.endpoint)
+    with pytest.raises(StaleRead):
+        await client.get("k", serializable=True)
+    await recover(cluster)
+    assert (await client.get("k", serializable=True)).text == "new"
+
+
+async def test_an_idle_watch_leaves_a_paused_member_without_pings_or_probes(cluster, connect):
+    near = followers(cluster)[0]
+    settings = {"keepalive_time": None, "balancer_options": {"probe_interval": 3600}}
+    client = await warm(connect(zones(cluster), zone=near.name, **settings))
+    async with client.watch("w") as watch:
+        assert streaming(cluster, client) == [near]
+        near.pause()
+        await connect(cluster.leader().endpoint).put("w", "v")
+        assert (await watch.next_event(4)).value == b"v"

@@ -1,0 +1,53 @@
+"""Clients of the simulated cluster. A test fails if they leave a task or a socket behind."""
+
+import asyncio
+
+import pytest
+
+from etcd_pinwheel import AsyncClient
+from tests.support.faults.staging import POLICIES
+
+
+@pytest.fixture
+def cluster(etcd_cluster):
+    return etcd_cluster
+
+
+@pytest.fixture(params=POLICIES)
+def policy(request):
+    return request.param
+
+
+@pytest.fixture
+def connect(cluster, request):
+    """Provide a factory for clients, by default of all members, which close with the test."""
+    cleanup = request.getfixturevalue("_etcd_simulation").cleanup
+
+    def leftovers():
+        # test_closing.py covers timers
+        return [each for each in cluster.app.resources() if not each.startswith("timer")]
+
+    async def check_for_leaks(error_type, *_):
+        await asyncio.sleep(0.01)
+        assert error_type or leftovers() == before
+
+    def new_client(endpoints=None, **settings):
+        client = AsyncClient(endpoints or cluster.endpoints, **settings)
+        cleanup.push_async_callback(client.close)
+        return client
+
+    before = leftovers()
+    cleanup.push_async_exit(check_for_leaks)
+    return new_client
+
+
+@pytest.fixture
+def etcd(connect):
+    """A client with the default settings."""
+    return connect()
+
+
+@pytest.fixture
+def direct(cluster, connect):
+    """A client on another host, which the network faults of the test's host do not affect."""
+    return cluster.add_host("direct").call(connect)
