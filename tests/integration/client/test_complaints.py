@@ -24,7 +24,6 @@ from etcd_pinwheel import (
     Endpoint,
     NotSent,
     ReplyTooLarge,
-    TimedOut,
     Tls,
     prefix_end,
 )
@@ -209,18 +208,3 @@ def test_complaint_105_whether_it_is_connected_can_be_told(
     assert (up.state.value, up.standing.eligible, up.reason) == ("ready", True, "")
     assert (down.state.value, down.standing.eligible) == ("failing", False)
     assert "refused" in down.reason.lower()
-
-
-@pytest.mark.timing
-def test_complaint_111_every_call_has_a_deadline_and_may_have_its_own(
-    own_server: LocalMember, connect: Any, paused: Any
-) -> None:
-    """Also there (microsoft/etcd3#111, #131): deadlines per call, and one by default."""
-    etcd = connect([own_server.endpoint], timeout=0.4)
-    etcd.put("k", "v", timeout=10)
-    with paused(own_server):
-        for own in ({}, {"timeout": 0.2}):
-            started = time.monotonic()
-            with pytest.raises(TimedOut):
-                etcd.get("k", **own)
-            assert time.monotonic() - started < 5

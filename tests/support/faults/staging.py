@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-import pytest
-
 from etcd_pinwheel import Client, EtcdError
-from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState, EndpointView
-from etcd_pinwheel.client.error_handler.retry_modes import is_temporary
 from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
 from tests.support.real_etcds import ETCD
 from tests.support.waiting import eventually
@@ -20,26 +16,6 @@ SOON: Final = 25.0
 """Far longer than any expected event takes, even on a busy machine."""
 POLICIES: Final = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
 PINNED: Final = POLICIES[:2]
-
-
-def with_each_policy(faults: Iterable[Fault]) -> pytest.MarkDecorator:
-    """Parametrize a test over every fault and policy, alternating between the client APIs.
-
-    For each fault, the gate runs ``health_aware`` and one other policy.
-    """
-    cases = [
-        pytest.param(
-            fault,
-            policy,
-            face,
-            id=f"{fault.name}-{policy}-{face}",
-            marks=() if policy in (POLICIES[row % 3], "health_aware") else pytest.mark.slow,
-        )
-        for row, fault in enumerate(faults)
-        for column, policy in enumerate(POLICIES)
-        for face in [("sync", "async", "sync", "uvloop")[(row + column // 2) % 4]]
-    ]
-    return pytest.mark.parametrize(("fault", "policy", "face"), cases, indirect=["face"])
 
 
 def new_cluster(make: str = "ours", *, election_ms: int = 500) -> LocalCluster:
@@ -125,10 +101,6 @@ class Stage:
         eventually(led, message=f"{member.name} leads")
         settle(self.cluster)
 
-    def writer(self, struck: AnyMember | None = None) -> Client:
-        """Return a client that connects directly to all members except the faulted one."""
-        return Client([each.endpoint for each in self.cluster if each is not struck], timeout=SOON)
-
 
 @contextmanager
 def behind_proxies(cluster: LocalCluster) -> Iterator[Stage]:
@@ -145,89 +117,33 @@ class Fault:
     """A fault of one member, and how to undo it."""
 
     name: str
-    strike: Callable[[Stage, AnyMember], object]
+    inject: Callable[[Stage, AnyMember], object]
     undo: Callable[[Stage, AnyMember], object]
     of_leader: bool = False
     proxied: bool = False
-    drops: bool = False
-    """Whether the fault closes the member's connections."""
 
 
 def _start(_: Stage, member: AnyMember) -> None:
     member.start()
 
 
-KILLED = Fault("killed", lambda _, member: member.kill(), _start, drops=True)
-LEADER_KILLED = Fault(
-    "leader killed", lambda _, member: member.kill(), _start, of_leader=True, drops=True
+FAULTS: Final = (
+    Fault("killed", lambda _, member: member.kill(), _start),
+    Fault("leader_killed", lambda _, member: member.kill(), _start, of_leader=True),
+    Fault("stopped", lambda _, member: member.stop(), _start),
+    Fault("paused", lambda _, member: member.pause(), lambda _, member: member.resume()),
+    Fault(
+        "black_hole",
+        lambda stage, member: stage.proxies[member.name].stall(),
+        lambda stage, member: stage.proxies[member.name].heal(),
+        proxied=True,
+    ),
+    Fault(
+        "partitioned",
+        lambda stage, member: stage.cluster.isolate(member),
+        lambda stage, _: stage.cluster.heal(),
+    ),
 )
-STOPPED = Fault("stopped", lambda _, member: member.stop(), _start, drops=True)
-HUNG = Fault("hung", lambda _, member: member.pause(), lambda _, member: member.resume())
-BLACK_HOLE = Fault(
-    "black hole",
-    lambda stage, member: stage.proxies[member.name].stall(),
-    lambda stage, member: stage.proxies[member.name].heal(),
-    proxied=True,
-)
-CUT_OFF = Fault(
-    "cut off from its peers",
-    lambda stage, member: stage.cluster.isolate(member),
-    lambda stage, _: stage.cluster.heal(),
-)
-
-
-def settings_of(policy: str, **more: Any) -> dict[str, Any]:
-    """Return a policy's settings, without pings, so that the policy itself must detect faults."""
-    settings: dict[str, Any] = {
-        "balancer": policy,
-        "keepalive_time": None,
-        "reconnect_backoff_max": 0.5,
-    }
-    if policy == "health_aware":
-        settings["balancer_options"] = {"probe_interval": 1.0}
-    return settings | more
-
-
-def warm(client: Any, policy: str) -> None:
-    """Use a client, and wait until it has all the connections of its policy."""
-
-    def is_written() -> bool:
-        try:
-            client.put("warm", "", timeout=SOON)
-        except EtcdError as error:
-            if not is_temporary(error):
-                raise
-            return False  # an unplanned election fails the writes in flight
-        return True
-
-    eventually(is_written, message="the first write")
-    count = 1 if policy == "pinned_single" else len(client.endpoints)
-
-    def views() -> Collection[EndpointView]:
-        """Return the current views, because ``endpoints`` returns a snapshot."""
-        return client.endpoints.values()  # type: ignore[no-any-return]
-
-    eventually(
-        lambda: sum(view.state is ConnectivityState.READY for view in views()) == count,
-        message=lambda: client.endpoints,
-    )
-    if policy == "health_aware":
-        eventually(
-            lambda: all(view.standing.eligible for view in views()),
-            message=lambda: client.endpoints,
-        )
-
-
-def pin_of(client: Any) -> str:
-    """Return the pinned endpoint."""
-    (pin,) = [url for url, view in client.endpoints.items() if view.standing.pinned]
-    return str(pin)
-
-
-def stream_of(client: Any) -> str:
-    """Return the endpoint that serves a stream, or an empty string."""
-    urls = [str(url) for url, view in client.endpoints.items() if view.streams]
-    return urls[0] if len(urls) == 1 else ""
 
 
 def serves_stream(client: Any, url: str) -> bool:

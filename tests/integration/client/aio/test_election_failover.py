@@ -1,6 +1,6 @@
 """Elections on a three-member cluster when a member is killed.
 
-The killed member is the one that serves the client's streams: for pinned policies, the pinned one.
+The killed member is the one that serves the client's streams.
 """
 
 from __future__ import annotations
@@ -20,7 +20,6 @@ pytestmark = pytest.mark.process
 Connect = Callable[..., Any]
 SOON = 40.0
 TTL = 20
-POLICIES = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
 
 
 def real_etcds() -> LocalCluster:
@@ -62,12 +61,11 @@ def carrier(cluster: LocalCluster, client: Any) -> AnyMember:
     return found[0]
 
 
-@pytest.mark.parametrize("policy", POLICIES)
 def test_the_queue_stays_the_same_when_a_member_dies(
-    policy: str, cluster: LocalCluster, connect: Connect, election: str
+    cluster: LocalCluster, connect: Connect, election: str
 ) -> None:
     """The leader still leads, the next candidate still waits, the observer misses nothing."""
-    settings = {"balancer": policy, "timeout": SOON, "reconnect_backoff_max": 0.5}
+    settings = {"timeout": SOON, "reconnect_backoff_max": 0.5}
     one, other, third = (connect(cluster.endpoints, **settings) for _ in range(3))
     with third.election(election).observe() as leaders, ThreadPoolExecutor(1) as pool:
         assert leaders.next_leader(SOON) is None
@@ -96,29 +94,6 @@ def test_the_queue_stays_the_same_when_a_member_dies(
         second.resign()
         assert leaders.next_leader(SOON) is None
     assert one.count(f"{election}/", prefix=True) == 0
-
-
-@pytest.mark.parametrize("policy", POLICIES)
-def test_campaigns_continue_while_members_die(
-    policy: str, cluster: LocalCluster, connect: Connect, election: str
-) -> None:
-    """Each leadership begins, is observed and ends despite lost responses."""
-    settings = {"balancer": policy, "timeout": SOON, "reconnect_backoff_max": 0.5}
-    candidate = connect(cluster.endpoints, **settings)
-    observer = connect(cluster.endpoints, **settings)
-    fences = []
-    with observer.election(election).observe() as leaders, ThreadPoolExecutor(1) as pool:
-        assert leaders.next_leader(SOON) is None
-        for number in range(2):
-            killing = pool.submit(carrier(cluster, observer).kill)
-            with candidate.election(election).campaign(str(number), ttl=TTL) as leadership:
-                fences.append(leadership.fence)
-                assert leaders.next_leader(SOON).value == str(number).encode()
-            assert leaders.next_leader(SOON) is None
-            killing.result(SOON)
-            cluster.start()
-            cluster.wait_for_leader()
-    assert fences == sorted(set(fences))
 
 
 @pytest.fixture

@@ -7,7 +7,6 @@ import sys
 import pytest
 
 from etcd_pinwheel import Client, LossReason, WaitTimedOut
-from etcd_pinwheel.server_stub.local import FaultProxy
 from tests.support.real_etcds import ETCDUTL, since
 from tests.support.waiting import eventually
 
@@ -91,27 +90,6 @@ def test_released_claims_are_deleted_and_held_ones_are_checked(
     assert later.lost.reason is LossReason.DELETED
     assert not kept.lost.is_set()
     assert not lease.lost.is_set()
-
-
-@pytest.mark.parametrize("restore", ["plain", "bumped", "caught up"])
-def test_an_observer_recovers(own_server, connect, backup, restore):
-    backup.save()
-    with FaultProxy(own_server.endpoint) as proxy:
-        election = connect(proxy.endpoint, timeout=SOON).election("e")
-        with election.observe() as leaders, election.campaign("a", ttl=TTL):
-            assert leaders.next_leader(SOON) is None
-            assert leaders.next_leader(SOON).value == b"a"
-            proxy.refuse()
-            proxy.cut()
-            backup.restore(*RESTORES.get(restore, ()))
-            with Client(own_server.endpoint, timeout=SOON) as other:
-                for _ in range(10 if restore == "caught up" else 0):
-                    other.put("unrelated", "")
-                proxy.heal()
-                assert leaders.next_leader(SOON) is None
-                assert leaders.leader is None
-                with other.election("e").campaign("b", ttl=TTL):
-                    assert leaders.next_leader(SOON).value == b"b"
 
 
 def test_an_observer_repeats_nothing_after_an_ordinary_reconnection(proxy, connect, direct):

@@ -1,4 +1,4 @@
-"""Clients that were told of no policy, before three real etcds, one of which is struck."""
+"""The default policy's response to the alarms of a real etcd cluster."""
 
 from __future__ import annotations
 
@@ -40,37 +40,6 @@ def connected(connect: Connect, cluster: LocalCluster, **settings: Any) -> Any:
 def follower(cluster: LocalCluster) -> AnyMember:
     leader = cluster.wait_for_leader()
     return next(member for member in cluster if member is not leader)
-
-
-def test_no_read_is_lost_to_a_member_that_hangs(cluster: LocalCluster, connect: Connect) -> None:
-    client = connected(connect, cluster)
-    struck = follower(cluster)
-    url = f"http://{struck.endpoint}"
-    struck.pause()
-    try:
-        for _ in range(12):
-            assert client.get("k").value == b"v"
-    finally:
-        struck.resume()
-    eventually(lambda: client.get("k") and client.endpoints[url].standing.eligible, message="back")
-
-
-def test_the_load_is_even_again_after_a_restart(cluster: LocalCluster, connect: Connect) -> None:
-    client = connected(connect, cluster)
-    struck = follower(cluster)
-    url = f"http://{struck.endpoint}"
-    struck.kill()
-    for _ in range(20):
-        assert client.get("k").value == b"v"
-    struck.restart()
-
-    def has_its_share() -> bool:
-        before = client.endpoints[url].calls
-        for _ in range(150):
-            client.get("k")
-        return bool(30 <= client.endpoints[url].calls - before <= 75)
-
-    eventually(has_its_share, message="a third of the calls")
 
 
 def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect) -> None:

@@ -25,8 +25,6 @@ pytestmark = pytest.mark.process
 Connect = Callable[..., Any]
 SOON = 20.0
 PINNED = ("pinned_multi", "pinned_single")
-LONG_HOLD = {"dial_timeout_seconds": 60}
-"""Options of pinned_single that keep an endpoint on the unhealthy list until the test ends."""
 
 
 def real_etcds() -> LocalCluster:
@@ -107,86 +105,6 @@ def test_everything_goes_to_the_pin(policy: str, cluster: LocalCluster, connect:
     eventually(lambda: len(ready(client)) == kept)
 
 
-@pytest.mark.parametrize("policy", PINNED)
-def test_a_killed_pin_is_left_at_once(policy: str, cluster: LocalCluster, connect: Connect) -> None:
-    options = LONG_HOLD if policy == "pinned_single" else {}
-    client = connect(cluster.endpoints, balancer=policy, balancer_options=options)
-    client.put("w/k", "before", timeout=SOON)
-    with client.watch("w/", prefix=True) as watch:
-        killed = pin_of(client)
-        member_at(cluster, killed).kill()
-        assert client.get("w/k", timeout=SOON).value == b"before"
-        assert pin_of(client) != killed
-        client.put("w/k", "after", timeout=SOON)
-        assert watch.next_event(SOON).value == b"after"
-    standing = client.endpoints[killed].standing
-    assert not standing.connected
-    assert (standing.ejected_until is not None) == (policy == "pinned_single")
-
-
-@pytest.mark.timing
-def test_multi_a_pin_that_hangs_stays_the_pin(cluster: LocalCluster, connect: Connect) -> None:
-    """Its known weakness."""
-    client = connect(cluster.endpoints, balancer="pinned_multi", keepalive_time=None)
-    client.put("k", "v", timeout=SOON)
-    pin = pin_of(client)
-    with Hung(cluster, member_at(cluster, pin)):
-        for _ in range(3):
-            with pytest.raises(TimedOut):
-                client.get("k", timeout=0.5)
-        assert pin_of(client) == pin
-    assert client.get("k", timeout=SOON).value == b"v"
-    assert set(counts(client)) == {pin}
-
-
-@pytest.mark.timing
-def test_multi_moves_on_errors_if_asked(cluster: LocalCluster, connect: Connect) -> None:
-    client = connect(
-        cluster.endpoints, balancer="pinned_multi", balancer_options={"on_error": "switch"}
-    )
-    client.put("k", "v", timeout=SOON)
-    pin = pin_of(client)
-    eventually(lambda: len(ready(client)) == 3)
-    with Hung(cluster, member := member_at(cluster, pin)):
-        with pytest.raises(TimedOut):
-            client.get("k", timeout=0.5)
-        assert pin_of(client) != pin
-        cluster.wait_for_leader(other_than=member)
-        assert client.get("k", timeout=SOON).value == b"v"
-
-
-@pytest.mark.timing
-def test_single_a_call_that_times_out_switches(cluster: LocalCluster, connect: Connect) -> None:
-    client = connect(
-        cluster.endpoints, balancer="pinned_single", balancer_options=LONG_HOLD, keepalive_time=None
-    )
-    client.put("k", "v", timeout=SOON)
-    pin = pin_of(client)
-    with Hung(cluster, member := member_at(cluster, pin)):
-        with pytest.raises(TimedOut):
-            client.get("k", timeout=0.5)
-        assert client.endpoints[pin].standing.reason == "unhealthy"
-        cluster.wait_for_leader(other_than=member)
-        assert client.get("k", timeout=SOON).value == b"v"
-        assert pin_of(client) != pin
-
-
-@pytest.mark.timing
-def test_single_a_member_that_is_well_again_is_refused_for_the_hold_time(
-    cluster: LocalCluster, connect: Connect
-) -> None:
-    """Its known weakness, the false positive."""
-    client = connect(cluster.endpoints, balancer="pinned_single", balancer_options=LONG_HOLD)
-    client.put("k", "v", timeout=SOON)
-    pin = pin_of(client)
-    with Hung(cluster, member_at(cluster, pin)), pytest.raises(TimedOut):
-        client.get("k", timeout=0.5)
-    cluster.wait_for_leader()
-    assert client.get("k", timeout=SOON).value == b"v"
-    assert pin_of(client) != pin
-    assert client.endpoints[pin].standing.reason == "unhealthy"
-
-
 @pytest.mark.timing
 def test_single_a_watch_stays_on_the_connection_that_all_others_have_left(
     cluster: LocalCluster, connect: Connect
@@ -252,24 +170,3 @@ def test_a_member_is_asked_directly_even_where_no_connection_is_kept(
     client.put("k", "v", timeout=SOON)
     answered = {client.maintenance.status(each).header.member_id for each in cluster.endpoints}
     assert len(answered) == 3
-
-
-@pytest.mark.timing
-def test_single_pings_find_a_pin_that_hangs_for_a_watch_alone(connect: Connect) -> None:
-    with real_etcds() as cluster:
-        _find_a_pin_that_hangs(cluster, connect)
-
-
-def _find_a_pin_that_hangs(cluster: LocalCluster, connect: Connect) -> None:
-    settings = {"keepalive_time": 5.0, "keepalive_timeout": 1.0}
-    client = connect(cluster.endpoints, balancer="pinned_single", **settings)
-    writer = connect(cluster.endpoints)
-    writer.put("w/k", "1", timeout=SOON)
-    with client.watch("w/", prefix=True) as watch:
-        pin = pin_of(client)
-        with Hung(cluster, member := member_at(cluster, pin)):
-            cluster.wait_for_leader(other_than=member)
-            eventually(lambda: not client.endpoints[pin].standing.pinned)
-            others = [each.endpoint for each in cluster if each is not member]
-            connect(others).put("w/k", "2", timeout=SOON)
-            assert watch.next_event(SOON).value == b"2"

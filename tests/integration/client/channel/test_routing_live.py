@@ -3,12 +3,12 @@
 import asyncio
 import threading
 import time
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dataclasses import replace
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, Client, NotSent, StaleRead, WrongCluster
+from etcd_pinwheel import AsyncClient, Client, WrongCluster
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster
 from tests.support.plugins.servers import QUICK
@@ -22,9 +22,9 @@ SOON = 30.0
 
 @pytest.fixture(scope="module")
 def stable():
-    """A cluster whose leader stays, and whose members notice a partition only after a while."""
+    """A cluster that keeps its leader on a busy machine."""
     flags = QUICK, "--election-timeout=3000"
-    with LocalCluster(*flags, binary=ETCD, partitions=True) as made:
+    with LocalCluster(*flags, binary=ETCD) as made:
         yield made
 
 
@@ -35,12 +35,6 @@ def url_of(member):
 def followers(cluster):
     leader = cluster.wait_for_leader()
     return [member for member in cluster if member is not leader]
-
-
-def in_zone(cluster, near):
-    """Return settings that make a client prefer one member."""
-    tables = [{"url": each.endpoint, "zone": each.name} for each in cluster]
-    return {"endpoints": tables, "zone": near.name, "timeout": SOON}
 
 
 def connected(connect, endpoints, **settings):
@@ -55,17 +49,6 @@ def connected(connect, endpoints, **settings):
 def known_leader(client):
     client.put("k", "v")
     return next((url for url, view in client.endpoints.items() if view.standing.leader), None)
-
-
-@contextmanager
-def isolated(cluster, member):
-    cluster.isolate(member)
-    try:
-        yield
-    finally:
-        cluster.heal()
-        with Client(member.endpoint, timeout=SOON) as direct:
-            direct.put("healed", "yes", retry="at_least_once")
 
 
 @pytest.mark.parametrize("user", [None, "app"])
@@ -108,20 +91,6 @@ def test_writes_go_to_the_leader_or_around_it(stable, connect):
         assert known_leader(client) is None
 
 
-@pytest.mark.timing
-def test_behind_one_address_writes_are_held_while_there_is_no_quorum(stable, connect):
-    member = followers(stable)[0]
-    client = connected(connect, member.endpoint, timeout=SOON)
-    with isolated(stable, member):
-        with pytest.raises(TimeoutError):
-            client.put("lost", "v", timeout=1)
-        with pytest.raises(NotSent, match="the write was held"):
-            client.put("held", "v", timeout=0.2)
-    client.put("k", "v")
-    assert client.get("held") is None
-    assert client.held_writes.current == 0 < client.held_writes.total
-
-
 def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
     """The policy gives the first attempt all the time, so only a hedge can succeed."""
     near = followers(stable)[0]
@@ -158,43 +127,6 @@ def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
         proxy.stall()
         assert client.get("k").value == b"v"
         assert client.endpoints[url_of(proxy)].failures == 0
-
-
-def test_serializable_reads_do_not_go_backward_on_a_partitioned_member(stable, connect):
-    near = followers(stable)[0]
-    client = connected(connect, **in_zone(stable, near))
-    eventually(lambda: known_leader(client), message="the leader is known")
-    with isolated(stable, near):
-        for number in range(5):
-            client.put("n", str(number), retry="at_least_once")
-            assert client.get("n", serializable=True).text == str(number)
-
-
-def test_the_revision_of_a_watch_event_counts_as_seen(stable, connect):
-    behind, current = followers(stable)
-    options = {"monotonic_reads": "strict"}
-    client = connected(connect, current.endpoint, timeout=SOON, balancer_options=options)
-    with isolated(stable, behind), Client(current.endpoint, timeout=SOON) as writer:
-        with client.watch("k") as watch:
-            writer.put("k", "new")
-            watch.next_event(SOON)
-        client.set_endpoints(behind.endpoint)
-        with pytest.raises(StaleRead):
-            client.get("k", serializable=True)
-    assert client.get("k", serializable=True).value == b"new"
-
-
-def test_an_idle_watch_leaves_a_hung_member_without_pings_or_probes(stable, connect):
-    near = followers(stable)[0]
-    settings = {"keepalive_time": None, "balancer_options": {"probe_interval": 3600}}
-    client = connected(connect, **in_zone(stable, near), **settings)
-    with client.watch("w") as watch, Client(stable.wait_for_leader().endpoint) as writer:
-        near.pause()
-        try:
-            writer.put("w", "v", timeout=SOON)
-            assert watch.next_event(SOON).value == b"v"
-        finally:
-            near.resume()
 
 
 def test_a_stranger_serves_only_calls_addressed_to_it(stable, server, connect):

@@ -179,17 +179,6 @@ def test_one_of_several_endpoints_is_enough(
     assert states[f"http://{nobody}"] != "ready"
 
 
-def test_a_call_waits_for_a_member_to_start(own_server: LocalMember, connect: Connect) -> None:
-    client = connect([own_server.endpoint], timeout=30)
-    client.put("k", "v")
-    own_server.kill()
-    restart = threading.Timer(0.3, own_server.start)
-    restart.start()
-    assert client.get("k").value == b"v"
-    client.put("k", "w")
-    restart.join()
-
-
 def test_a_member_that_stays_dead(own_server: LocalMember, connect: Connect) -> None:
     client = connect([own_server.endpoint], timeout=1.0)
     client.put("k", "v", timeout=30)

@@ -1,209 +1,152 @@
-"""What each policy's calls meet when one of three members is struck: the generations' models.
+"""Each fault once, with real processes, both client APIs and both transports.
 
-``EXPECTED`` is the table. Writes show it, for they are sent once. Nothing is timed: calls that are
-expected to be answered have all the time they want, those that cannot be have little.
-
-The table is about one fault. A cluster that is starved of processor time may elect another leader
-in the middle, which fails writes anywhere: the term shows that, and then the cell runs again.
+tests/simulated covers every policy, and how long failover takes.
 """
 
-from __future__ import annotations
-
-from collections.abc import Callable, Iterator
-from contextlib import nullcontext
-from enum import Enum, auto
-from typing import Any
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from functools import cache
+from uuid import uuid4
 
 import pytest
 
-from etcd_pinwheel import CallError, Client, OutcomeUnknown
-from etcd_pinwheel.balancers.health_record import HealthAwareOptions
-from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
+from etcd_pinwheel import CallError, NoLeader, NotSent, OutcomeUnknown
 from tests.support.faults.staging import (
-    BLACK_HOLE,
-    CUT_OFF,
-    HUNG,
-    KILLED,
-    LEADER_KILLED,
-    PINNED,
-    POLICIES,
+    FAULTS,
     SOON,
-    STOPPED,
-    Fault,
     Stage,
     behind_proxies,
     new_cluster,
-    pin_of,
     restore_cluster,
-    settings_of,
+    serves_stream,
     settle,
-    warm,
-    with_each_policy,
 )
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-Connect = Callable[..., Any]
-DOOMED_SECONDS = 3.0
-"""What a write gets whose member may be unable to answer. Ample for one that is able."""
-WRITES = 6
-EJECT_AFTER = HealthAwareOptions().eject_after
-PLAYS = 5
-"""How often an election may come in between before it counts as a failure."""
-
-
-class Loss(Enum):
-    """Which of the writes fail while the fault lasts."""
-
-    NONE = auto()
-    """None, but the one that was sent before the end of the connection was noticed: the pinned
-    policies' first, or that of the others' whose turn it was on the struck member."""
-    FIRST = auto()
-    """The first: it is how the client finds out."""
-    SHARE = auto()
-    """A third, those that went to the struck member, for as long as it lasts."""
-    ALL = auto()
-    """All of them, for as long as it lasts."""
-    FEW = auto()
-    """As many as it takes to eject a member, or fewer; none once it is out. Which ones is chance:
-    the struck member is drawn early or late, and probes may find out before any write does."""
-
-
-NONE, FIRST, SHARE, ALL, FEW = Loss
-
-EXPECTED: dict[str, tuple[Loss, Loss, Loss, Loss]] = {
-    #                  multi single  round  aware
-    KILLED.name: (NONE, NONE, NONE, NONE),
-    LEADER_KILLED.name: (NONE, NONE, NONE, NONE),  # once there is a new one
-    STOPPED.name: (NONE, NONE, NONE, NONE),
-    HUNG.name: (ALL, FIRST, SHARE, FEW),
-    BLACK_HOLE.name: (ALL, FIRST, SHARE, FEW),
-    CUT_OFF.name: (ALL, FIRST, SHARE, FEW),
-}
-FAULTS = (KILLED, LEADER_KILLED, STOPPED, HUNG, BLACK_HOLE, CUT_OFF)
+THREADS = 4
+TTL = 45
 
 
 @pytest.fixture(scope="module")
-def clusters() -> Iterator[Callable[[str], LocalCluster]]:
-    """The cluster of each make, started once."""
-    made: dict[str, LocalCluster] = {}
-
-    def get(make: str) -> LocalCluster:
-        if make not in made:
-            made[make] = new_cluster(make).__enter__()
-        return made[make]
-
-    yield get
-    for cluster in made.values():
-        cluster.close()
+def cluster_of():
+    """Provide one cluster per server. Its election timeout outlasts a stall of the machine."""
+    with ExitStack() as stack:
+        yield cache(lambda make: stack.enter_context(new_cluster(make, election_ms=3000)))
 
 
-def strikable(stage: Stage, client: Any, policy: str, fault: Fault) -> AnyMember:
-    """The member that the policy's fault is about, in the role that it is about."""
-    member = stage.member_at(pin_of(client)) if policy in PINNED else stage.cluster[0]
-    stage.lead(member if fault.of_leader else stage.others(member)[0])
-    return member
+@pytest.fixture
+def cluster(cluster_of, make):
+    restore_cluster(cluster_of(make))
+    return cluster_of(make)
 
 
-def writes(client: Any, count: int, timeout: float) -> list[CallError | None]:
-    """Write so often, one after the other; tell how each ended."""
-    ended: list[CallError | None] = []
-    for number in range(count):
+@pytest.fixture
+def stage(cluster, fault):
+    with ExitStack() as stack:
+        yield stack.enter_context(behind_proxies(cluster)) if fault.proxied else Stage(cluster)
+
+
+def wait_until_all_eligible(client):
+    eventually(
+        lambda: client.get("k") and all(v.standing.eligible for v in client.endpoints.values()),
+        message=lambda: client.endpoints,
+    )
+
+
+def warm_client(connect, endpoints):
+    """Return a client without pings, so that the policy itself must detect faults."""
+    client = connect(
+        endpoints, timeout=SOON, keepalive_time=None, balancer_options={"probe_interval": 1}
+    )
+    client.put("k", "v", retry="at_least_once")
+    wait_until_all_eligible(client)
+    return client
+
+
+@contextmanager
+def load(client):
+    """Write and read on several threads, and yield the errors of the writes, by value.
+
+    On exit, check that no read failed, and that a watch delivered each acknowledged write once and
+    no write that was reported as not applied.
+    """
+    key, acknowledged, errors, ended = uuid4().hex, set(), {}, threading.Event()
+
+    def run():
+        while not ended.wait(0.1):
+            value = uuid4().bytes
+            try:
+                client.put(key, value, timeout=10)
+            except CallError as error:
+                errors[value] = error
+            else:
+                acknowledged.add(value)
+            client.get(key)
+
+    with client.watch(key) as watch, ThreadPoolExecutor(THREADS) as pool:
+        runs = [pool.submit(run) for _ in range(THREADS)]
         try:
-            client.put(f"faults/{number}", "v", timeout=timeout)
-        except CallError as error:
-            ended.append(error)
-        else:
-            ended.append(None)
-    return ended
+            eventually(lambda: acknowledged)
+            yield errors
+        finally:
+            ended.set()
+        for each in runs:
+            each.result()
+        client.put(key, "end")
+        seen = list(iter(lambda: watch.next_event(SOON).value, b"end"))
+    unknown = {value for value, error in errors.items() if isinstance(error, OutcomeUnknown)}
+    assert len(seen) == len(set(seen))
+    assert acknowledged <= set(seen) <= acknowledged | unknown
 
 
-def check(loss: Loss, policy: str, ended: list[CallError | None], struck: str) -> None:
-    """Hold the outcomes against the table."""
-    failed = [number for number, error in enumerate(ended) if error is not None]
-    errors = [error for error in ended if error is not None]
-    told = [str(error) for error in errors]
-    match loss:
-        case Loss.NONE:
-            assert len(failed) <= 1, told
-            assert policy not in PINNED or failed in ([], [0]), told
-            assert all(isinstance(error, OutcomeUnknown) for error in errors), told
-        case Loss.FIRST:
-            assert failed == [0], told
-        case Loss.SHARE:
-            assert len(failed) == len(ended) / 3, told
-        case Loss.ALL:
-            assert len(failed) == len(ended), told
-        case Loss.FEW:
-            assert len(failed) <= EJECT_AFTER, told
-    assert {error.endpoint for error in errors} <= {struck}, told
-
-
-def play(stage: Stage, client: Any, policy: str, fault: Fault) -> bool:
-    """Strike, write and read, undo, and write and read again; False if there was an election."""
-    warm(client, policy)
-    member = strikable(stage, client, policy, fault)
-    struck = stage.url_of(member)
-    warm(client, policy)
-    loss = EXPECTED[fault.name][POLICIES.index(policy)]
-    fault.strike(stage, member)
-    term = settle(stage.cluster, without=member)
-    later: list[CallError | None] = []
-    if fault.drops:
-        ended = writes(client, WRITES, SOON)
-        for _ in range(WRITES):
-            client.get("faults/0", timeout=SOON)
-    else:
-        ended = writes(client, 2 if loss is Loss.ALL else WRITES, DOOMED_SECONDS)
-        if loss is Loss.FEW:
-            eventually(
-                lambda: not client.endpoints[struck].standing.eligible,
-                message=lambda: client.endpoints,
-            )
-            later = writes(client, WRITES, SOON)
-    pinned = client.endpoints[struck].standing.pinned
-    undisturbed = settle(stage.cluster, without=member) == term
-    if undisturbed:
-        check(loss, policy, ended, struck)
-        assert not any(later), later
-        assert pinned == (loss is Loss.ALL)
+@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.name)
+def test_calls_and_streams_leave_a_faulted_member_until_it_recovers(fault, stage, connect):
+    client = warm_client(connect, stage.endpoints)
+    with load(client):
+        url, *_ = eventually(lambda: [u for u in client.endpoints if serves_stream(client, u)])
+        member = stage.member_at(url)
+        if fault.of_leader != (stage.cluster.wait_for_leader() is member):
+            stage.lead(member if fault.of_leader else stage.others(member)[0])
+        lease = client.lease(TTL).open()
+        fault.inject(stage, member)
+        settle(stage.cluster, without=member)
+        eventually(lambda: not client.endpoints[url].standing.eligible)
+        for number in range(6):
+            client.put("leased", str(number), lease=lease)
+        assert client.leases.keep_alive_once(lease.id) == TTL
     fault.undo(stage, member)
-    term = settle(stage.cluster)
-    # A member that has just resumed can report its leader and still lose a forwarded write
-    with Client([member.endpoint]) as probe:
-        probe.put("faults/probe", "v", retry="at_least_once", timeout=SOON)
-    try:
-        client.put("faults/end", "v", timeout=SOON)
-    except CallError:
-        if settle(stage.cluster) == term:
-            raise
-        return False
-    assert client.get("faults/end", timeout=SOON).value == b"v"
-    return undisturbed
+    wait_until_all_eligible(client)
+    assert not lease.lost.is_set()
+    client.close()
 
 
-def play_undisturbed(cluster: LocalCluster, policy: str, fault: Fault, connect: Connect) -> None:
-    """Play with a new client, again if there was an election."""
-    for _ in range(PLAYS):
-        restore_cluster(cluster)
-        with behind_proxies(cluster) if fault.proxied else nullcontext(Stage(cluster)) as stage:
-            client = connect(stage.endpoints, **settings_of(policy))
-            undisturbed = play(stage, client, policy, fault)
-            client.close()
-        if undisturbed:
-            return
-    pytest.fail(f"an election in each of {PLAYS} plays")
+def test_leader_transfers_lose_no_read_or_event(cluster, connect):
+    with load(warm_client(connect, cluster.endpoints)):
+        for member in cluster:
+            Stage(cluster).lead(member)
 
 
-@with_each_policy(FAULTS)
-def test_the_table(fault: Fault, policy: str, clusters: Any, connect: Connect) -> None:
-    play_undisturbed(clusters("ours"), policy, fault, connect)
+def test_a_rolling_defragmentation_fails_no_call(cluster, connect):
+    client = warm_client(connect, cluster.endpoints)
+    with load(client) as errors:
+        for member in cluster:
+            client.maintenance.defragment(member.endpoint)
+    assert errors == {}
 
 
-@pytest.mark.real_etcd
-@with_each_policy([LEADER_KILLED, HUNG, CUT_OFF])
-def test_the_table_with_real_etcds(
-    fault: Fault, policy: str, clusters: Any, connect: Connect
-) -> None:
-    play_undisturbed(clusters("etcd"), policy, fault, connect)
+def test_only_serializable_reads_succeed_without_a_quorum(cluster, connect):
+    client = warm_client(connect, cluster.endpoints)
+    assert connect(cluster[0].endpoint, timeout=SOON).get("k")  # the survivor has applied the put
+    for member in cluster.members[1:]:
+        member.kill()
+    with pytest.raises((OutcomeUnknown, NoLeader, NotSent)):
+        client.put("lost", "v", timeout=0.5)
+    with pytest.raises((OutcomeUnknown, NoLeader, NotSent)):
+        client.get("k", timeout=0.5)
+    assert client.get("k", serializable=True).text == "v"
+    restore_cluster(cluster)
+    client.put("k", "recovered", retry="at_least_once")
+    assert client.get("k").text == "recovered"

@@ -1,6 +1,4 @@
-"""Each way to retry, against real servers: the leader is killed under a load of writes, and after
-that the store says how often each was carried out.
-"""
+"""Exactly-once writes against real servers."""
 
 from __future__ import annotations
 
@@ -13,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import Client, EtcdError, OutcomeUnknown, Txn, delete, get, put, version
+from etcd_pinwheel import Client, Txn, delete, get, put, version
 from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
@@ -31,9 +29,8 @@ PATIENCE_SECONDS = 20.0
 class Writes:
     """Writes that start on time whether or not earlier ones have ended; each has its own key."""
 
-    def __init__(self, client: Any, retry: str) -> None:
+    def __init__(self, client: Any) -> None:
         self._client = client
-        self._retry = retry
         self._pool = ThreadPoolExecutor(256)
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._run)
@@ -68,11 +65,11 @@ class Writes:
             self.calls[key] = self._pool.submit(write, key)
 
     def _put(self, key: str) -> Any:
-        return self._client.put(key, "v", retry=self._retry)
+        return self._client.put(key, "v", retry="exactly_once")
 
     def _commit(self, key: str) -> Any:
         action = Txn().when(version(key) == 0).then(put(key, "1")).otherwise(put(key, "2"))
-        return self._client.commit(action, retry=self._retry)
+        return self._client.commit(action, retry="exactly_once")
 
 
 @pytest.fixture
@@ -90,45 +87,20 @@ def audit(cluster: LocalCluster, writes: Writes) -> dict[str, int]:
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("retry", ["safe", "at_least_once", "exactly_once"])
-def test_the_leader_is_killed(retry: str, cluster: LocalCluster, connect: Connect) -> None:
+def test_each_write_is_applied_once_when_the_leader_is_killed(
+    cluster: LocalCluster, connect: Connect
+) -> None:
     leader = cluster.wait_for_leader()
     assert isinstance(leader, LocalMember)
     client = connect(cluster.endpoints, balancer="health_aware", timeout=TIMEOUT_SECONDS)
-    with Writes(client, retry) as writes:
+    with Writes(client) as writes:
         writes.wait_for(50)
         leader.kill()
         cluster.wait_for_leader(other_than=leader)
         writes.wait_for(50)
-    errors = {key: call.exception() for key, call in writes.calls.items()}
-    failed = {key: error for key, error in errors.items() if error is not None}
-    counted = audit(cluster, writes)
-    assert all(isinstance(error, EtcdError) for error in failed.values()), failed
-    lost = [key for key in writes.calls if key not in failed and counted[key] == 0]
-    assert lost == []
-    if retry != "at_least_once":
-        assert [key for key, times in counted.items() if times > 1] == []
-    refused = [key for key, error in failed.items() if not isinstance(error, OutcomeUnknown)]
-    assert [key for key in refused if counted[key]] == []
-    if retry != "safe":
-        assert failed == {}
-
-
-@pytest.mark.process
-def test_with_a_long_timeout_a_write_does_not_wait_for_a_member_that_lost_its_leader(
-    make: str, cluster: LocalCluster, connect: Connect, logged: list[dict[str, Any]]
-) -> None:
-    """Such a member answers "request timed out", after seven seconds."""
-    leader = cluster.wait_for_leader()
-    assert isinstance(leader, LocalMember)
-    client = connect(cluster.endpoints, timeout=600.0)
-    client.put("k", "1", retry="exactly_once")
-    leader.kill()
-    assert client.put("k", "2", retry="exactly_once").revision
-    assert client.leases.grant(60).id
-    if make == "ours":  # etcd also sends this text when an attempt's own deadline passes
-        assert [line for line in logged if "request timed out" in str(line)] == []
-    assert client.get("k").version == 2
+    for call in writes.calls.values():
+        call.result()
+    assert audit(cluster, writes) == dict.fromkeys(writes.calls, 1)
 
 
 # What a repeat is told

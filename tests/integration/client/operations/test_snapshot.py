@@ -25,6 +25,7 @@ from etcd_pinwheel.client.streams import server_stream
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.client.forged_snapshots import Connect, signed
 from tests.support.real_etcds import ETCDUTL, since
+from tests.support.waiting import eventually
 
 WAIT_SECONDS = 20.0
 
@@ -102,6 +103,19 @@ def test_another_endpoint_is_tried_before_the_first_byte(
     with pytest.raises(InvalidArgument, match="not among"):
         client.maintenance.snapshot(tmp_path / "t.db", endpoint="127.0.0.1:2")
     assert os.listdir(tmp_path) == ["s.db"]
+
+
+@pytest.mark.process
+def test_a_snapshot_leaves_a_stalled_endpoint_before_the_first_byte(
+    server, proxy, connect, tmp_path
+):
+    endpoints = [proxy.endpoint, server.endpoint]
+    client = connect(endpoints, balancer="round_robin", keepalive_time=None, timeout=12)
+    eventually(lambda: client.put("k", "v") and all(v.calls for v in client.endpoints.values()))
+    proxy.stall()
+    for name in ("0.db", "1.db"):  # one of them starts on each endpoint
+        client.maintenance.snapshot(tmp_path / name)
+    assert sorted(os.listdir(tmp_path)) == ["0.db", "1.db"]
 
 
 @pytest.mark.process

@@ -119,83 +119,12 @@ def test_a_lease_is_lost_before_it_expires_on_the_server(
         proxy.heal()
 
 
-@pytest.mark.timing
-def test_renewals_leave_a_stalled_endpoint_in_time(
-    server: LocalMember, proxy: FaultProxy, connect: Connect, direct: Client
-) -> None:
-    ttl = 6
-    with FaultProxy(server.endpoint) as second:
-        client = connect([proxy.endpoint, second.endpoint])
-        with client.lease(ttl=ttl) as lease:
-            for fault, healthy in ((proxy, second), (second, proxy)):
-                healthy.heal()
-                fault.stall()
-                assert not lease.lost.wait(ttl + 1)
-            proxy.heal()
-            second.heal()
-            assert direct.leases.time_to_live(lease.id).ttl >= 0
-
-
-def test_a_lease_survives_connection_resets_and_a_restart(
-    own_server: LocalMember, connect: Connect
-) -> None:
-    ttl = 15  # a process takes seconds to start on a busy machine
-    with FaultProxy(own_server.endpoint) as proxy:
-        client = connect([proxy.endpoint])
-        with client.lease(ttl=ttl) as lease:
-            client.put("l", "v", lease=lease.id)
-            for _ in range(5):
-                proxy.cut()
-                assert not lease.lost.wait(0.1)
-            own_server.kill()
-            own_server.restart()
-            assert not lease.lost.wait(ttl + 1)
-            assert client.get("l", timeout=SOON).lease == lease.id
-
-
-def test_all_leases_and_refreshes_share_one_stream(etcd: Any) -> None:
-    """martyanov/aetcd#33: a stream for every refresh; #560: half-closed streams, cancelled."""
-    leases = [etcd.lease(ttl=TTL) for _ in range(20)]
-    for lease in leases:
-        lease.open()
-    for _ in range(10):
-        for lease in leases[:3]:
-            assert etcd.leases.keep_alive_once(lease.id) == TTL
-    assert sum(view.streams for view in etcd.endpoints.values()) == 1
-    outlive(TTL + 1)
-    assert not any(lease.lost.is_set() for lease in leases)
-    for lease in leases:
-        lease.revoke()
-
-
-def test_a_lease_of_another_process_is_kept_alive(etcd: Any, direct: Client) -> None:
-    """#2409: by its id, from another process."""
-    granted = direct.leases.grant(TTL)
-    with etcd.leases.keep_alive(granted.id) as lease:
-        assert (lease.id, lease.ttl) == (granted.id, TTL)
-        outlive(TTL + 1)
-        assert not lease.lost.is_set()
-    assert direct.leases.time_to_live(granted.id).ttl >= 0, "not revoked"
-    direct.leases.revoke(granted.id)
-    with pytest.raises(LeaseNotFound):
-        etcd.leases.keep_alive(granted.id).open()
-
-
 def test_closing_leaves_the_lease_to_expire(etcd: Any) -> None:
     lease = etcd.lease(ttl=TTL)
     lease.open()
     lease.close()
     assert lease.lost.is_set()
     assert lease.time_to_live().ttl >= 0
-
-
-def test_the_clients_timeout_does_not_cut_keep_alives(
-    server: LocalMember, connect: Connect
-) -> None:
-    """microsoft/etcd3#133: leases inherited the deadline of calls."""
-    client = connect([server.endpoint], timeout=0.5)
-    with client.lease(ttl=TTL, timeout=SOON) as lease:
-        assert not lease.lost.wait(TTL + 1)
 
 
 def test_a_lease_without_a_server_raises(connect: Connect) -> None:

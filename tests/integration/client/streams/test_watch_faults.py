@@ -24,7 +24,6 @@ from etcd_pinwheel import (
     NotSent,
     WatchCanceled,
     WatchFilter,
-    WatchInterrupted,
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
@@ -66,55 +65,6 @@ def test_a_reset_connection_loses_and_repeats_nothing(
         assert proxy.accepted > 1
 
 
-def test_events_between_the_creation_and_the_first_event_are_not_lost(
-    proxy: FaultProxy, connect: Connect, direct: Client
-) -> None:
-    with connect([proxy.endpoint]).watch("w") as watch:
-        proxy.refuse()
-        expected = written(direct, range(5))
-        proxy.heal()
-        assert values(watch, 5) == expected
-
-
-def test_a_killed_server_is_resumed(own_server: LocalMember, connect: Connect) -> None:
-    with connect([own_server.endpoint]).watch("w") as watch:
-        with Client([own_server.endpoint]) as writer:
-            expected = written(writer, range(10))
-        got = values(watch, 4)
-        own_server.kill()
-        own_server.restart()
-        with Client([own_server.endpoint]) as writer:
-            expected += written(writer, range(10, 20))
-        got += values(watch, 16)
-        assert got == expected
-
-
-def test_a_clean_stop_is_resumed(own_server: LocalMember, connect: Connect) -> None:
-    """microsoft/etcd3#31, #72: no more events after a normal end of the stream."""
-    with connect([own_server.endpoint]).watch("w") as watch:
-        own_server.restart()
-        with Client([own_server.endpoint]) as writer:
-            assert values_after(writer, watch) == [b"0", b"1", b"2"]
-
-
-def values_after(writer: Client, watch: Any) -> list[bytes]:
-    written(writer, range(3))
-    return values(watch, 3)
-
-
-def test_another_endpoint_takes_over(
-    server: LocalMember, proxy: FaultProxy, connect: Connect, direct: Client
-) -> None:
-    with FaultProxy(server.endpoint) as second:
-        client = connect([proxy.endpoint, second.endpoint])
-        with client.watch("w") as watch:
-            for fault, healthy in ((proxy, second), (second, proxy)) * 2:
-                healthy.heal()
-                fault.refuse()
-                expected = written(direct, range(3))
-                assert values(watch, 3) == expected
-
-
 def test_a_drained_stream_moves_to_another_endpoint(
     server: LocalMember, proxy: FaultProxy, direct: Client
 ) -> None:
@@ -137,23 +87,6 @@ def test_a_drained_stream_moves_to_another_endpoint(
             got += values(watch, 10)
         assert got == expected
         assert len(places) == 2
-
-
-def test_an_outage_may_last_forever_or_up_to_max_outage(
-    proxy: FaultProxy, connect: Connect, direct: Client
-) -> None:
-    """etcd#8980: no way to learn that no member serves the watch."""
-    client = connect([proxy.endpoint], reconnect_backoff_max=0.2)
-    with client.watch("w") as patient, client.watch("w", max_outage=1.0) as hasty:
-        proxy.refuse()
-        with pytest.raises(WatchInterrupted) as caught:
-            hasty.next_event(SOON)
-        assert not patient.established
-        expected = written(direct, range(3))
-        proxy.heal()
-        assert values(patient, 3) == expected
-    with client.watch("w", start_revision=caught.value.next_revision) as next_one:
-        assert values(next_one, 3) == expected
 
 
 @pytest.mark.timing

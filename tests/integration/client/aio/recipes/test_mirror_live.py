@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import threading
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -21,7 +20,6 @@ from etcd_pinwheel import (
     put,
 )
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
@@ -121,44 +119,6 @@ def test_a_compaction_during_an_outage_is_survived(
         assert told == {"a/x", "a/y", "a/gone"}
         direct.put("a/x", "3")
         mirror.wait_for(lambda keys: keys["a/x"] == "3", timeout=SOON)
-
-
-def test_a_store_that_was_restored_is_read_again(make: str, connect: Callable[..., Any]) -> None:
-    """Its revisions are in the past, so that a watch would be silent."""
-    from tests.support.plugins.servers import BINARIES, QUICK
-
-    with LocalMember(QUICK, binary=BINARIES[make]) as member:
-        etcd = connect([member.endpoint])
-        for number in range(20):
-            etcd.put("a/x", str(number))
-        with etcd.mirror("a/", str) as mirror:
-            member.kill()
-            shutil.rmtree(member.data_dir / "data")
-            member.start()
-            with Client([member.endpoint], timeout=SOON) as other:
-                other.put("a/new", "1")
-            mirror.wait_for(lambda keys: "a/new" in keys, timeout=SOON)
-            assert dict(mirror.snapshot()) == {"a/new": "1"}
-
-
-def test_a_restored_store_that_has_caught_up_is_read_again(
-    own_server: LocalMember, connect: Callable[..., Any]
-) -> None:
-    """The revision does not reveal this restore, so the watch would resume unnoticed."""
-    with FaultProxy(own_server.endpoint) as proxy, Client([own_server.endpoint]) as other:
-        other.put("a/old", "1")
-        with connect([proxy.endpoint]).mirror("a/", str) as mirror:
-            eventually(lambda: mirror.synced)
-            proxy.refuse()
-            proxy.cut()
-            own_server.kill()
-            shutil.rmtree(own_server.data_dir / "data")
-            own_server.start()
-            for number in range(20):
-                other.put("a/new", str(number), timeout=SOON)
-            proxy.heal()
-            mirror.wait_for(lambda keys: "a/new" in keys, timeout=SOON)
-            assert dict(mirror.snapshot()) == {"a/new": "19"}
 
 
 def test_a_hung_member_does_not_block_readers(

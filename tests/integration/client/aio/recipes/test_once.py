@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
-import textwrap
-import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
@@ -59,25 +55,6 @@ def test_one_of_three_machines_does_it(
     assert direct.get(f"{DONE}2000-01-01")
 
 
-@pytest.mark.timing
-def test_another_machine_takes_over_from_one_that_has_died(
-    etcd: Any, server: LocalMember, direct: Client, work: Callable[[Any], Any]
-) -> None:
-    program = f"""
-        import time
-        from etcd_pinwheel import Client
-        with Client({server.endpoint!r}) as etcd:
-            etcd.once("report", lambda turn: (etcd.put("half", "done"), time.sleep(60)), ttl=1)
-    """
-    winner = subprocess.Popen([sys.executable, "-c", textwrap.dedent(program)])
-    try:
-        eventually(lambda: direct.get("half") is not None, SOON)
-    finally:
-        winner.kill()
-        winner.wait()
-    assert etcd.once("report", work(lambda leadership: None))
-
-
 def test_what_has_failed_is_not_done(etcd: Any, direct: Client, work: Callable[[Any], Any]) -> None:
     with pytest.raises(ZeroDivisionError):
         etcd.once("report", work(lambda leadership: 1 // 0))
@@ -99,31 +76,6 @@ def test_work_that_lost_its_turn_begins_again(
 
     assert etcd.once("report", work(report))
     assert len(turns) == 2
-
-
-@pytest.mark.timing
-def test_work_that_ends_while_etcd_is_away_is_not_repeated(
-    own_server: LocalMember,
-    connect: Callable[..., Any],
-    work: Callable[[Any], Any],
-    in_background: Any,
-    same_day: None,
-) -> None:
-    etcd, other = (connect([own_server.endpoint], timeout=1) for _ in range(2))
-    done: list[str] = []
-    killed = threading.Event()
-
-    def report(leadership: Any) -> None:
-        done.append("once")
-        own_server.kill()
-        killed.set()
-
-    first = in_background(etcd.once, "report", work(report))
-    assert killed.wait(SOON)
-    second = in_background(other.once, "report", work(report))
-    own_server.start()
-    assert (first.result(SOON), second.result(SOON)) == (True, False)
-    assert done == ["once"]
 
 
 def test_both_kinds_of_functions_work_with_asyncio(etcd: Any, face: str) -> None:

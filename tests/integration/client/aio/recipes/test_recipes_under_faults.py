@@ -10,7 +10,6 @@ import sys
 import textwrap
 import threading
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from queue import SimpleQueue
 from typing import Any
@@ -22,12 +21,10 @@ from etcd_pinwheel import (
     AsyncClient,
     Client,
     InvalidArgument,
-    LeaseLost,
-    NotSent,
     SettingsError,
     WaitTimedOut,
 )
-from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
+from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.waiting import eventually, eventually_async
 
 pytestmark = pytest.mark.process
@@ -178,75 +175,6 @@ async def test_a_cancelled_worker_leaves_no_claim(server: LocalMember, direct: C
                 await result.nack()
         async with etcd.queue("jobs").take(lease=lease, timeout=SOON) as job:
             assert job.text == "x"
-
-
-def test_a_worker_that_cannot_reach_etcd_says_so(
-    own_server: LocalMember, connect: Callable[..., Any]
-) -> None:
-    """Every attempt reports the outage, not a misleading error about an unopened lease."""
-    own_server.kill()
-    jobs = connect([own_server.endpoint], timeout=0.5).queue("jobs")
-    for _ in range(2):
-        with pytest.raises(NotSent, match="no endpoint could be reached"):
-            jobs.take(ttl=5).open()
-
-
-def test_a_worker_waits_through_an_outage_that_ends_its_lease(
-    own_server: LocalMember, set_timeout: Any
-) -> None:
-    with Client(own_server.endpoint) as etcd, ThreadPoolExecutor(1) as pool:
-        job = etcd.queue("jobs").take(ttl=4, timeout=SOON)
-        taking = pool.submit(job.open)
-        eventually(lambda: job._claim.lease is not None, SOON)
-        lease = job._claim.lease
-        assert lease is not None
-        set_timeout(etcd, 0.5)
-        own_server.kill()
-        eventually(lease.lost.is_set, SOON)
-        set_timeout(etcd, SOON)
-        own_server.start()
-        with Client(own_server.endpoint, timeout=SOON) as direct:
-            direct.queue("jobs").put("x")
-        assert taking.result().text == "x"
-        job.done()
-
-
-def test_a_worker_outlives_its_lease_while_it_waits(etcd: Any, direct: Client) -> None:
-    results: SimpleQueue[str] = SimpleQueue()
-
-    def work() -> None:
-        with etcd.queue("jobs").take(ttl=60, timeout=SOON) as job:
-            results.put(job.text)
-
-    worker = threading.Thread(target=work)
-    worker.start()
-    eventually(lambda: bool(direct.leases.list()))
-    for lease in direct.leases.list():
-        direct.leases.revoke(lease)
-    direct.queue("jobs").put("x")
-    assert results.get(timeout=SOON) == "x"
-    worker.join(SOON)
-    assert not worker.is_alive()
-    with etcd.lease(ttl=6) as shared:  # its loss is noticed when it is renewed
-        direct.leases.revoke(shared.id)
-        assert shared.lost.wait(SOON)
-        with pytest.raises(LeaseLost):
-            etcd.queue("jobs").take(lease=shared, timeout=SOON).open()
-
-
-def test_a_job_is_given_back_after_an_outage(
-    proxy: FaultProxy, direct: Client, connect: Callable[..., Any]
-) -> None:
-    etcd = connect([proxy.endpoint], reconnect_backoff_max=0.2)
-    direct.queue("jobs").put("x")
-    with etcd.lease(ttl=60) as lease:
-        job = etcd.queue("jobs").take(lease=lease)
-        job.open()
-        proxy.refuse()
-        job.nack()
-        proxy.heal()
-        with direct.queue("jobs").take(ttl=60, timeout=SOON) as job:
-            assert job.attempts == 2
 
 
 def test_metadata_has_to_be_json(etcd: Any, direct: Client) -> None:

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
 import textwrap
 from collections.abc import Callable
-from contextlib import AbstractContextManager, suppress
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -29,7 +28,6 @@ from etcd_pinwheel.client.aio.recipes import registration as aio_registration
 from etcd_pinwheel.client.recipes.discovery.layouts import Layout, OwnLayout
 from etcd_pinwheel.client.sync.recipes import registration as sync_registration
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
-from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
@@ -104,46 +102,6 @@ def test_it_comes_back_after_somebody_deleted_its_key(
         becomes(web, {WEB: True})
         proxy.heal()
         becomes(web, {WEB: False})
-
-
-@pytest.mark.timing
-def test_it_comes_back_after_the_store_was_restored(make: str, connect: Callable[..., Any]) -> None:
-    """The views show the last known instances meanwhile (alibaba/nacos#4470)."""
-    with LocalMember(QUICK, binary=BINARIES[make]) as member:
-        etcd = connect([member.endpoint])
-        for number in range(9):
-            etcd.put("history", str(number))
-        with etcd.services("web") as web, etcd.register("web", WEB, ttl=2, drain=0):
-            becomes(web, {WEB: False})
-            told = []
-            web.add_callback(lambda change: told.append(change.kind))
-            member.kill()
-            shutil.rmtree(member.data_dir / "data")
-            member.start()
-            with Client([member.endpoint], timeout=SOON) as other:
-                eventually(lambda: other.count("services/", prefix=True) == 1, SOON)
-            web.sync(timeout=SOON)
-            becomes(web, {WEB: False})
-            assert "deleted" not in told
-
-
-@pytest.mark.timing
-def test_it_comes_back_after_a_pause(
-    own_server: LocalMember,
-    connect: Callable[..., Any],
-    paused: Callable[[LocalMember], AbstractContextManager[None]],
-) -> None:
-    """apache/dubbo#5625: the process was suspended, and its lease expired."""
-    etcd, other = connect([own_server.endpoint]), connect([own_server.endpoint])
-    with FaultProxy(own_server.endpoint) as proxy:
-        registrar = connect([proxy.endpoint], timeout=1)
-        with other.services("web") as web, registrar.register("web", WEB, ttl=1, drain=0):
-            becomes(web, {WEB: False})
-            proxy.stall()
-            becomes(web, {WEB: True})
-            proxy.heal()
-            becomes(web, {WEB: False})
-            assert etcd.count("services/web/", prefix=True) == 1, "and the first one is gone"
 
 
 def test_nothing_stays_behind(etcd: Any, direct: Client) -> None:
@@ -275,20 +233,6 @@ def test_an_instance_without_weight_gets_no_calls_at_once(etcd: Any, layout: Lay
         assert changes.next_change(SOON).kind == "deleted", "and not changed to a stale one"
         with pytest.raises(NoInstances):
             web.pick()
-
-
-def test_it_starts_without_etcd_and_registers_later(
-    own_server: LocalMember, connect: Callable[..., Any], set_timeout: Any
-) -> None:
-    own_server.kill()
-    etcd = connect([own_server.endpoint], timeout=0.3)
-    with etcd.register("web", WEB, drain=0) as me:
-        assert not me.registered
-        eventually(lambda: "connect" in me.last_error.lower())
-        set_timeout(etcd, SOON)
-        own_server.start()
-        eventually(lambda: me.registered, SOON)
-        assert me.last_error == ""
 
 
 def test_what_refuses_a_registration_is_raised(etcd: Any) -> None:

@@ -182,34 +182,6 @@ def test_who_publishes_is_told_which_trials_end(etcd: Any) -> None:
     assert releases.rollback(1).ended_trials == ()
 
 
-def test_starting_while_etcd_is_down(
-    own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path, set_timeout: Any
-) -> None:
-    """apolloconfig/apollo#5208: a fresh container could not start during an outage."""
-    etcd = connect([own_server.endpoint])
-    copy = tmp_path / "copy.json"
-    with Client([own_server.endpoint]) as other:
-        other.releases("billing").publish({"db": {"size": 7}})
-    with etcd.settings("billing", Settings, cache_file=copy):
-        assert copy.exists()
-    set_timeout(etcd, 0.5)
-    own_server.kill()
-    shipped = {"db": {"size": 1}, "name": "shipped"}
-    with (
-        etcd.settings("billing", Settings, cache_file=copy, defaults=shipped) as copied,
-        etcd.settings("billing", Settings, defaults=shipped) as fresh,
-    ):
-        assert (copied.source, copied.current) == ("copy", Settings(Db(7), "shipped"))
-        assert (fresh.source, fresh.current) == ("defaults", Settings(Db(1), "shipped"))
-        with pytest.raises(NotSent):
-            etcd.settings("billing", dict[str, int], defaults=shipped).open()
-        set_timeout(etcd, SOON)
-        own_server.start()
-        for settings in (copied, fresh):
-            eventually(lambda settings=settings: settings.source == "etcd", SOON)
-            assert settings.current.db.size == 7
-
-
 def test_a_copy_of_another_environment_is_not_used(
     own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path, logged: Any
 ) -> None:

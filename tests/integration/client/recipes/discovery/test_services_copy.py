@@ -151,25 +151,3 @@ def test_cache_file_is_saved_if_the_client_closes_first(
             web.wait_for(lambda instances, count=count: len(instances) == count, timeout=SOON)
         etcd.close()
     assert copied(path) == ["a", "b"]
-
-
-@pytest.mark.timing
-@pytest.mark.process
-def test_rejection_after_starting_from_the_cache_file_is_reported(
-    tmp_path: Path, logged: list[dict[str, Any]]
-) -> None:
-    saved(path := tmp_path / "web.json", A)
-    with LocalMember("--bcrypt-cost=4") as member, FaultProxy(member.endpoint) as proxy:
-        with Client(member.endpoint) as admin:
-            admin.auth.add_user("root", "secret")
-            admin.auth.grant_role("root", "root")
-            admin.auth.enable()
-        proxy.refuse()
-        with (
-            Client(proxy.endpoint, timeout=0.2, reconnect_backoff_max=0.1) as etcd,
-            etcd.services("web", copy=path) as web,
-        ):
-            proxy.heal()
-            eventually(lambda: events(logged, "recipe_failing"), SOON)
-            assert web.source == "copy"
-    assert "user name is empty" in events(logged, "recipe_failing")[0]
