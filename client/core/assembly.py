@@ -21,7 +21,7 @@ from ..interceptors.idempotency_keys import IdempotencyKeys
 from ..interceptors.options import CallOptions, updated
 from ..operations.endpoint_discovery import Discovery
 from ..revision_check import forget_store_revision
-from ..runtime.clock import clock_that_counts_sleep
+from ..runtime.clock import request_clock
 from ..telemetry.choice import select_metrics, select_tracing
 from ..telemetry.observer import Observer
 from ..transport.version_page import read_version
@@ -53,7 +53,8 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         runtime,
         max_backoff_seconds=config.reconnect_backoff_max,
         attempt_timeout_seconds=config.connect_timeout + GRACE_SECONDS,
-        idle_clock=clock_that_counts_sleep,
+        clock=request_clock(),
+        idle_clock=request_clock(counts_sleep=True),
         transport=runtime.transport_name,
         changes=StateChanges(on_ejection=metrics.ejected) if metrics else None,
         zone=config.zone,
@@ -81,6 +82,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         policy.table,
         policy.retry_rule(backoff),
         options,
+        clock=request_clock(),
         interceptors=config.interceptors,
         telemetry=telemetry,
         observer=metrics,

@@ -43,8 +43,22 @@ def steady_clock(time: ModuleType) -> Callable[[], float]:
     return partial(time.perf_counter)
 
 
-monotonic = environment.virtual_in_simulation(steady_clock(time))
+real_monotonic = steady_clock(time)
+""":data:`monotonic` for code that is never simulated."""
+_real_clock_that_counts_sleep = sleep_aware_clock(sys.platform, time)
+
+monotonic = environment.virtual_in_simulation(real_monotonic)
 """Seconds since an arbitrary point."""
 
-clock_that_counts_sleep = environment.virtual_in_simulation(sleep_aware_clock(sys.platform, time))
+clock_that_counts_sleep = environment.virtual_in_simulation(_real_clock_that_counts_sleep)
 """Seconds since an arbitrary point, including sleep. Not comparable with ``time.monotonic``."""
+
+
+def request_clock(*, counts_sleep: bool = False) -> Callable[[], float]:
+    """Return one of the two clocks for an object that stays in the current environment.
+
+    A request reads the time about ten times, so it should not look for a simulation each time.
+    """
+    if environment.current() is not environment.REAL:
+        return monotonic
+    return _real_clock_that_counts_sleep if counts_sleep else real_monotonic

@@ -48,7 +48,7 @@ class AsyncRuntime:
         self.channel: Channel
         """Set during assembly, because the channel and the runtime need each other."""
         self.discovery: Discovery
-        self._new_context = environment.current().new_context
+        self._environment = environment.current()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._tasks: set[asyncio.Task[None]] = set()
@@ -64,6 +64,11 @@ class AsyncRuntime:
         self.channel.check_open()
         loop = get_running_loop()
         if self._loop is None:
+            if self._environment is environment.REAL:  # its clock and random numbers are real
+                environment.reject_in_simulation(
+                    "an AsyncClient that was created outside the simulation",
+                    "create it in the scenario, or in a fixture that uses etcd_cluster",
+                )
             self.endpoint_set.begin(self.channel)
             self._loop = loop  # last, so that the next call tries again if that raises
             if self.discovery.runs_in_background:
@@ -161,7 +166,7 @@ class AsyncRuntime:
 
     def in_background(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Start a task with an empty context, like a thread's, since it belongs to no request."""
-        task = get_running_loop().create_task(work, context=self._new_context())
+        task = get_running_loop().create_task(work, context=self._environment.new_context())
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task

@@ -17,7 +17,7 @@ from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import SERVER_CLOSED, cause
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
-from ...runtime.clock import monotonic
+from ...runtime.clock import monotonic, request_clock
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,
@@ -168,7 +168,8 @@ class Http2Connection:
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         heads, parse = self._setup.heads(rpc), rpc.reply.FromString
-        max_bytes, clock, hedge_timer = self._setup.max_receive_bytes, monotonic, self._hedge_timer
+        max_bytes, hedge_timer = self._setup.max_receive_bytes, self._hedge_timer
+        clock = request_clock()
 
         def send(
             request: Any,

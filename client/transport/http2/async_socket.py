@@ -12,7 +12,7 @@ from typing import Any, Protocol
 
 from ....http2.client import PATIENCE_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
-from ...runtime.clock import monotonic
+from ...runtime.clock import monotonic, request_clock
 from .calls import GrpcCall
 from .keep_alive import EARLY_PING_SECONDS
 from .session import Http2Session
@@ -33,7 +33,7 @@ class Wire(asyncio.Protocol):
         """``connecting`` is the socket. asyncio takes ownership of it once it is connected."""
         self._socket = connecting
         self.loop = asyncio.get_running_loop()
-        self.session = Http2Session(setup, monotonic, self._on_goaway_frame)
+        self.session = Http2Session(setup, request_clock(), self._on_goaway_frame)
         self.http2 = self.session.http2
         self.opened: asyncio.Future[None] = self.loop.create_future()
         """Done when the handshakes have completed or failed."""

@@ -27,7 +27,7 @@ from typing import Any, Final, Protocol
 from ....http2.client import PATIENCE_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...platforms import POLLIN, POLLOUT
-from ...runtime.clock import monotonic
+from ...runtime.clock import real_monotonic
 from ...runtime.helper_threads import locked
 from ...runtime.interrupts import wait
 from .calls import GrpcCall
@@ -112,7 +112,7 @@ class SharedSocket:
 
         If the server has closed the connection, that is detected before the request is written.
         """
-        if self._reader is None and monotonic() - self._session.received_at > FRESH_SECONDS:
+        if self._reader is None and real_monotonic() - self._session.received_at > FRESH_SECONDS:
             self._read_available()
         with self.lock:
             self.http2.start(call)
@@ -149,7 +149,7 @@ class SharedSocket:
             try:
                 if wake is None:
                     return self._read_until(waiter, deadline)
-                left = max(deadline - monotonic(), 0.0)
+                left = max(deadline - real_monotonic(), 0.0)
                 if not wait(wake.release, wake.acquire, True, min(left, threading.TIMEOUT_MAX)):
                     return False
             finally:
@@ -170,9 +170,9 @@ class SharedSocket:
 
     def _read_until(self, waiter: Waiter, deadline: float) -> bool:
         """Read for all threads until ``waiter`` has a result. Return False on timeout."""
-        self._check_at = min(self._check_at, monotonic() + EARLY_PING_SECONDS)
+        self._check_at = min(self._check_at, real_monotonic() + EARLY_PING_SECONDS)
         while not waiter.is_settled:
-            now = monotonic()
+            now = real_monotonic()
             if now >= deadline:
                 return False
             if now >= self._check_at:
@@ -209,10 +209,10 @@ class SharedSocket:
                     return
                 is_busy = self._reader is not None
             if is_busy:
-                self._watcher_wakes_at = monotonic() + BUSY_SECONDS
+                self._watcher_wakes_at = real_monotonic() + BUSY_SECONDS
                 self._watcher_sleep.acquire(True, BUSY_SECONDS)
                 continue
-            now = monotonic()
+            now = real_monotonic()
             if now >= self._check_at:
                 self._check_alive(now)
             self._watcher_wakes_at = self._check_at

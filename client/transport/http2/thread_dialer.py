@@ -14,7 +14,7 @@ from typing import Any, Final, cast
 from ....http2.client import GoAway
 from ...channel.failure_reason import SERVER_CLOSED, UNRESOLVED
 from ...platforms import unix_family
-from ...runtime.clock import monotonic
+from ...runtime.clock import real_monotonic
 from .addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,
@@ -53,8 +53,8 @@ class DialAttempt:
         self, address: Address, setup: ConnectionSetup, on_goaway: Callable[[GoAway], None]
     ) -> None:
         self.address = address
-        self.session = Http2Session(setup, monotonic, on_goaway)
-        self.until = monotonic() + setup.connect_seconds
+        self.session = Http2Session(setup, real_monotonic, on_goaway)
+        self.until = real_monotonic() + setup.connect_seconds
         self.events = selectors.EVENT_WRITE
         """The selector events to wait for."""
         self._steps = self.session.opening()
@@ -117,7 +117,7 @@ def connect(
 
         try:
             while (waiting or attempts) and is_wanted():
-                now = monotonic()
+                now = real_monotonic()
                 if waiting and (now >= next_at or not attempts):
                     address = waiting.pop()
                     next_at = now + ATTEMPT_DELAY_SECONDS
@@ -139,7 +139,7 @@ def connect(
                         selector.modify(attempt.socket, attempt.events, attempt)
                     except Exception as error:
                         fail(attempt, error)
-                for attempt in [each for each in attempts if each.until <= monotonic()]:
+                for attempt in [each for each in attempts if each.until <= real_monotonic()]:
                     fail(attempt, TimeoutError())
             raise ConnectionError(join_reasons(reasons))
         finally:

@@ -17,7 +17,7 @@ from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import cause
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
-from ...runtime.clock import monotonic
+from ...runtime.clock import real_monotonic
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,
@@ -222,16 +222,16 @@ class Http2Connection:
             metadata: Metadata | None,
             hedge: Hedge | None = None,
         ) -> Any:
-            deadline = math.inf if timeout is None else monotonic() + timeout
+            deadline = math.inf if timeout is None else real_monotonic() + timeout
             shared = self._socket
             if shared is None:
                 shared = self._connected(timeout)
-                timeout = None if timeout is None else max(deadline - monotonic(), 0.0)
+                timeout = None if timeout is None else max(deadline - real_monotonic(), 0.0)
             block = heads.block(timeout, metadata)
             call = _Unary(shared.http2, block, max_bytes, request.SerializeToString())
             shared.start(call)
             try:
-                hedge_at = math.inf if hedge is None else monotonic() + hedge.delay
+                hedge_at = math.inf if hedge is None else real_monotonic() + hedge.delay
                 if hedge and hedge_at < deadline and not shared.await_settled(call, hedge_at):
                     failed = AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE)
                     hedge.start(partial(shared.end, call, partial(call.abort, failed)))
@@ -261,7 +261,7 @@ class Http2Connection:
         block = self._setup.heads(rpc).block(timeout_seconds, metadata)
         call = _Stream(self._socket.http2, block, self._setup.max_receive_bytes)
         if timeout_seconds is not None:
-            call.deadline = monotonic() + timeout_seconds
+            call.deadline = real_monotonic() + timeout_seconds
         if only is not None:
             call.send(only.SerializeToString())
             call.end_requests()

@@ -174,6 +174,12 @@ def test_a_blocking_client_from_outside_is_rejected_when_used(etcd_client):
     assert etcd_client.get("key") is None
 
 
+def test_an_async_client_from_outside_is_rejected_when_used():
+    etcd = AsyncClient()
+    with pytest.raises(SimulationError, match="create it in the scenario"):
+        simulate(lambda _: etcd.get("key"), seed=0, size=1)
+
+
 async def test_simulate_is_rejected_inside_an_event_loop():
     with pytest.raises(SimulationError, match="inside a running event loop"):
         simulate(get_seed)
