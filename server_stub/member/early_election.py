@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 
 from ..apply.membership import Membership
 from ..peers import Peers
-from ..raft.core import Raft
+from ..raft.core import Raft, Role
 from ..raft.messages import NO_MEMBER
 
 
@@ -16,6 +17,7 @@ async def elect_early(
     peers: Peers,
     *,
     wake: Callable[[], None],
+    tick_seconds: float,
     is_founding: bool,
     may_advance: bool,
 ) -> None:
@@ -37,9 +39,21 @@ async def elect_early(
         await peers.until_connected(others, (len(others) + 1) // 2)
         if raft.leader == NO_MEMBER:
             raft.campaign()
+            wake()
+            await _repeat_pre_vote(raft, wake, tick_seconds)
     elif not is_founding and others and may_advance:
         await peers.until_connected(others, 1)
         if raft.leader == NO_MEMBER:
             for _ in range(raft.config.election_ticks - 2):
                 raft.tick()
     wake()
+
+
+async def _repeat_pre_vote(raft: Raft, wake: Callable[[], None], tick_seconds: float) -> None:
+    """Ask again at each tick, because a peer drops messages until it has started Raft."""
+    for _ in range(raft.config.election_ticks):
+        await asyncio.sleep(tick_seconds)
+        if raft.role is not Role.PRE_CANDIDATE:
+            return
+        raft.campaign()
+        wake()

@@ -175,6 +175,7 @@ def _start_background_tasks(member: Member, tls: PeerTls, *, is_founding: bool) 
             membership,
             member.peers,
             wake=member.consensus.wake,
+            tick_seconds=settings.heartbeat_interval_ms / 1000,
             is_founding=is_founding,
             may_advance=settings.initial_election_tick_advance,
         )

@@ -54,7 +54,7 @@ async def test_many_writers_at_once(cluster: ServedCluster) -> None:
     await cluster.converged()
 
 
-@pytest.mark.etcd_simulation("--election-timeout=5000")
+@pytest.mark.etcd_simulation("--election-timeout=5000", seeds=12)
 async def test_the_founders_need_no_timeout(cluster: ServedCluster) -> None:
     assert {served.member.raft.term for served in cluster.all} == {2}
     assert (await cluster.settled()).member.id == min(served.member.id for served in cluster.all)
