@@ -7,7 +7,7 @@
         assert await etcd_async_client.get("color")
 
 A simulation exists only while the test function runs. The etcd fixtures, and the fixtures that
-depend on them, are therefore set up at the start of the call. All others are set up as usual.
+depend on them, are therefore set up and torn down within the call. All others work as usual.
 
 Every pytest run loads this module, so it imports the simulation only on first use.
 """
@@ -206,6 +206,10 @@ class SimulatedTest:
             async with self.cleanup:
                 for name in self.deferred:
                     item.funcargs[name] = item._request.getfixturevalue(name)
+                request: Any = item._request
+                for name in self.deferred:
+                    for definition in _definitions(item, name):
+                        self.cleanup.callback(definition.finish, request)
                 return await self._function(**{name: item.funcargs[name] for name in arguments})
 
         flags, options = _marked(item)
@@ -226,6 +230,8 @@ def _validate(item: pytest.Function) -> None:
         _reject(item, "requires an `async def` test; a synchronous test can call simulate()")
     if not hasattr(item, "callspec") or "etcd_seed" not in item.callspec.params:
         _reject(item, "must mark a function, class or module, not a pytest.param() or a TestCase")
+    if any(marker.name == "etcd_options" for marker in item.own_markers):
+        _reject(item, f"cannot be combined with etcd_options; pass flags and size to {MARKER}")
     if {"etcd_member", "etcd_cluster"} <= set(item.fixturenames):
         _reject(item, "runs one cluster; use either etcd_cluster or etcd_member")
     for name in item.fixturenames:

@@ -57,10 +57,15 @@ def test_without_an_async_plugin_marks_and_fixtures_work_as_usual(pytester, run_
             return "value"
 
         @pytest.fixture
-        def namespace(etcd_async_client):
-            yield etcd_async_client.namespace("app/")
+        def clients():
+            yield (clients := [])
             with pytest.raises(ClientClosed, match="the client is closed"):
-                asyncio.run(etcd_async_client.get("k"))
+                asyncio.run(clients[0].get("k"))
+
+        @pytest.fixture
+        def namespace(etcd_async_client, clients):
+            clients.append(etcd_async_client)
+            return etcd_async_client.namespace("app/")
 
         @pytest.fixture
         def application(namespace):
