@@ -21,6 +21,10 @@ _TRANSIENT: Final = (
     errors.NOT_LEADER,
     errors.LEADER_TRANSFER_TIMEOUT,
     errors.PROPOSAL_DROPPED,
+    # An earlier attempt that timed out was applied first, which the next attempt will see
+    errors.PEER_URLS_EXIST,
+    errors.MEMBER_NOT_FOUND,
+    errors.NOT_A_LEARNER,
 )
 
 

@@ -131,6 +131,20 @@ async def test_membership_changes_need_no_password(etcd_cluster, etcd_async_clie
         assert sorted(each.name for each in await root.members.list()) == ["m2", "m3", "m4"]
 
 
+async def test_membership_changes_succeed_if_an_attempt_is_applied_after_its_timeout(etcd_cluster):
+    async def with_stalled_disks(change):
+        await asyncio.sleep(6)
+        for member in etcd_cluster:
+            member.slow_disk(1000)
+            asyncio.get_running_loop().call_later(9, member.slow_disk, 0)
+        return await change
+
+    learner = await with_stalled_disks(etcd_cluster.add_learner())
+    await with_stalled_disks(etcd_cluster.promote(learner))
+    await with_stalled_disks(etcd_cluster.remove(learner))
+    assert len(etcd_cluster) == 3
+
+
 async def test_a_wiped_member_rejoins_only_as_a_replacement(etcd_cluster, etcd_async_client):
     written, member = await etcd_async_client.put("key", "value"), etcd_cluster[0]
     member.wipe()
