@@ -371,7 +371,7 @@ class AsyncNamespace(AsyncKV):
         from ..recipes.periods import task_for
         from .recipes.once import once
 
-        task = task_for(name, every, period, environment.utc_now().astimezone())
+        task = task_for(name, every, period, environment.current().local_now())
         return await once(self._core, task, work, _identity(None), to_ttl(ttl))
 
     def lock(

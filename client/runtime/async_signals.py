@@ -9,6 +9,8 @@ from collections.abc import Awaitable, Callable
 from types import FrameType
 from typing import Final
 
+from ... import environment
+
 WAKE_SECONDS: Final = 0.5
 """The interval at which an idle event loop wakes up to handle a pending signal.
 
@@ -28,6 +30,8 @@ def close_on_signal(close: Callable[[], Awaitable[None]], number: int) -> None:
     Raises:
         ValueError: Called outside the main thread.
     """
+    if environment.current().is_simulated:  # a real handler would outlive the simulation
+        return
     loop = asyncio.get_running_loop()
     previous = signal.getsignal(number)
     closing: set[asyncio.Task[None]] = set()

@@ -370,7 +370,7 @@ class Namespace(KV):
         from ..recipes.periods import task_for
         from .recipes.once import once
 
-        task = task_for(name, every, period, environment.utc_now().astimezone())
+        task = task_for(name, every, period, environment.current().local_now())
         return once(self._core, task, work, _identity(None), to_ttl(ttl))
 
     def lock(

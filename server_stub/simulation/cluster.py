@@ -9,7 +9,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
 
-from ... import environment
 from ...protos.errors import Refused
 from ..local.cluster import CHANGE_SECONDS, LEADER_SECONDS
 from ..local.errors import LocalMemberError
@@ -44,6 +43,8 @@ class SimulatedCluster(Topology):
         super().__init__(loop, [self._new_member() for _ in range(size)])
         for member in self.members:
             member._configure(self.members, "new")
+        self.client_settings: dict[str, Any] = {}
+        """Always empty. It lets a fixture work with both kinds of cluster."""
         self.seed = loop.seed
         """The seed that determines this run."""
         self.random = loop.new_random("scenario")
@@ -52,7 +53,7 @@ class SimulatedCluster(Topology):
         """The faults, elections and client decisions so far."""
 
     def __iter__(self) -> Iterator[SimulatedMember]:
-        return iter(self.members)
+        return iter(self.members.copy())
 
     def __getitem__(self, position: int) -> SimulatedMember:
         return self.members[position]
@@ -69,7 +70,7 @@ class SimulatedCluster(Topology):
         Returns:
             The virtual date and time in UTC.
         """
-        return environment.utc_now()
+        return self._loop.kernel.local_now()
 
     async def start(self) -> Self:
         """Start the members that are not running, and wait until they serve clients.
@@ -311,6 +312,8 @@ class SimulatedCluster(Topology):
         Raises:
             LocalMemberError: The snapshot is unusable, or a member failed to start.
         """
+        if not Path(snapshot).is_file():  # noqa: ASYNC240
+            raise LocalMemberError(f"the snapshot {snapshot} does not exist")
         restored = sorted(members or self.members, key=self._created.index)
         for member in dict.fromkeys([*self.members, *restored]):
             member.wipe()

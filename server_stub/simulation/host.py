@@ -168,5 +168,5 @@ def name_of(code: object) -> str:
 
 def check_seconds(seconds: float) -> None:
     """Raise ``ValueError`` for an invalid delay."""
-    if not 0 <= seconds < math.inf:
-        raise ValueError(f"seconds must be finite and at least 0; got {seconds!r}")
+    if not (isinstance(seconds, int | float) and 0 <= seconds < math.inf):
+        raise ValueError(f"seconds must be a finite number of at least 0; got {seconds!r}")

@@ -6,11 +6,13 @@ import asyncio
 import logging
 import math
 import sys
+import warnings
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Iterator
 from concurrent.futures import Executor
 from contextlib import contextmanager
 from contextvars import Context, ContextVar, copy_context
+from datetime import UTC, datetime
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
@@ -59,6 +61,12 @@ class Process(Environment):
 
     def new_random(self) -> Random:
         return Random(self.random.getrandbits(64))
+
+    def local_now(self) -> datetime:
+        return datetime.fromtimestamp(self.wall_time(), UTC)
+
+    def username(self) -> str:
+        return "simulated"
 
     def hostname(self) -> str:
         return self.name
@@ -131,6 +139,11 @@ class Task(_Numbered, asyncio.Task[Any]):
 
     process: Process
 
+    @property
+    def has_unseen_error(self) -> bool:
+        """Whether the task has an exception that nothing has retrieved."""
+        return self._log_traceback  # asyncio has no public way to ask without retrieving it
+
 
 class VirtualLoop(asyncio.AbstractEventLoop):
     """An event loop that jumps to its next timer instead of sleeping. It has no I/O.
@@ -144,6 +157,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self.ready: deque[Handle] = deque()
         self.tasks: OrderedSet[Task] = OrderedSet()
         """The unfinished tasks, oldest first."""
+        self.failed_tasks: list[Task] = []
         self.retained: list[object] = []
         self._timers: list[tuple[float, int, Handle]] = []
         self._numbers = count(1)
@@ -215,6 +229,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
                 continue
             try:
                 handle.context.run(callback, *handle.args)
+            except asyncio.CancelledError:  # asyncio.start_server raises it on Python 3.11
+                pass
             except Exception as error:
                 message = f"Exception in callback {callback!r}"
                 self.call_exception_handler({"message": message, "exception": error})
@@ -256,7 +272,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
 
     def close(self) -> None:
         self._is_closed = True
-        for each in (self.ready, self._timers, self.tasks, self.retained):
+        for each in (self.ready, self._timers, self.tasks, self.failed_tasks, self.retained):
             each.clear()
 
     def _finalize_generator(self, generator: AsyncGenerator[Any, Any]) -> None:
@@ -279,7 +295,13 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self.ready.append(handle)
         return handle
 
-    call_soon_threadsafe = call_soon
+    def call_soon_threadsafe(
+        self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
+    ) -> Any:
+        if self._is_running and not environment.current().is_simulated:
+            text = "a real thread called into the simulation, so the seed cannot replay this run"
+            self.call_soon(warnings.warn, RuntimeWarning(text))
+        return self.call_soon(callback, *args, context=context)
 
     def call_at(
         self,
@@ -328,8 +350,13 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         task = Task(number, coro, loop=self, name=name, context=context, **options)
         task.process = process
         self.tasks.add(task)
-        task.add_done_callback(self.tasks.discard, context=self.kernel_context)
+        task.add_done_callback(self._on_task_done, context=self.kernel_context)
         return task
+
+    def _on_task_done(self, task: Task) -> None:
+        self.tasks.discard(task)
+        if task.has_unseen_error:
+            self.failed_tasks.append(task)
 
     def get_task_factory(self) -> None:
         return None
@@ -375,8 +402,10 @@ class VirtualLoop(asyncio.AbstractEventLoop):
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         error = context.get("exception")
-        # A forgotten future is reported by the garbage collector, at no reproducible moment
-        if error is None or "future" in context or self._is_closed:
+        # A forgotten future is reported by the garbage collector, at no reproducible moment. A
+        # server's handler that fails on a broken connection is a normal result of a fault.
+        is_routine = "future" in context or ("transport" in context and isinstance(error, OSError))
+        if error is None or is_routine or self._is_closed:
             logging.getLogger("asyncio").error("%s", context["message"], exc_info=error)
         else:
             self.fail(error)

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from functools import cache
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from ... import environment
 from ..extras import how_to_install
@@ -40,6 +40,8 @@ class SimulatedMember(SimulatedHost):
         """The client address, as a URL."""
         self.peer_url = f"http://{self.address}:{PEER_PORT}"
         """The URL that peers dial."""
+        self.client_settings: dict[str, Any] = {}
+        """Always empty. It lets a fixture work with both kinds of member."""
         self.id = 0
         """The member ID, or 0 before the first start."""
         self.output = ""
@@ -101,7 +103,10 @@ class SimulatedMember(SimulatedHost):
             raise LocalMemberError(f"member {self.name} exited: {self.output or 'it was stopped'}")
         if not self._ready.is_set():
             self.kill()
-            raise LocalMemberError(f"member {self.name} was not ready within {timeout_seconds} s")
+            raise LocalMemberError(
+                f"member {self.name} was not ready within {timeout_seconds} s; it needs a quorum,"
+                " so start several members with cluster.start()"
+            )
 
     def kill(self) -> None:
         """Kill the member, as SIGKILL would. Does nothing if it is not running."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import socket
 import struct
 from collections import deque
@@ -20,7 +21,6 @@ SEND_BUFFER_BYTES: Final = 256 * 1024
 RECEIVE_BUFFER_BYTES: Final = 1024 * 1024
 _FIRST_ADDRESS: Final = IPv4Address("198.18.0.1")
 """RFC 2544 reserves this range for tests, so no real etcd has a simulated endpoint."""
-_MIN_PACKET_BYTES: Final = 1460
 _MAX_PACKET_BYTES: Final = 64 * 1024
 _PACKET_SECONDS: Final = 0.01
 """The time for which one connection occupies a slow link before the next gets a turn."""
@@ -90,7 +90,7 @@ class Link:
     def packet_bytes(self) -> int:
         if self.bytes_per_second is None:
             return _MAX_PACKET_BYTES
-        return max(_MIN_PACKET_BYTES, int(self.bytes_per_second * _PACKET_SECONDS))
+        return min(math.ceil(self.bytes_per_second * _PACKET_SECONDS), _MAX_PACKET_BYTES)
 
     def carry(self, size_bytes: int) -> tuple[float, float]:
         """Account for a packet, and return when it has left and when it arrives."""

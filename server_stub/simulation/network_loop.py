@@ -41,6 +41,7 @@ class NetworkLoop(VirtualLoop):
         self.network = Network(self, self.timeline)
         self.tcp = Tcp(self.network)
 
+    set_task_factory = _unsupported("a task factory")
     start_tls = _unsupported("TLS")
     create_datagram_endpoint = _unsupported("UDP")
     create_unix_connection = create_unix_server = _unsupported("a Unix socket")

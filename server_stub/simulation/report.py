@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gc
+import inspect
 import os
 import re
 import shlex
@@ -23,7 +25,7 @@ _MAX_EVENTS: Final = {"fault": 12, "member": 6, "client": 12}
 _WIDTH: Final = 72
 """With pytest's prefix, this fits 80 columns."""
 _ENDPOINT: Final = re.compile(r"(?:http://)?(\d+\.\d+\.\d+\.\d+)(?::2379)?")
-_PACKAGE: Final = __name__.partition(".")[0]
+_LIBRARIES: Final = (__name__.partition(".")[0], "asyncio", "contextlib")
 
 
 def describe_failure(loop: NetworkLoop, replay: str) -> str:
@@ -76,7 +78,7 @@ def _describe_task(task: Task) -> str:
     lines, awaited = [f"{name} on {task.process.name}{state}"], list[str]()
     for frame in _await_chain(task.get_coro()):
         code = frame.f_code
-        if frame.f_globals.get("__name__", "").partition(".")[0] in (_PACKAGE, "asyncio"):
+        if frame.f_globals.get("__name__", "").partition(".")[0] in _LIBRARIES:
             awaited.append(code.co_qualname)
         else:
             awaited.clear()
@@ -88,6 +90,13 @@ def _describe_task(task: Task) -> str:
 
 
 def _await_chain(awaitable: Any) -> Iterator[FrameType]:
-    while frame := getattr(awaitable, "cr_frame", None) or getattr(awaitable, "gi_frame", None):
-        yield frame
-        awaitable = getattr(awaitable, "cr_await", None) or getattr(awaitable, "gi_yieldfrom", None)
+    while awaitable is not None:
+        if inspect.iscoroutine(awaitable):
+            frame, awaitable = awaitable.cr_frame, awaitable.cr_await
+        elif inspect.isasyncgen(awaitable):
+            frame, awaitable = awaitable.ag_frame, awaitable.ag_await
+        else:  # the result of anext() has no attribute for its generator
+            frame = None
+            awaitable = next(filter(inspect.isasyncgen, gc.get_referents(awaitable)), None)
+        if frame is not None:
+            yield frame

@@ -136,15 +136,25 @@ def _run(
     main = cluster.app.create_task(run_scenario())
     main.set_name("scenario")
     main.add_done_callback(_ignore_error)  # Ctrl-C propagates through the loop instead
+    deadline = loop.now + deadline_seconds
     loop.run_for(deadline_seconds, until=main)
-    if not main.done():
-        hosts = {host.address for host in cluster.hosts if type(host) is SimulatedHost}
-        tasks = [task for task in loop.tasks if task.process.address in hosts and not task.done()]
-        raise SimulationError(
-            f"the scenario did not finish within {deadline_seconds:g} virtual s;"
-            f" raise deadline_seconds if it needs longer\n{describe_tasks(tasks)}"
-        )
-    return main.result()
+    hosts = {host.address for host in cluster.hosts if type(host) is SimulatedHost}
+    tasks = [task for task in (*loop.failed_tasks, *loop.tasks) if task.process.address in hosts]
+    if main.done():
+        main.result()
+    for task in tasks:  # this also explains a scenario that waits for such a task's work
+        if task.has_unseen_error and (error := task.exception()):
+            error.add_note(f"This error ended a task on {task.process.name} that nothing awaited.")
+            raise error
+    if main.done():
+        return main.result()
+    if loop.now < deadline:
+        raise SimulationError("the event loop was stopped before the scenario finished")
+    raise SimulationError(
+        f"the scenario did not finish within {deadline_seconds:g} virtual s;"
+        " raise deadline_seconds if it needs longer\n"
+        + describe_tasks(task for task in tasks if not task.done())
+    )
 
 
 def _tasks_outside(loop: NetworkLoop, cluster: SimulatedCluster) -> list[Task]:

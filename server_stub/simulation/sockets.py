@@ -34,7 +34,9 @@ class Tcp:
     def route(self, source: str, target: Address) -> Address:
         """Return the address that a connection reaches. Raises ``OSError`` if there is none."""
         host, port = target
-        if host == LOOPBACK:
+        if host == LOOPBACK and (source, port) in self.listeners:
+            host = source
+        elif host == LOOPBACK:
             host = self.forwarded_ports.get(port, lambda: source)()
         if host not in self.network.hostnames:
             text = "no simulated host has this address; use cluster.endpoints"
@@ -54,6 +56,7 @@ class Socket:
     """The base class of listening and connected sockets."""
 
     family = socket.AF_INET
+    type = socket.SOCK_STREAM
 
     def __init__(self, tcp: Tcp, process: Process, port: int = 0) -> None:
         assert process.address is not None
@@ -123,6 +126,9 @@ class StreamSocket(Socket):
         self._peer: StreamSocket | None = None
         self._received: list[bytes] = []
         self._has_sent_reset = False
+
+    def getpeername(self) -> Address | None:
+        return self.remote
 
     def connect(self, target: Address) -> None:
         """Begin the handshake. ``on_event`` reports its end, and ``error`` its failure."""

@@ -89,7 +89,8 @@ class Topology:
         Raises:
             ValueError: The name is already in use, or the interval is not positive.
         """
-        check_positive("health_check_seconds", health_check_seconds)
+        if health_check_seconds is not None:
+            check_positive("health_check_seconds", health_check_seconds)
         balancer = SimulatedLoadBalancer(self._loop, name, self.members, health_check_seconds)
         self.hosts.append(balancer)
         return balancer
@@ -109,6 +110,10 @@ class Topology:
         Returns:
             A function that ends only this fault.
         """
+        for group in groups:
+            if not isinstance(group, Iterable):
+                raise TypeError(f"each group must be a list of hosts; got {group!r}")
+            _check_hosts(*group)
         rest = [each for each in self.members if not any(each in group for group in groups)]
         sides = [side for side in (*groups, rest) if side]
         pairs = [(a, b) for one, other in permutations(sides, 2) for a in one for b in other]
@@ -140,6 +145,7 @@ class Topology:
         Returns:
             A function that ends only this fault.
         """
+        _check_hosts(sender, receiver)
         pairs = [(sender, receiver), (receiver, sender)] if two_way else [(sender, receiver)]
         return self._cut(f"cut {sender.name} {'<->' if two_way else '->'} {receiver.name}", pairs)
 
@@ -181,6 +187,7 @@ class Topology:
             ValueError: ``seconds`` is negative or not finite.
         """
         check_seconds(seconds)
+        _check_hosts(one, other)
         self._record(f"delay {one.name} <-> {other.name}", seconds=seconds)
         self._link(one, other).delay_seconds = self._link(other, one).delay_seconds = seconds
 
@@ -197,7 +204,9 @@ class Topology:
         Raises:
             ValueError: The rate is not positive.
         """
-        check_positive("bytes_per_second", bytes_per_second)
+        if bytes_per_second is not None:
+            check_positive("bytes_per_second", bytes_per_second)
+        _check_hosts(one, other)
         self._record(f"limit {one.name} <-> {other.name}", bytes_per_second=bytes_per_second)
         for link in (self._link(one, other), self._link(other, one)):
             link.bytes_per_second = bytes_per_second
@@ -209,6 +218,7 @@ class Topology:
             one: The host whose connections are reset.
             other: Reset only the connections with this host.
         """
+        _check_hosts(one, other or one)
         self._record(f"reset {one.name} <-> {other.name if other else 'all'}")
         self._loop.tcp.reset(lambda a, b: a == one.address and (not other or b == other.address))
 
@@ -231,7 +241,13 @@ class Topology:
         self._loop.timeline._add("fault", "cluster", name, **fields)
 
 
-def check_positive(name: str, value: float | None) -> None:
-    """Raise ``ValueError`` unless an optional argument is positive and finite."""
-    if value is not None and not 0 < value < math.inf:
-        raise ValueError(f"{name} must be positive and finite; got {value!r}")
+def _check_hosts(*hosts: object) -> None:
+    for host in hosts:
+        if not isinstance(host, SimulatedHost):
+            raise TypeError(f"expected a simulated member or host; got {host!r}")
+
+
+def check_positive(name: str, value: float) -> None:
+    """Raise ``ValueError`` unless an argument is positive and finite."""
+    if not (isinstance(value, int | float) and 0 < value < math.inf):
+        raise ValueError(f"{name} must be a positive, finite number; got {value!r}")

@@ -2,6 +2,7 @@
 
 The asyncio client and the server reach these only through :func:`current` and their event loop. A
 simulation replaces both for its own thread, so it patches nothing and affects no other thread.
+Only the durations in spans and in the server's metrics stay real.
 """
 
 from __future__ import annotations
@@ -45,6 +46,16 @@ class Environment:
     def new_random(self) -> Random:
         """Create a fast generator, for jitter and for choices."""
         return Random()
+
+    def local_now(self) -> datetime:
+        """Return the date and time in the machine's time zone."""
+        return datetime.now().astimezone()
+
+    def username(self) -> str:
+        """Return the login name. Raises ``KeyError`` or ``OSError`` if there is none."""
+        import getpass
+
+        return getpass.getuser()
 
     def hostname(self) -> str:
         return socket.gethostname()
@@ -122,8 +133,9 @@ def virtual_in_simulation(real: Callable[[], float]) -> Callable[[], float]:
     return clock
 
 
-monotonic: Final = virtual_in_simulation(time.monotonic)
-"""The seconds on the clock of asyncio's event loop."""
+def monotonic() -> float:
+    """Return the seconds on the clock of asyncio's event loop."""
+    return current().monotonic() if simulations else time.monotonic()
 
 
 def wall_time() -> float:

@@ -8,7 +8,7 @@ from tests.support.paths import ROOT
 DIRECT_ACCESS = re.compile(
     r"time\.(time|monotonic)(_ns)?|datetime\.now|Random\(\)|random\.Random\(\)|SystemRandom"
     r"|socket\.(socket\(.*|create_server|create_connection|gethostname)|os\.(urandom|getpid)"
-    r"|ThreadPoolExecutor|import (random|secrets|uuid)|from (secrets|uuid) import .*"
+    r"|ThreadPoolExecutor|import (getpass|random|secrets|uuid)|from (secrets|uuid) import .*"
 )
 NEVER_SIMULATED = (
     "client/doctor/",

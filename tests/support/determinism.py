@@ -100,15 +100,15 @@ async def scenario(cluster):
 
 
 def in_two_processes(first, second):
-    """Run two Python command lines with different hash seeds, and return their sorted lines."""
+    """Run two Python command lines as if on different machines, and return their sorted lines."""
 
-    def run(arguments, hash_seed):
-        variables = {**os.environ, "PYTHONHASHSEED": hash_seed}
+    def run(arguments, hash_seed, zone):
+        variables = {**os.environ, "PYTHONHASHSEED": hash_seed, "TZ": zone, "LOGNAME": zone}
         command = [sys.executable, *map(str, arguments)]
         return sorted(subprocess.check_output(command, cwd=ROOT, env=variables).splitlines())
 
     with ThreadPoolExecutor(2) as threads:
-        return list(threads.map(run, (first, second), ("1", "2")))
+        return list(threads.map(run, (first, second), ("1", "2"), ("UTC", "PST8")))
 
 
 def main():

@@ -33,6 +33,7 @@ class _SteppedLoop(VirtualLoop):
     def run_for(self, seconds, until=None):
         try:
             super().run_for(seconds, until)
+            self.failed_tasks.clear()  # lets asyncio report them
         finally:
             environment.simulations[get_ident()] = self.current_process
 

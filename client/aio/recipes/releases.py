@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import getpass
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from .... import environment
 from ...errors import InvalidArgument, SettingsError
 from ...keys import prefix_end, text_of
 from ...operations.compare import mod_revision
@@ -471,6 +471,6 @@ def _name(author: str | None) -> str:
     if author is not None:
         return author
     try:
-        return getpass.getuser()
+        return environment.current().username()
     except (KeyError, OSError):  # a container without a user database
         return "unknown"

@@ -84,6 +84,14 @@ async def test_connections_share_a_limited_link_equally(net):
 
 
 @on_two_hosts
+async def test_a_link_recovers_as_soon_as_its_limit_is_removed(net):
+    net.limit_bandwidth(net.app, net.server, 10)
+    net.writer.write(bytes(MEGABYTE))
+    net.limit_bandwidth(net.app, net.server, None)
+    assert await seconds_for(net.far_reader.readexactly(MEGABYTE)) < 0.2
+
+
+@on_two_hosts
 async def test_a_one_way_cut_holds_back_one_direction(net):
     net.cut(net.app, net.server)
     net.writer.write(b"request")

@@ -2,9 +2,10 @@
 
 import asyncio
 import gc
+import signal
 import tempfile
 import threading
-from contextlib import suppress
+from contextlib import asynccontextmanager, closing, suppress
 
 import psutil
 import pytest
@@ -74,8 +75,13 @@ def test_a_failure_has_the_seed_a_replay_command_and_a_short_timeline(request):
 
 
 def test_a_stuck_scenario_says_what_each_task_waits_for():
+    @asynccontextmanager
+    async def door(etcd):
+        yield await etcd.lock("door").acquire()
+
     async def contender(etcd):
-        await etcd.lock("door").acquire()
+        async with door(etcd):
+            pass
 
     async def scenario(cluster):
         async with AsyncClient() as etcd, etcd.lock("door"), asyncio.TaskGroup() as tasks:
@@ -88,7 +94,78 @@ def test_a_stuck_scenario_says_what_each_task_waits_for():
     raised.match(
         r"Task scenario on app\n  at test_runner.py:\d+ in scenario\n  waits for Event.wait"
     )
-    raised.match(r"2 tasks contender on app\n.* in contender\n  waits for AsyncLock.acquire")
+    raised.match(
+        r"2 tasks contender on app\n.* in contender\n.* in door\n  waits for AsyncLock.acquire"
+    )
+
+
+@pytest.mark.parametrize("seconds", [1, 100], ids=["finishes", "is stuck"])
+def test_an_error_in_a_task_that_nothing_awaits_fails_the_run(seconds):
+    async def fail(text):
+        raise KeyError(text)
+
+    async def scenario(cluster):
+        handled = asyncio.create_task(fail("handled"))
+        cluster.add_host("worker").create_task(fail("forgotten"))
+        await asyncio.sleep(1)
+        with suppress(KeyError):
+            await handled
+        await asyncio.sleep(seconds)
+
+    with pytest.raises(KeyError, match="forgotten"):
+        simulate(scenario, seed=0, size=1, deadline_seconds=5)
+
+
+def test_broken_and_open_connections_of_an_application_server_do_not_fail_the_run():
+    async def serve(reader, writer):
+        with closing(writer):
+            writer.write(writer.get_extra_info("socket").getpeername()[0].encode())
+            await reader.read()
+
+    async def scenario(cluster):
+        await asyncio.start_server(serve, port=2379)
+        for _ in range(2):
+            cluster.reset_connections(cluster.app)
+            reader, writer = await asyncio.open_connection("localhost", 2379)
+            with closing(writer):
+                assert await reader.read(99) == cluster.app.address.encode()
+
+    simulate(scenario, seed=0, size=1)
+
+
+def test_a_real_thread_causes_a_warning():
+    async def scenario(cluster):
+        loop, called = asyncio.get_running_loop(), asyncio.Event()
+        thread = threading.Thread(target=loop.call_soon_threadsafe, args=[called.set])
+        thread.start()
+        thread.join()
+        await called.wait()
+
+    with pytest.warns(RuntimeWarning, match="real thread"):
+        simulate(scenario, seed=0, size=1)
+
+
+def test_close_on_signal_leaves_the_real_handler_alone():
+    async def scenario(cluster):
+        async with AsyncClient() as etcd:
+            etcd.close_on_signal()
+
+    before = signal.getsignal(signal.SIGTERM)
+    simulate(scenario, seed=0, size=1)
+    assert signal.getsignal(signal.SIGTERM) is before
+
+
+@pytest.fixture
+def isolated(etcd_cluster):
+    heal = etcd_cluster.isolate(etcd_cluster[0])
+    yield etcd_cluster[0]
+    assert etcd_cluster[0].is_alive
+    heal()
+
+
+@pytest.mark.etcd_simulation
+async def test_a_fixture_is_torn_down_inside_the_simulation(etcd_cluster, isolated):
+    assert await etcd_cluster.wait_for_leader(other_than=isolated)
 
 
 def test_leftover_tasks_and_generators_clean_up_while_the_cluster_runs():
@@ -194,6 +271,9 @@ async def test_simulate_is_rejected_inside_an_event_loop():
         ({"size": 0}, ValueError, "size must"),
         ({"size": 1000}, ValueError, "size must"),
         ({"deadline_seconds": 0}, ValueError, "deadline_seconds must"),
+        ({"deadline_seconds": None}, ValueError, "deadline_seconds must"),
+        ({"scenario": lambda cluster: cluster.isolate(None)}, TypeError, "member or host"),
+        ({"scenario": lambda cluster: cluster.partition(*cluster)}, TypeError, "list of hosts"),
         ({"flags": "--max-txn-ops=10"}, TypeError, "list of strings"),
         ({"flags": ["--no-such-flag"]}, LocalMemberError, "no-such-flag"),
     ],
