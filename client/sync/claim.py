@@ -168,10 +168,8 @@ class Claim:
 
     def _wait_for_turn(self, own: KeyValue) -> None:
         """Wait for the predecessors to leave, then reread the queue: they may have been waiters."""
-        caller, backoff = (
-            self._core.caller,
-            BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS),
-        )
+        caller = self._core.caller
+        backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS)
         while True:
             try:
                 response = self._core.run(commit(caller, self._queue.look(own)))
