@@ -88,7 +88,7 @@ async def pause_clients(world, fault, _):
     await pause(world, fault, [world.hosts[app.name] for app in apps])
 
 
-@kind(weight=3, variants=("slow", "slow", "stalled"), amounts=(0.1, 2))
+@kind(weight=3, variants=("slow", "slow", "stalled"), amounts=(0.2, 3))
 async def slow_disk(world, fault, members):
     """Add ``amount`` seconds to each fsync, or let none finish."""
     for member in members:
@@ -138,7 +138,7 @@ async def latency(world, fault, members):
     await _degrade(world, fault, members, world.cluster.delay, usual)
 
 
-@kind(weight=2, variants=("peers", "clients", "clients"), amounts=(3e4, 1e6))
+@kind(weight=2, variants=("peers", "clients", "clients"), amounts=(2e4, 3e5))
 async def bandwidth(world, fault, members):
     """Limit the links to ``amount`` bytes per second."""
     await _degrade(world, fault, members, world.cluster.limit_bandwidth, None)
@@ -186,8 +186,9 @@ async def _repeatedly(world, fault):
 # Operations
 
 
-@kind(weight=2)
+@kind(weight=2, variants=("queues", "drops", "drops"))
 async def move_leader(world, fault, _):
+    """Transfer leadership. Meanwhile, the bundled server queues proposals, and etcd drops them."""
     async for _ in _repeatedly(world, fault):
         world.record.oracle.interrupt(world.now)
         with suppress(LocalMemberError):  # another fault may prevent it

@@ -15,4 +15,4 @@ MIN_REGRET_CALLS = 3
 MIN_REGRET_SHARE = 0.2
 """Regret is material from this many more failed calls, and this share of those during faults."""
 REGRET_SEEDS = 3
-"""The number of timings that must all show the regret. One policy can be lucky in one run."""
+"""The number of timings that must all show that share. One policy can be lucky in one run."""

@@ -36,18 +36,20 @@ def _check_calls(record, app):
     failed = [call for call in record.apps[app].calls if has_failed(record, call)]
     for call in failed:
         period = record.oracle.served_throughout(app, call.start - DETECTION_SECONDS, call.end)
-        if period and not _is_unforeseeable(call, period, failed):
-            states = ", ".join(period.states.values())
+        if call.is_write and call.is_unknown and app.retry == "safe":  # it cannot be retried
+            is_avoidable = period and not _is_unforeseeable(call, period, failed)
+        else:
+            is_avoidable = period or any(_long_service(record, app, call.start, call.end))
+        if is_avoidable:
+            states = ", ".join(record.oracle.periods(app, end=call.end)[-1].states.values())
             yield Violation("liveness.call", app, call.start, f"{call}; members: {states}", call)
 
 
 def _is_unforeseeable(call, period, failed):
-    """Return whether a write that cannot be retried was the client's first sign of a silent member.
+    """Return whether a lost write was the client's first sign of a silent member.
 
     The detection time of a quiet client starts with its first lost write to that member.
     """
-    if not (call.is_write and call.is_unknown and call.app.retry == "safe"):
-        return False
     endpoint = call.error.endpoint
     was_warned = not call.app.is_new and any(
         period.start <= each.start <= call.start - DETECTION_SECONDS
@@ -57,21 +59,20 @@ def _is_unforeseeable(call, period, failed):
     return bool(period.states_behind(endpoint) & {STUCK, UNREACHABLE}) and not was_warned
 
 
-def _served_periods(record, app, start, end):
-    """Yield the periods with a usable member in a cluster that the client has to accept."""
+def _long_service(record, app, start, end):
+    """Yield the parts of an interval that were long enough to find a usable member and use it."""
     for period in record.oracle.periods(app, start, end):
         may_reject = not period.reaches_majority and record.ledger.was_restored(end=period.end)
-        if period.is_served and not may_reject:
-            yield max(start, period.start), min(end, period.end)
+        first, last = max(start, period.start), min(end, period.end)
+        is_long = last - first > DETECTION_SECONDS + MAX_WRITE_SECONDS
+        if period.is_served and is_long and not may_reject:
+            yield first, last
 
 
 def _check_leases(record, app):
     for granted_at, lost_at, reason in record.apps[app].lost_leases:
         due_at = lost_at - TTL_SECONDS * 2 / 3
-        periods = _served_periods(record, app, due_at, lost_at)
-        had_time = any(
-            end - start > DETECTION_SECONDS + MAX_WRITE_SECONDS for start, end in periods
-        )
+        had_time = any(_long_service(record, app, due_at, lost_at))
         if had_time and not record.ledger.was_restored(granted_at, lost_at):
             yield Violation("liveness.lease", app, lost_at, f"lost a lease: {reason}")
 
@@ -82,10 +83,9 @@ def _check_watches(record, app, histories):
         for revision, committed_at, epoch_end in _commits(watched, histories):
             due_at = max(committed_at, watched.opened_at)
             until = min(arrivals.get(revision, inf), watched.end, epoch_end)
-            for start, end in _served_periods(record, app, due_at, until):
-                if end - start > DETECTION_SECONDS + MAX_WRITE_SECONDS:
-                    text = f"an event was {end - start:.1f} s late"
-                    yield Violation("liveness.watch", app, start, text)
+            for start, end in _long_service(record, app, due_at, until):
+                text = f"an event was {end - start:.1f} s late"
+                yield Violation("liveness.watch", app, start, text)
 
 
 def _commits(watched, histories):

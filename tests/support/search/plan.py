@@ -5,15 +5,16 @@ The defaults are the simplest values, which the shrinker tries to restore.
 """
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 
 from .faults import KINDS
 from .recipes import RECIPES
 
-MAX_FAULTS = 3
-CLIENTS = 5
-INTERVAL_SECONDS = {"busy": (0.1, 0.5), "quiet": (1, 15), "new": (1, 4)}
+CLIENTS = 6
+CHEAP_RECIPES = ("watch", "lease")
+"""The recipes that any plan may have. Each of the others is limited to half of the plans."""
+INTERVAL_SECONDS = {"busy": (0.15, 0.6), "quiet": (1, 12), "new": (2, 5)}
 
 
 @dataclass(frozen=True)
@@ -106,11 +107,16 @@ class Dice:
 def draw(seed):
     """Return the plan of a seed."""
     dice = Dice(seed)
-    size = dice.pick("size", {1: 1, 3: 8, 5: 1})
+    size = dice.pick("size", {1: 2, 3: 12, 5: 1})
     access = {"direct": 5, "zones": 2, "dns": 1, "load_balancer": 1, "checked_load_balancer": 1}
     policies = {"health_aware": 17, "round_robin": 1, "pinned_single": 1, "pinned_multi": 1}
-    count = dice.random("faults").randint(1, MAX_FAULTS)
+    count = dice.pick("faults", {1: 1, 2: 2, 3: 2})
+    recipes = [name for name in RECIPES if name in CHEAP_RECIPES or dice.chance(name, 0.5)]
+    apps = [_draw_app(Dice(seed, "app", n), f"c{n + 1}", size, recipes) for n in range(CLIENTS)]
     faults = [_draw_fault(Dice(seed, "fault", number), size) for number in range(count)]
+    spared = tuple(rank for rank in range(size) if rank != faults[0].targets[0])
+    if count > 1 and spared and dice.chance("spared", 0.15):  # leaves no member unaffected
+        faults[1] = replace(faults[1], targets=spared)
     return Plan(
         seed,
         size=size,
@@ -119,13 +125,13 @@ def draw(seed):
         policy=dice.pick("policy", policies),
         user=dice.pick("user", {None: 4, "root": 1, "app": 1}),
         namespace=dice.pick("namespace", {"": 2, "tenant/": 1}),
-        apps=tuple(_draw_app(Dice(seed, "app", n), f"c{n + 1}", size) for n in range(CLIENTS)),
+        apps=tuple(apps),
         faults=tuple(sorted(faults, key=lambda fault: fault.start_seconds)),
     )
 
 
-def _draw_app(dice, name, size):
-    pace = dice.pick("pace", {"busy": 3, "quiet": 4, "new": 2})
+def _draw_app(dice, name, size, recipes):
+    pace = dice.pick("pace", {"busy": 3, "quiet": 7, "new": 2})
     return App(
         name,
         interval_seconds=dice.magnitude("interval", *INTERVAL_SECONDS[pace]),
@@ -133,23 +139,23 @@ def _draw_app(dice, name, size):
         start_seconds=dice.uniform("start", 0, 20) if dice.chance("start", 0.25) else 0.0,
         idle_after_seconds=dice.uniform("idle", 5, 30) if dice.chance("idle", 0.25) else None,
         mix=dice.pick("mix", {"mixed": 2, "reads": 1, "writes": 2}),
-        large_bytes=int(dice.magnitude("large", 1e5, 1e6)) if dice.chance("large", 0.15) else 0,
+        large_bytes=int(dice.magnitude("large", 5e4, 4e5)) if dice.chance("large", 0.2) else 0,
         retry=dice.pick("retry", {"safe": 3, "exactly_once": 2, "at_least_once": 1}),
         view_timeout_seconds=dice.pick("view", {None: 4, 3.0: 1, 8.0: 1}),
         interceptor=dice.pick("interceptor", {None: 4, "per_call": 1, "per_attempt": 1}),
         zone=dice.random("zone").randrange(size),
-        recipes=tuple(each for each in RECIPES if pace != "new" and dice.chance(each, 0.25)),
+        recipes=tuple(each for each in recipes if pace != "new" and dice.chance(each, 0.4)),
     )
 
 
 def _draw_fault(dice, size):
     name = dice.pick("kind", {name: kind.weight for name, kind in KINDS.items()})
     kind = KINDS[name]
-    count = min(size, dice.pick("count", {1: 5, 2: 2, math.inf: 3}))
+    count = min(size, dice.pick("count", {1: 5, 2: 1, math.inf: 3}))
     return Fault(
         name,
         start_seconds=dice.uniform("start", 2, 12),
-        seconds=dice.uniform("seconds", *dice.pick("length", {(0.2, 5): 1, (5, 30): 3})),
+        seconds=dice.uniform("seconds", *dice.pick("length", {(0.2, 5): 1, (8, 30): 4})),
         targets=tuple(sorted(dice.random("targets").sample(range(size), count))),
         variant=dice.random("variant").choice(kind.variants),
         amount=kind.amounts and dice.magnitude("amount", *kind.amounts),

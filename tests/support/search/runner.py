@@ -11,9 +11,10 @@ from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
 from etcd_pinwheel.testing import simulate
 from tests.support.consistency.model import Put
 
+from .etcd_behavior import dropping_proposals
 from .faults import inject
 from .ledger import LARGE, SMALL
-from .limits import DETECTION_SECONDS, OBSERVATION_SECONDS, RECOVERY_SECONDS
+from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, OBSERVATION_SECONDS, RECOVERY_SECONDS
 from .plan import App
 from .record import Call, Record
 from .workload import LARGE_KEY, make_call, run_app
@@ -21,27 +22,31 @@ from .world import World
 
 OPERATOR = App("operator")
 COMMAND = "python -m tests.support.search"
+_FLAGS = ["--heartbeat-interval=200"]
+"""Half the heartbeats save CPU time. The election timeout keeps its default."""
 _DEADLINE_SECONDS = 400
 _MAX_DRILL_SECONDS = 20
 
 
-def run(plan):
-    """Simulate a plan, and return its record."""
+def run(plan, *, faults_only=False):
+    """Simulate a plan, and return its record. ``faults_only`` omits the phases after the repair."""
     record = Record(plan)
 
     async def scenario(cluster):
         record.timeline = cluster.timeline
         world = World(cluster, record)
         with _recording_commits(world):
-            await _run_phases(world)
+            await _run_phases(world, faults_only)
 
     with warnings.catch_warnings(), ExitStack() as cleanup:
         warnings.simplefilter("ignore", InsecurePasswordWarning)
         cleanup.callback(logging.disable, logging.root.manager.disable)
         logging.disable()
+        if any(fault.variant == "drops" for fault in plan.faults):
+            cleanup.enter_context(dropping_proposals())
         options = {"deadline_seconds": _DEADLINE_SECONDS, "replay": f"{COMMAND} --seed {plan.seed}"}
         try:
-            simulate(scenario, seed=plan.seed, size=plan.size, **options)
+            simulate(scenario, seed=plan.seed, size=plan.size, flags=_FLAGS, **options)
         except Exception as error:
             record.crash = error
     return record
@@ -61,7 +66,7 @@ def _recording_commits(world):
     return mock.patch.object(WatchableStore, "_publish", record_and_publish)
 
 
-async def _run_phases(world):
+async def _run_phases(world, faults_only):
     plan, record = world.plan, world.record
     if plan.user:
         await world.enable_auth()
@@ -75,19 +80,28 @@ async def _run_phases(world):
         await asyncio.gather(*map(world.ensure_serving, world.members))
         await world.cluster.wait_for_leader()
         record.repaired_at = world.now
-        record.finished_at = world.now + RECOVERY_SECONDS + OBSERVATION_SECONDS
-        await asyncio.sleep(record.finished_at - world.now + 1)
-        for app, client in world.clients.items():
-            views = client.endpoints.values()
-            record.apps[app].ejected = [each.url for each in views if not each.standing.eligible]
-        oracle.cancel()
-        await _drill(world)
-        await asyncio.sleep(DETECTION_SECONDS)
+        if faults_only:
+            record.finished_at = world.now
+            await asyncio.sleep(DETECTION_SECONDS)
+            oracle.cancel()
+        else:
+            await _recover(world)
+            oracle.cancel()
+            await _drill(world)
         world.closing.set()
         await asyncio.gather(*apps)
     await asyncio.sleep(0.01)  # asyncio closes a socket in a later iteration of the loop
     for app in plan.apps:
         record.apps[app].leaks = world.hosts[app.name].resources()
+
+
+async def _recover(world):
+    record = world.record
+    record.finished_at = world.now + RECOVERY_SECONDS + OBSERVATION_SECONDS
+    await asyncio.sleep(record.finished_at - world.now + HEALTHY_CALL_SECONDS)
+    for app, client in world.clients.items():
+        views = client.endpoints.values()
+        record.apps[app].ejected = [each.url for each in views if not each.standing.eligible]
 
 
 async def _write(world, prefix, request):
@@ -104,8 +118,8 @@ async def _drill(world):
     if plan.policy == "health_aware" and plan.lists_members and plan.size > 1:
         for app, client in world.clients.items():
             if world.record.apps[app].watches:
-                streams = {m: client.endpoints[m.client_url].streams for m in world.members}
-                member = max(streams, key=streams.get)
+                url = max(client.endpoints.values(), key=lambda each: each.streams).url
+                member = next(each for each in world.members if each.client_url == url)
                 world.cluster.cut(world.hosts[app.name], member, two_way=True)
                 waiting.append(world.record.apps[app])
     revision = await _write(world, SMALL, Put(SMALL + b"last", b"last"))
@@ -116,3 +130,4 @@ async def _drill(world):
             seen.failover_seconds = world.now - start
         waiting = [seen for seen in waiting if seen.watches[-1].position < revision]
     world.cluster.heal()
+    await asyncio.sleep(HEALTHY_CALL_SECONDS)  # the caches get the event too

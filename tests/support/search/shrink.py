@@ -33,7 +33,8 @@ def _simplifications(plan):
 
 def _simpler_apps(app):
     yield from _without_one(app, "recipes")
-    yield from _with_one_default(app)
+    # Another rate is no simpler, and a lower one makes a race harder to reproduce
+    yield from _with_one_default(app, keep="interval_seconds")
 
 
 def _simpler_faults(fault):
@@ -47,7 +48,7 @@ def _without_one(value, name):
         yield replace(value, **{name: items[:index] + items[index + 1 :]})
 
 
-def _with_one_default(value):
+def _with_one_default(value, keep=None):
     for field in fields(value):
-        if field.default not in (MISSING, (), getattr(value, field.name)):
+        if field.name != keep and field.default not in (MISSING, (), getattr(value, field.name)):
             yield replace(value, **{field.name: field.default})

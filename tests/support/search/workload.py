@@ -17,6 +17,7 @@ from .record import Call
 KEYS = [SMALL + b"%d" % number for number in range(4)]
 LARGE_KEY = LARGE + b"0"
 LARGE_INTERVAL_SECONDS = 4
+_LULL_DIVISOR = 5
 _READS = ("get", "get", "range", "serializable")
 _WRITES = ("put", "put", "put", "txn", "delete")
 MIXES = {"reads": _READS, "writes": _WRITES, "mixed": _READS + _WRITES}
@@ -45,7 +46,9 @@ async def _start_calls(world, app, etcd, group, idle_at):
             large_at = due_at + LARGE_INTERVAL_SECONDS
             prefix, key, value = LARGE, LARGE_KEY, value.ljust(app.large_bytes, b".")
         request = _choose(world, random.choice(MIXES[app.mix]), key, value)
-        group.create_task(make_call(world, etcd, Call(app, number, prefix, request, world.now)))
+        if not world.is_lull or number % _LULL_DIVISOR == 0:
+            call = Call(app, number, prefix, request, world.now)
+            group.create_task(make_call(world, etcd, call))
         due_at += random.uniform(0.5, 1.5) * app.interval_seconds
         await asyncio.sleep(due_at - world.now)
         if due_at > min(idle_at, world.record.finished_at):

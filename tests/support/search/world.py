@@ -8,6 +8,8 @@ from itertools import combinations
 from etcd_pinwheel import AsyncClient, Endpoint, Interceptor
 from etcd_pinwheel.testing import LocalMemberError
 
+from .limits import DETECTION_SECONDS, RECOVERY_SECONDS
+
 PASSWORD = "a long password"
 
 
@@ -43,14 +45,18 @@ class World:
         self.modified = {}
         """The revision of the last put of each key, which transactions compare with."""
         self.closing = asyncio.Event()
-        self._loop = asyncio.get_running_loop()
         if self.plan.peer_latency_seconds:
             for pair in combinations(cluster, 2):
                 cluster.delay(*pair, self.plan.peer_latency_seconds)
 
     @property
     def now(self):
-        return self._loop.now
+        return self.cluster.timeline._clock()
+
+    @property
+    def is_lull(self):
+        """Whether the run is only waiting out the recovery time, with less traffic to save CPU."""
+        return 2 * DETECTION_SECONDS < self.now - self.record.repaired_at < RECOVERY_SECONDS
 
     def by_role(self, ranks):
         """Return members by rank, where the leader comes first."""

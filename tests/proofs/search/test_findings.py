@@ -1,0 +1,261 @@
+"""Each open finding, as a strict expected failure of a shrunk plan.
+
+A plan's seed is the one that found it. When a finding is fixed, delete it from findings.py. Its
+plan stays here as a regression test.
+"""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.support.search.findings import FINDINGS, attribute
+from tests.support.search.plan import App, Fault, Plan
+from tests.support.search.properties import PROPERTIES, check
+from tests.support.search.runner import run
+
+TIMINGS = 40
+"""Some findings need a race or an unlucky choice of member, so each plan gets many seeds."""
+
+PLANS = {
+    "stray_member_behind_dns": (
+        "safety.cluster",
+        Plan(
+            169,
+            access="dns",
+            apps=(
+                App("c2", start_seconds=15.2),
+                App("c3"),
+                App("c4"),
+                App("c5"),
+                App("c6"),
+            ),
+            faults=(Fault("wipe", 2.8, 24.8, variant="stray"),),
+        ),
+    ),
+    "stray_member_at_startup": (
+        "safety.cluster",
+        Plan(
+            6666,
+            apps=(
+                App(
+                    "c3",
+                    interval_seconds=3.7,
+                    start_seconds=11.0,
+                    mix="writes",
+                    retry="exactly_once",
+                    zone=1,
+                ),
+            ),
+            faults=(
+                Fault("partition_clients", 5.4, 26.2, targets=(0, 1), variant="two_way"),
+                Fault("wipe", 9.9, 28.6, targets=(2,), variant="stray"),
+            ),
+        ),
+    ),
+    "login_hides_wrong_cluster": (
+        "liveness.call",
+        Plan(
+            105,
+            user="root",
+            apps=(App("c3", is_new=True),),
+            faults=(
+                Fault("wipe", 2.4, 18.5, targets=(2,), variant="stray"),
+                Fault("latency", 10.0, 13.1, variant="clients", amount=1.6),
+            ),
+        ),
+    ),
+    "restore_to_one_member": (
+        "liveness.call",
+        Plan(
+            93,
+            apps=(App("c3"),),
+            faults=(Fault("restore", 6.9, 11.0, targets=(1,), variant="plain", amount=1.2),),
+        ),
+    ),
+    "one_address_partitioned_member": (
+        "liveness.call",
+        Plan(
+            51,
+            access="load_balancer",
+            apps=(App("c2"),),
+            faults=(Fault("partition_peers", 3.9, 15.9, variant="one_link"),),
+        ),
+    ),
+    "one_address_hung_member": (
+        "liveness.lease",
+        Plan(
+            13,
+            access="load_balancer",
+            apps=(App("c4", interval_seconds=6.3, recipes=("lease",)),),
+            faults=(Fault("pause", 7.6, 11.5, targets=(2,)),),
+        ),
+    ),
+    "one_address_learner": (
+        "liveness.call",
+        Plan(
+            261,
+            access="load_balancer",
+            apps=(App("c2", is_new=True, mix="writes"),),
+            faults=(Fault("add_member", 10.1, 12.6, variant="learner"),),
+        ),
+    ),
+    "one_address_never_retries": (
+        "liveness.call",
+        Plan(
+            19,
+            access="dns",
+            apps=(App("c2", interval_seconds=0.19, retry="at_least_once"),),
+            faults=(
+                Fault("kill", 2.1, 16.5, targets=(1,)),
+                Fault("move_leader", 7.7, 27.1, targets=(1,), variant="drops"),
+            ),
+        ),
+    ),
+    "write_to_leaderless_member": (
+        "liveness.call",
+        Plan(
+            2955,
+            peer_latency_seconds=0.002,
+            apps=(App("c5", interval_seconds=1.7, mix="writes"),),
+            faults=(
+                Fault("partition_peers", 2.9, 1.5, variant="inbound"),
+                Fault("partition_peers", 11.2, 21.3, targets=(2,), variant="two_way"),
+            ),
+        ),
+    ),
+    "first_call_never_fails_over": (
+        "liveness.call",
+        Plan(
+            158,
+            apps=(App("c2", interval_seconds=2.4, is_new=True),),
+            faults=(Fault("partition_peers", 2.4, 11.1, targets=(2,), variant="outbound"),),
+        ),
+    ),
+    "exactly_once_on_slow_disks": (
+        "regret.calls",
+        Plan(
+            1908,
+            apps=(
+                App(
+                    "c1",
+                    interval_seconds=0.18,
+                    start_seconds=17.1,
+                    retry="exactly_once",
+                    view_timeout_seconds=8.0,
+                ),
+            ),
+            faults=(Fault("slow_disk", 11.9, 28.5, targets=(0, 1, 2), variant="slow", amount=1.9),),
+        ),
+    ),
+    "slow_request_cut_short": (
+        "regret.calls",
+        Plan(
+            213,
+            peer_latency_seconds=0.03,
+            apps=(App("c3", interval_seconds=5.0, mix="writes", retry="at_least_once", zone=2),),
+            faults=(Fault("slow_disk", 3.6, 25.6, targets=(0, 1, 2), variant="slow", amount=2.0),),
+        ),
+    ),
+    "held_writes_outlast_stall": (
+        "liveness.call",
+        Plan(
+            62,
+            size=1,
+            apps=(App("c3", interval_seconds=0.47, mix="writes"),),
+            faults=(
+                Fault("slow_disk", 2.9, 3.5, variant="slow", amount=0.36),
+                Fault("pause", 3.1, 26.2),
+            ),
+        ),
+    ),
+    "silent_witness_delays_streams": (
+        "liveness.watch",
+        Plan(
+            59,
+            apps=(App("c1", mix="writes"), App("c2", interval_seconds=6.4, recipes=("watch",))),
+            faults=(Fault("partition_clients", 9.1, 14.8, targets=(1, 2), variant="two_way"),),
+        ),
+    ),
+    "one_slow_call_blinds_checks": (
+        "recovery.detection",
+        Plan(
+            148,
+            apps=(
+                App("c1", recipes=("jobs",)),
+                App("c5", idle_after_seconds=14.4, recipes=("watch", "jobs")),
+            ),
+            faults=(Fault("latency", 8.1, 14.6, targets=(1,), variant="peers", amount=0.52),),
+        ),
+    ),
+    "stream_checks_stay_backed_off": (
+        "recovery.detection",
+        Plan(
+            128,
+            access="zones",
+            apps=(App("c4", recipes=("watch",)),),
+            faults=(Fault("latency", 11.6, 23.5, variant="peers", amount=0.12),),
+        ),
+    ),
+    "slow_write_diverts_writes": (
+        "recovery.leader",
+        Plan(
+            91,
+            access="zones",
+            apps=(App("c6", interval_seconds=0.24, mix="writes"),),
+            faults=(Fault("slow_disk", 10.5, 21.7, variant="slow", amount=1.1),),
+        ),
+    ),
+    "streams_delay_graceful_stop": (
+        "liveness.stop",
+        Plan(
+            227,
+            apps=(App("c6", recipes=("lease",)),),
+            faults=(Fault("restart", 3.6, 20.2, targets=(1,)),),
+        ),
+    ),
+    "move_leader_retry_is_dropped": (
+        "liveness.maintenance",
+        Plan(
+            701,
+            peer_latency_seconds=0.03,
+            apps=(App("c1", interval_seconds=0.22, mix="writes"),),
+            faults=(Fault("move_leader", 5.2, 17.1, targets=(2,), variant="drops"),),
+        ),
+    ),
+    "timer_outlives_close": (
+        "safety.leak",
+        Plan(
+            87,
+            apps=(App("c3", is_new=True),),
+            faults=(Fault("partition_clients", 5.8, 28.7, targets=(1,), variant="outbound"),),
+        ),
+    ),
+}
+
+
+class Reproduced(Exception):
+    """The plan broke the expected rule in the expected way."""
+
+
+def expecting_failure(name):
+    mark = pytest.mark.xfail(
+        name in FINDINGS, reason="open finding", raises=Reproduced, strict=True
+    )
+    return pytest.param(name, marks=mark)
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("name", [expecting_failure(name) for name in PLANS])
+def test_shrunk_plan_breaks_no_rule(name):
+    rule, plan = PLANS[name]
+    properties = [each for each in PROPERTIES if each != "regret" or rule.startswith(each)]
+    for seed in range(plan.seed, plan.seed + TIMINGS):
+        record = run(replace(plan, seed=seed))
+        found = {(attribute(record, v), v.rule): str(v) for v in check(record, properties)}
+        assert not [text for (finding, _), text in found.items() if finding is None], seed
+        if (name, rule) in found:
+            raise Reproduced(found[name, rule])
+
+
+def test_every_finding_has_a_plan():
+    assert FINDINGS.keys() <= PLANS.keys()
