@@ -172,7 +172,11 @@ PLANS = {
         "liveness.watch",
         Plan(
             59,
-            apps=(App("c1", mix="writes"), App("c2", interval_seconds=6.4, recipes=("watch",))),
+            # Several watchers, because each must choose both silent members
+            apps=tuple(
+                App(f"c{n}", interval_seconds=6.4, mix="writes", recipes=("watch",))
+                for n in range(6)
+            ),
             faults=(Fault("partition_clients", 9.1, 14.8, targets=(1, 2), variant="two_way"),),
         ),
     ),

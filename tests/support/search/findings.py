@@ -4,8 +4,6 @@ The first matching finding gets a violation. Keep each condition narrow, because
 new bug that matches. tests/proofs/search/test_findings.py has a shrunk plan for each finding.
 """
 
-from math import inf
-
 from etcd_pinwheel import NotSent, TimedOut, WrongCluster
 
 from .limits import DETECTION_SECONDS, RECOVERY_SECONDS
@@ -65,11 +63,11 @@ class Case:
         faults = self.record.faults_during(self.start - DETECTION_SECONDS, self.end)
         return any(fault.kind in names or fault.variant in names for fault in faults)
 
-    def logged(self, name, *, ever=False, **fields):
-        """Return whether the client logged an event at the time, or at any time before."""
+    def logged(self, name, **fields):
+        """Return whether the client has logged an event. It does not log every repetition."""
         return any(
             (event.host, event.name) == (self.app.name, name)
-            and (-inf if ever else self.start) <= event.seconds <= self.end
+            and event.seconds <= self.end
             and fields.items() <= event.fields.items()
             for event in self.record.timeline
         )
@@ -107,7 +105,7 @@ def restore_to_one_member(case):
     return (
         type(case.error) is NotSent
         and case.had_fault("restore")
-        and case.logged("endpoint_in_wrong_cluster", ever=True)
+        and case.logged("endpoint_in_wrong_cluster")
     )
 
 
