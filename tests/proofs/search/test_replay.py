@@ -1,0 +1,15 @@
+"""A seed of the search can be replayed, including its membership changes, wipes and restores."""
+
+import pytest
+
+from tests.support.determinism import in_two_processes
+
+SEEDS = 40
+
+
+@pytest.mark.timeout(1200)
+def test_seeds_give_identical_digests_in_two_processes(default_transport):
+    command = ["-m", "tests.support.search", "--digests", "--seeds", SEEDS]
+    first, second = in_two_processes(command, command)
+    assert len(first) == SEEDS
+    assert first == second
