@@ -523,7 +523,7 @@ class BalancerDriver:
             if lives_on:
                 subchannel.retired = True
                 self._retired.add(subchannel)
-            registrations = () if lives_on else tuple(subchannel.registrations)
+            registrations = [] if lives_on else streams_on([subchannel])
         try:
             for registration in registrations:
                 registration.on_drain()
@@ -545,8 +545,9 @@ class BalancerDriver:
 
 
 def streams_on(subchannels: Iterable[Subchannel]) -> list[StreamRegistration]:
-    """Return the registrations on these subchannels."""
-    return [registration for each in subchannels for registration in each.registrations]
+    """Return the registrations on these subchannels, oldest first."""
+    found = [registration for each in subchannels for registration in each.registrations]
+    return sorted(found, key=lambda registration: registration.number)
 
 
 def _unanswered(reason: str) -> Health:

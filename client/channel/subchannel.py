@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from itertools import count
 from typing import Any, Final
 
 from ...balancers.api import EndpointStatus, Health, Identity
 from ...http2.delivery import Delivery
-from ...ordered_set import OrderedSet
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
@@ -86,7 +86,7 @@ class Subchannel:
         self.attempts = attempts or ReconnectBackoff()
         self.in_flight = 0
         """The number of picks that have not been reported as done."""
-        self.registrations: OrderedSet[StreamRegistration] = OrderedSet()
+        self.registrations: set[StreamRegistration] = set()
         """The open streams, and the calls that target this specific endpoint."""
         self.wanted = False
         """Whether the balancer wants the endpoint connected."""
@@ -203,7 +203,8 @@ class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
 class StreamRegistration:
     """A stream's registration for drain notifications; see :meth:`.Channel.register_stream`."""
 
-    __slots__ = ("_end", "can_move", "on_drain", "subchannel")
+    __slots__ = ("_end", "can_move", "number", "on_drain", "subchannel")
+    _numbers = count()
 
     def __init__(
         self,
@@ -213,6 +214,8 @@ class StreamRegistration:
         can_move: bool = False,
     ) -> None:
         self.subchannel = subchannel
+        self.number = next(self._numbers)
+        """A serial number, which gives a set of registrations a reproducible order."""
         self.can_move = can_move
         """Whether it is a watch or keep-alive stream, which reopens elsewhere after a drain."""
         self.on_drain = on_drain
