@@ -134,6 +134,12 @@ def test_a_missing_tool_is_a_failure_when_tools_are_required(pytester, run, monk
     run("skips", pytester.makepyfile(SKIPS)).assert_outcomes(errors=2, failed=1, skipped=2)
 
 
+def test_an_expected_failure_stays_one_when_tools_are_required(pytester, run, monkeypatch):
+    monkeypatch.setenv("REQUIRE_TOOLS", "1")
+    module = pytester.makepyfile("import pytest\n@pytest.mark.xfail\ndef test_bug(): assert False")
+    run("skips", module).assert_outcomes(xfailed=1)
+
+
 def test_a_skipped_module_is_a_failure_when_tools_are_required(pytester, run, monkeypatch):
     monkeypatch.setenv("REQUIRE_TOOLS", "1")
     module = pytester.makepyfile("import pytest; pytest.importorskip('no_such_package')")

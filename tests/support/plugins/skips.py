@@ -32,7 +32,8 @@ def pytest_make_collect_report():
 
 
 def _fail_if_skipped(report):
-    if report.skipped and os.environ.get("REQUIRE_TOOLS") == "1":
+    is_skip = report.skipped and not hasattr(report, "wasxfail")  # an expected failure has run
+    if is_skip and os.environ.get("REQUIRE_TOOLS") == "1":
         reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
         if NOT_APPLICABLE not in reason and NO_PARAMETERS not in reason:
             report.outcome = "failed"
