@@ -16,20 +16,20 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.simulation", description=__doc__)
     add = parser.add_argument
     add("part", nargs="?", default="speed", choices=("speed", "failover", "overhead"))
-    add("--runs", type=int, default=5, help="seeds, and repeats on etcd")
+    add("--runs", type=int, default=5, help="runs per measurement")
     add("--baseline", default=BEFORE_SIMULATION, help="the commit that overhead compares with")
     add("--write-docs", action="store_true", help="update docs/benchmarks/simulation.md")
     options = parser.parse_args()
     runs = options.runs
     if runs < 1:
         parser.error(f"--runs must be at least 1; got {runs}")
-    facts = hardware.machine() if options.part == "speed" else report.machine_with_etcd()
+    facts = report.machine_with_etcd() if options.part == "failover" else hardware.machine()
     if options.part == "speed":
         table = speed.measure(runs)
     elif options.part == "failover":
         table = failover.table(failover.simulated(runs), failover.live(etcd_binary(), runs), runs)
     else:
-        table = overhead.measure(options.baseline, etcd_binary())
+        table = overhead.measure(options.baseline, runs)
     console = report.console()
     report.show(console, [table])
     if options.write_docs:

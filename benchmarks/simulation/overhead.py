@@ -1,11 +1,13 @@
 """The cost of a real request, compared with another commit.
 
-A difference of 1% is below the noise of CPU time, so this counts instructions with Valgrind.
+CPU time is too noisy to show 2%, so this counts instructions with Valgrind. The count still varies
+with the memory layout, so each run has another hash seed.
 """
 
 from __future__ import annotations
 
 import os
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -17,7 +19,7 @@ from benchmarks.earlier import source_of
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.testing import LocalMember
 
-WARM_UP, REQUESTS = 500, 3000
+WARM_UP, REQUESTS = 500, 2000
 PROGRAMS = {
     "AsyncClient": """
 import asyncio
@@ -37,12 +39,12 @@ with Client({endpoint!r}, timeout=60) as etcd:
 }
 
 
-def measure(commit: str, etcd: Path) -> Table:
+def measure(commit: str, runs: int) -> Table:
     """Count the instructions per request of both clients, here and at a commit."""
     rows = []
     with (
         tempfile.TemporaryDirectory() as name,
-        LocalMember("--unsafe-no-fsync", binary=etcd) as member,
+        LocalMember("--unsafe-no-fsync") as member,
     ):
         sources = source_of(commit, Path(name)), report.ROOT / "src"
         for (client, program), method in product(PROGRAMS.items(), ("put", "get")):
@@ -50,17 +52,26 @@ def measure(commit: str, etcd: Path) -> Table:
                 program.format(endpoint=member.endpoint, method=method, count=count)
                 for count in (WARM_UP, WARM_UP + REQUESTS)
             )
-            old, new = (_difference(short, long, each, Path(name)) / REQUESTS for each in sources)
-            rows.append(
-                (f"`{client}.{method}`", f"{old:,.0f}", f"{new:,.0f}", f"{new / old - 1:+.1%}")
-            )
+            counts = [
+                [_difference(short, long, each, Path(name), run) / REQUESTS for run in range(runs)]
+                for each in sources
+            ]
+            old, new = map(statistics.median, counts)
+            spans = (report.span(each, ",.0f") for each in counts)
+            rows.append((f"`{client}.{method}`", *spans, f"{new / old - 1:+.1%}"))
     header = ("Request", f"At {commit}", "Now", "Change")
-    return Table("Instructions per request outside a simulation", header, rows)
+    note = f"Ranges of {report.counted(runs, 'run')}, and the change of the median."
+    return Table("Instructions per request outside a simulation", header, rows, note)
 
 
-def _difference(short: str, long: str, source: Path, directory: Path) -> int:
+def _difference(short: str, long: str, source: Path, directory: Path, run: int) -> int:
     """Return the additional instructions of the longer program, which cancels out the startup."""
-    variables = {**os.environ, **report.COMPILED, "PYTHONPATH": str(source), "PYTHONHASHSEED": "0"}
+    variables = {
+        **os.environ,
+        **report.COMPILED,
+        "PYTHONPATH": str(source),
+        "PYTHONHASHSEED": str(run),
+    }
     output = directory / "cachegrind.out"
     valgrind = [
         "valgrind",

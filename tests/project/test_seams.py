@@ -2,7 +2,9 @@
 
 import ast
 import re
+import sys
 
+from etcd_pinwheel import environment
 from tests.support.paths import ROOT
 
 DIRECT_ACCESS = re.compile(
@@ -41,3 +43,24 @@ def test_the_client_and_the_server_use_the_environment_module():
         if isinstance(node, kinds) and DIRECT_ACCESS.fullmatch(text := ast.unparse(node))
     }
     assert found == EXCEPTIONS
+
+
+async def test_a_real_request_does_not_call_the_seam(
+    default_transport, etcd_client, etcd_async_client
+):
+    async def files_called():
+        files = set()
+        sys.setprofile(lambda frame, *_: files.add(frame.f_code.co_filename))
+        try:
+            etcd_client.put("key")
+            etcd_client.get("key")
+            await etcd_async_client.put("key")
+            await etcd_async_client.get("key")
+        finally:
+            sys.setprofile(None)
+        return files
+
+    # Connecting and occasional timers do call it
+    every_time = set.intersection(*[await files_called() for _ in range(200)])
+    assert any(name.endswith("pick.py") for name in every_time)
+    assert environment.__file__ not in every_time
