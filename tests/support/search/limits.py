@@ -6,7 +6,7 @@ RECOVERY_SECONDS = 20.0
 """The time after the last repair by which every policy is back at its baseline. It is the default
 ``probe_interval``, and longer than a keepalive ping and a reconnect take."""
 OBSERVATION_SECONDS = 4.0
-"""How long the calls continue after that."""
+"""The time for which the calls continue after that."""
 HEALTHY_CALL_SECONDS = 1.0
 """The longest call on a cluster without faults."""
 STOP_SECONDS = 2.0

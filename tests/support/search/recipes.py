@@ -69,7 +69,7 @@ async def lock(world, app, etcd, seen):
         start, index = world.now, len(seen.locks)
         while not held.lost.is_set():
             seen.locks[index:] = [Span(start, world.now, held.fence)]
-            # A holder that is cut off keeps working, so only `lost` prevents a second holder
+            # A partitioned holder keeps working, so only `lost` prevents a second holder
             is_served = world.record.oracle.periods(app)[-1].is_served
             if world.now >= start + HOLD_SECONDS and is_served:
                 break
