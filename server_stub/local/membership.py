@@ -43,7 +43,7 @@ class Membership:
     """
 
     def __init__(
-        self, endpoint: Callable[[], str], login: Login | None, tls: ClientSettings
+        self, endpoint: Callable[[], str], login: Login | None, tls: ClientSettings | None = None
     ) -> None:
         self._endpoint = endpoint
         self._login = login
