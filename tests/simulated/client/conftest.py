@@ -13,8 +13,14 @@ def cluster(etcd_cluster):
     return etcd_cluster
 
 
-@pytest.fixture(params=POLICIES)
+@pytest.fixture(
+    params=[
+        pytest.param(name, marks=[pytest.mark.slow] if "pinned" in name else [])
+        for name in POLICIES
+    ]
+)
 def policy(request):
+    """Each policy. The gate leaves the pinned ones to their own tests."""
     return request.param
 
 
