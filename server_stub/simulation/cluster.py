@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
 
 from ...protos.errors import Refused
-from ..local.cluster import CHANGE_SECONDS, LEADER_SECONDS
+from ..local.cluster import CHANGE_SECONDS, LEADER_SECONDS, REMOVED_SECONDS
 from ..local.errors import LocalMemberError
 from . import administration
 from .member import SimulatedMember
@@ -25,7 +25,6 @@ T = TypeVar("T")
 _POLL_SECONDS: Final = 0.02
 _RETRY_SECONDS: Final = 0.1
 _ATTEMPT_SECONDS: Final = 10.0
-_REMOVED_SECONDS: Final = 5.0
 
 
 class SimulatedCluster(Topology):
@@ -217,7 +216,7 @@ class SimulatedCluster(Topology):
         if member in self.members:
             self.members.remove(member)
         if member.is_alive:
-            await asyncio.wait([member._started()], timeout=_REMOVED_SECONDS)
+            await asyncio.wait([member._started()], timeout=REMOVED_SECONDS)
         member.kill()
 
     async def replace(
