@@ -60,9 +60,8 @@ def _is_for_another_policy(
 
 def _accepts(policy: str | BalancingPolicy, options: Mapping[str, Any]) -> bool:
     try:
-        policy_of(policy).build(
-            environment.new_random(), options
-        )  # balancers do no I/O, so this has no effect
+        # Balancers do no I/O, so building one only validates its options
+        policy_of(policy).build(environment.new_random(), options)
     except (ConfigError, TypeError):  # Config reports a policy of the wrong type
         return False
     return True

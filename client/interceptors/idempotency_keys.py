@@ -22,7 +22,7 @@ MIN_TTL_SECONDS: Final = 60
 MAX_TTL_SECONDS: Final = 3600
 """Applies to calls without a deadline. The slots of a dead client stay for this long."""
 CALLS_PER_TTL: Final = 4
-"""How many default timeouts fit into the TTL of a lease."""
+"""The lease's TTL as a multiple of the default timeout."""
 
 
 @dataclass(slots=True, eq=False)

@@ -141,7 +141,7 @@ def _run(
     hosts = {host.address for host in cluster.hosts if type(host) is SimulatedHost}
     tasks = [task for task in (*loop.failed_tasks, *loop.tasks) if task.process.address in hosts]
     if main.done():
-        main.result()
+        main.result()  # the scenario's own error takes precedence
     for task in tasks:  # this also explains a scenario that waits for such a task's work
         if task.has_unseen_error and (error := task.exception()):
             error.add_note(f"This error ended a task on {task.process.name} that nothing awaited.")
