@@ -311,7 +311,7 @@ class Channel(BalancerDriver):
 
     def visit(self, endpoint: Endpoint) -> StreamRegistration:
         """Connect to an endpoint that serves no calls yet, until the registration ends."""
-        return self.register_stream(self._open_extra(endpoint), lambda: None)
+        return self.keep_open(self._open_extra(endpoint))
 
     # Status
 
@@ -319,7 +319,7 @@ class Channel(BalancerDriver):
         """Return the state of every endpoint."""
         with self._lock:
             standings = self._balancer.standings(self._clock())
-            leaving = [each.endpoint for each in streams_on(self._retired)]
+            leaving = [each.endpoint for each in streams_on(self._retired) if each.is_stream]
             return {
                 url: subchannel.view(standings[url], leaving.count(url), self._transport)
                 for url, subchannel in self._subchannels.items()

@@ -33,7 +33,6 @@ from ...balancers.api import (
     FindLeader,
     Health,
     Identity,
-    LeaderFound,
     Probe,
     Probed,
     QuorumChecked,
@@ -49,13 +48,12 @@ from ..endpoints import Endpoint
 from ..errors import ClientClosed, ClientForked
 from ..runtime import events, forks
 from ..runtime.clock import monotonic
-from ..runtime.flow import Flow, Metadata, T, with_metadata
-from . import probe
+from ..runtime.flow import Flow, T
 from .actions import ActionQueue, NoTimer, Pending
-from .cluster_guard import CHECK_TIMEOUT_SECONDS, CHECKING, ClusterGuard
-from .credentials import Tokens
+from .cluster_guard import CHECKING, ClusterGuard
 from .endpoint_view import ConnectivityState
 from .failure_reason import cause
+from .queries import Queries
 from .reconnect_backoff import ReconnectBackoff
 from .runtime import Runtime
 from .scheduler import ElectCluster, Reconnect, Scheduler, ScheduleTimer, Task, waking
@@ -116,10 +114,7 @@ class BalancerDriver:
         self._closed: ClientClosed | None = None
         self._left: list[Subchannel] = []
         """The subchannels that an interrupted ``close`` has not returned yet."""
-        self.credentials: Tokens | None = None
-        """The source of the token for probes, if the client has credentials."""
-        self.metadata: Metadata = ()
-        """The client's ``metadata`` setting, which probes carry, too."""
+        self.queries = Queries(runtime, clock, self.keep_open)
         self.balancer_error: Exception | None = None
         """The last exception that the balancer raised for an event."""
         self.missing = ""
@@ -162,13 +157,22 @@ class BalancerDriver:
         self, subchannel: Subchannel, on_drain: Callable[[], None], *, can_move: bool = False
     ) -> StreamRegistration:
         """Register a stream on a subchannel. ``on_drain`` is called when the stream must move."""
-        registration = StreamRegistration(subchannel, on_drain, self._unregister_stream, can_move)
+        end = self._unregister_stream
+        return self._register(StreamRegistration(subchannel, on_drain, end, can_move))
+
+    def keep_open(self, subchannel: Subchannel) -> StreamRegistration:
+        """Keep a subchannel open for requests that bypass the balancer. Raises ClientClosed."""
+        end = self._unregister_stream
+        return self._register(StreamRegistration(subchannel, lambda: None, end, is_stream=False))
+
+    def _register(self, registration: StreamRegistration) -> StreamRegistration:
+        subchannel = registration.subchannel
         with self._lock:
             self.check_open()
             subchannel.registrations.add(registration)
             too_late = subchannel.gone
         if too_late:
-            on_drain()
+            registration.on_drain()
         self._count_streams(registration)
         return registration
 
@@ -250,8 +254,7 @@ class BalancerDriver:
 
     def _identify(self, subchannel: Subchannel) -> None:
         """Start the cluster ID check of a subchannel that has ``is_identifying`` set."""
-        flow = probe.identify(subchannel, CHECK_TIMEOUT_SECONDS, self._token, self._clock)
-        self._in_background(flow, partial(self._identified, subchannel), str)
+        self.queries.identify(subchannel, partial(self._identified, subchannel))
 
     def _identified(self, subchannel: Subchannel, result: Identity | str) -> None:
         """Handle the result of a cluster ID check, which is an identity or a failure's reason."""
@@ -362,12 +365,8 @@ class BalancerDriver:
                 self._disconnect(url, graceful=graceful)
             case Drain(url):
                 self._drain(url)
-            case Probe():
-                self._probe(action)
-            case CheckQuorum(url, seconds, require_leader):
-                self._check_quorum(url, seconds, require_leader)
-            case FindLeader(url, seconds):
-                self._find_leader(url, seconds)
+            case Probe() | CheckQuorum() | FindLeader():
+                self._query(action)
             case WakeCalls():
                 self.announce()
             case ElectCluster():
@@ -440,67 +439,26 @@ class BalancerDriver:
         for registration in registrations:
             registration.on_drain()
 
-    @property
-    def _token(self) -> Metadata:
-        return self.credentials.metadata if self.credentials else ()
-
-    def _in_background(
-        self, flow: Flow[T], then: Callable[[T], None], failed: Callable[[str], T]
-    ) -> None:
-        """Run the client's own requests. ``failed`` builds the result if they cannot start."""
-        try:
-            self._runtime.spawn(with_metadata(flow, self.metadata), then)
-        except Exception as error:  # out of threads or memory
-            then(failed(cause(error)))
-
-    def _query(
-        self,
-        url: str,
-        flow: Callable[[Subchannel], Flow[T]],
-        then: Callable[[T], None],
-        failed: Callable[[str], T],
-        *,
-        fresh_connection: bool = False,
-    ) -> None:
-        """Query an endpoint in the background, keeping its connection open meanwhile."""
+    def _query(self, action: Probe | CheckQuorum | FindLeader) -> None:
+        """Query an endpoint in the background, and report the result to the balancer."""
+        url = action.endpoint
         try:
             subchannel = self.subchannel(url)
-            if fresh_connection:
+            if isinstance(action, Probe) and action.fresh_connection:
                 subchannel = self._open_extra(subchannel.endpoint)
-            registration = self.register_stream(subchannel, lambda: None)
         except (ClientClosed, KeyError):  # the client closed, or the endpoint was removed
             return
+        match action:
+            case Probe():
+                self.queries.check_health(subchannel, action, partial(self._probed, url))
+            case CheckQuorum(_, seconds, require_leader):
+                then = partial(self._quorum_checked, url)
+                self.queries.check_quorum(subchannel, seconds, require_leader, then)
+            case FindLeader(_, seconds):
+                self.queries.find_leader(subchannel, seconds, self._handle)
 
-        def finish(result: T) -> None:
-            registration.leave()
-            then(result)
-
-        try:
-            self._in_background(flow(subchannel), finish, failed)
-        except BaseException:
-            registration.leave()
-            raise
-
-    def _probe(self, action: Probe) -> None:
-        flow = partial(
-            probe.check_health,
-            timeout_seconds=action.timeout_seconds,
-            linearizable=action.linearizable,
-            brief=action.brief,
-            token=self._token,
-        )
-        then = partial(self._probed, action.endpoint)
-        self._query(
-            action.endpoint, flow, then, _unanswered, fresh_connection=action.fresh_connection
-        )
-
-    def _check_quorum(self, url: str, seconds: float, require_leader: bool) -> None:
-        flow = partial(probe.check_quorum, timeout_seconds=seconds, require_leader=require_leader)
-        self._query(url, flow, lambda found: self._handle(QuorumChecked(url, found)), _unanswered)
-
-    def _find_leader(self, url: str, seconds: float) -> None:
-        flow = partial(probe.find_leader, timeout_seconds=seconds, token=self._token)
-        self._query(url, flow, self._handle, lambda _: LeaderFound())
+    def _quorum_checked(self, url: str, health: Health) -> None:
+        self._handle(QuorumChecked(url, health))
 
     def _probed(self, url: str, health: Health) -> None:
         with self._lock:
@@ -548,10 +506,6 @@ def streams_on(subchannels: Iterable[Subchannel]) -> list[StreamRegistration]:
     """Return the registrations on these subchannels, oldest first."""
     found = [registration for each in subchannels for registration in each.registrations]
     return sorted(found, key=lambda registration: registration.number)
-
-
-def _unanswered(reason: str) -> Health:
-    return Health(serving=False, reason=reason, answered=False)
 
 
 _channels: Final = forks.reset_in_child(BalancerDriver.forked)

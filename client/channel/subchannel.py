@@ -126,7 +126,7 @@ class Subchannel:
             reason=self.reason,
             calls=self.tally.calls,
             failures=self.tally.failures,
-            streams=len(self.registrations) + leaving,
+            streams=sum(each.is_stream for each in self.registrations) + leaving,
             standing=standing,
             health=self.tally.health,
             transport=transport,
@@ -203,7 +203,7 @@ class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
 class StreamRegistration:
     """A stream's registration for drain notifications; see :meth:`.Channel.register_stream`."""
 
-    __slots__ = ("_end", "can_move", "number", "on_drain", "subchannel")
+    __slots__ = ("_end", "can_move", "is_stream", "number", "on_drain", "subchannel")
     _numbers = count()
 
     def __init__(
@@ -212,8 +212,12 @@ class StreamRegistration:
         on_drain: Callable[[], None],
         end: Callable[[StreamRegistration], None],
         can_move: bool = False,
+        *,
+        is_stream: bool = True,
     ) -> None:
         self.subchannel = subchannel
+        self.is_stream = is_stream
+        """False if the registration only keeps the connection open, as for a probe."""
         self.number = next(self._numbers)
         """A serial number, which gives a set of registrations a reproducible order."""
         self.can_move = can_move

@@ -61,7 +61,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         cluster_id=parse_cluster_id(config.cluster_id),
     )
     runtime.channel = channel
-    channel.credentials = credentials = _credentials(config)
+    channel.queries.credentials = credentials = _credentials(config)
     backoff = Backoff(
         environment.new_random(),
         first_seconds=config.retry_backoff_first,
@@ -71,7 +71,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         CallOptions(config.timeout),
         {name: getattr(config, name, None) for name in CallOptions._fields},
     )
-    channel.metadata = options.metadata
+    channel.queries.metadata = options.metadata
     telemetry = None
     if metrics or tracing:
         from ..interceptors.telemetry import TelemetryInterceptor

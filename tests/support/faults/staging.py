@@ -147,9 +147,6 @@ FAULTS: Final = (
 
 
 def serves_stream(client: Any, url: str) -> bool:
-    """Return whether an endpoint serves a watch or keep-alive stream.
-
-    ``EndpointView.streams`` also counts the probes in flight.
-    """
+    """Return whether an endpoint serves a watch or keep-alive stream."""
     subchannel = getattr(client, "_inner", client)._caller.channel.subchannel(url)
     return any(each.can_move for each in tuple(subchannel.registrations))

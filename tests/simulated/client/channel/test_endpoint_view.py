@@ -2,14 +2,11 @@
 
 import asyncio
 
-import pytest
-
 from tests.support.faults.simulated import followers, simulated, view_of, warm
 
 pytestmark = simulated
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="probes register as streams")
 async def test_a_probe_in_flight_does_not_count_as_a_stream(cluster, connect):
     client = await warm(connect(balancer_options={"probe_interval": 1}))
     member = followers(cluster)[0]

@@ -1,0 +1,107 @@
+"""Background execution of the requests in probe.py."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeAlias
+
+from ...balancers.api import Health, Identity, LeaderFound, Probe
+from ..errors import ClientClosed
+from ..runtime.flow import Flow, Metadata, T, with_metadata
+from . import probe
+from .cluster_guard import CHECK_TIMEOUT_SECONDS
+from .credentials import Tokens
+from .failure_reason import cause
+from .runtime import Runtime
+from .subchannel import StreamRegistration, Subchannel
+
+Then: TypeAlias = Callable[[T], None]
+
+
+class Queries:
+    """The client's own requests, on any subchannel.
+
+    Call the methods without the channel's lock. Each returns at once and passes its result to
+    ``then``, unless the client is closed.
+
+    Args:
+        runtime: Runs the requests.
+        clock: The channel's clock.
+        keep_open: Keeps a subchannel open until the registration ends. Raises ClientClosed.
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        clock: Callable[[], float],
+        keep_open: Callable[[Subchannel], StreamRegistration],
+    ) -> None:
+        self._runtime = runtime
+        self._clock = clock
+        self._keep_open = keep_open
+        self.credentials: Tokens | None = None
+        """The source of the token, if the client has credentials."""
+        self.metadata: Metadata = ()
+        """The client's ``metadata`` setting, which every query carries."""
+
+    def identify(self, subchannel: Subchannel, then: Then[Identity | str]) -> None:
+        """Ask a new connection for its identity. The result of a failure is its reason."""
+        flow = probe.identify(subchannel, CHECK_TIMEOUT_SECONDS, self._token, self._clock)
+        self._spawn(flow, then, str)
+
+    def check_health(self, subchannel: Subchannel, action: Probe, then: Then[Health]) -> None:
+        """Probe a member."""
+        flow = probe.check_health(
+            subchannel,
+            action.timeout_seconds,
+            linearizable=action.linearizable,
+            brief=action.brief,
+            token=self._token,
+        )
+        self._query(subchannel, flow, then, _unanswered)
+
+    def check_quorum(
+        self, subchannel: Subchannel, seconds: float, require_leader: bool, then: Then[Health]
+    ) -> None:
+        """Check that a member can reach a quorum."""
+        flow = probe.check_quorum(subchannel, seconds, require_leader)
+        self._query(subchannel, flow, then, _unanswered)
+
+    def find_leader(self, subchannel: Subchannel, seconds: float, then: Then[LeaderFound]) -> None:
+        """Ask a member which member leads."""
+        flow = probe.find_leader(subchannel, seconds, self._token)
+        self._query(subchannel, flow, then, lambda _: LeaderFound())
+
+    @property
+    def _token(self) -> Metadata:
+        return self.credentials.metadata if self.credentials else ()
+
+    def _query(
+        self, subchannel: Subchannel, flow: Flow[T], then: Then[T], failed: Callable[[str], T]
+    ) -> None:
+        """Like :meth:`_spawn`, and keep the connection open meanwhile."""
+        try:
+            registration = self._keep_open(subchannel)
+        except ClientClosed:
+            return
+
+        def finish(result: T) -> None:
+            registration.leave()
+            then(result)
+
+        try:
+            self._spawn(flow, finish, failed)
+        except BaseException:
+            registration.leave()
+            raise
+
+    def _spawn(self, flow: Flow[T], then: Then[T], failed: Callable[[str], T]) -> None:
+        """Run a flow in the background. ``failed`` builds the result if it cannot start."""
+        try:
+            self._runtime.spawn(with_metadata(flow, self.metadata), then)
+        except Exception as error:  # out of threads or memory
+            then(failed(cause(error)))
+
+
+def _unanswered(reason: str) -> Health:
+    return Health(serving=False, reason=reason, answered=False)
