@@ -45,8 +45,7 @@ from .api import (
     WakeCalls,
     Woken,
 )
-from .health_aware import HealthAware
-from .health_record import HealthAwareOptions
+from .health_aware import HealthAware, HealthAwareOptions
 from .pinned_multi import PinnedMulti
 from .pinned_single import PinnedSingle
 from .round_robin import RoundRobin

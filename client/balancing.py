@@ -16,8 +16,7 @@ from tenacity.wait import wait_base
 
 from ..balancers.adapter import is_request_aware
 from ..balancers.api import Balancer
-from ..balancers.health_aware import HealthAware
-from ..balancers.health_record import HealthAwareOptions
+from ..balancers.health_aware import HealthAware, HealthAwareOptions
 from ..balancers.pinned_multi import PinnedMulti
 from ..balancers.pinned_single import PinnedSingle
 from ..balancers.round_robin import RoundRobin

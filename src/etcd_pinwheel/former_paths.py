@@ -48,6 +48,7 @@ FORMER_HOMES: Final = {
 """The public names that each module defined."""
 
 MOVED_MODULES: Final = {
+    "balancers.health_record": "balancers.health_aware.options",
     "cli.load.figures": "cli.load.stats",
     "cli.tools.cluster.orders": "cli.tools.cluster.parsing",
     "cli.tools.console.shop.breakdowns": "cli.tools.console.shop.faults",

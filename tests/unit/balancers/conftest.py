@@ -21,8 +21,7 @@ from etcd_pinwheel.balancers.api import (
     SetBalancerTimer,
     TimerFired,
 )
-from etcd_pinwheel.balancers.health_aware import HealthAware
-from etcd_pinwheel.balancers.health_record import HealthAwareOptions
+from etcd_pinwheel.balancers.health_aware import HealthAware, HealthAwareOptions
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 HEALTHY = Health(serving=True, raft_term=2, applied_index=10)
@@ -42,6 +41,7 @@ class Stage:
     ) -> None:
         self.now = 100.0
         self.balancer = HealthAware(Random(seed), options)
+        self.members = self.balancer._HealthAware__policy.members
         self.executed: list[Action] = []
         self.wake_at: float | None = None
         self.probed: list[str] = []

@@ -9,7 +9,7 @@ import pytest
 
 from etcd_pinwheel.balancers.api import Consistency, Failure, Health, Probed, TimerFired
 from etcd_pinwheel.balancers.budget import MAX_TOKENS, TOKEN_RATIO, Budget
-from etcd_pinwheel.balancers.health_record import HealthAwareOptions
+from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
 
 FIVE = tuple(f"http://m{number}:2379" for number in range(5))
 NO_RESPONSE = Health(serving=False, reason="Deadline Exceeded", answered=False)

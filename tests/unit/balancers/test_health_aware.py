@@ -105,7 +105,7 @@ def test_busy_members_get_fewer_calls(stage: Any) -> None:
     for endpoint in (A, A, A, B, B, B, *picks):
         assert endpoint is not None
         stage.balancer.done(endpoint, None, 0.002, stage.now)
-    assert all(each.in_flight == 0 for each in stage.balancer._tracker.records.values())
+    assert all(each.in_flight == 0 for each in stage.members.by_endpoint.values())
 
 
 def test_a_retry_avoids_endpoints_that_have_failed(make_stage: Stage, stage: Any) -> None:
@@ -250,9 +250,11 @@ def test_only_a_false_alarm_skips_the_slow_start(stage: Any, probe_error: str | 
         stage.send(Probed(A, Health(serving=False, reason=probe_error, answered=False)))
         stage.execute(stage.balancer.done(A, None, 0.3, stage.now))
     assert stage.reason(A) == ""
-    record = stage.balancer._tracker.records[A]
-    in_slow_start = record.warm_at > stage.now
-    assert (record.leniency, in_slow_start) == ((1.0, True) if probe_error else (2.0, False))
+    record = stage.members.by_endpoint[A]
+    in_slow_start = record.health.warm_at > stage.now
+    assert (record.health.timeout_multiplier, in_slow_start) == (
+        (1.0, True) if probe_error else (2.0, False)
+    )
 
 
 def test_a_hung_member_is_found_without_calls(stage: Any) -> None:

@@ -23,7 +23,7 @@ from etcd_pinwheel.balancers.api import (
     Probed,
     TimerFired,
 )
-from etcd_pinwheel.balancers.health_record import HealthAwareOptions
+from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
 
 Stage = Callable[..., Any]
 
@@ -442,8 +442,8 @@ def test_removed_endpoints_are_forgotten(make_stage: Stage) -> None:
         stage.send(EndpointsChanged((A, endpoint)))
         stage.send(Connected(endpoint))
         stage.balancer.pick(Consistency.QUORUM, stage.now)
-    assert len(stage.balancer._tracker.records) == 2
-    tracker = stage.balancer._tracker
+    assert len(stage.members.by_endpoint) == 2
+    tracker = stage.members
     lists = tracker.rotation, tracker.readable, tracker.fallback
     assert all(len(each) <= 2 for each in lists)
 
@@ -455,4 +455,4 @@ def test_done_may_come_after_the_endpoint_was_removed(stage: Any) -> None:
     stage.send(EndpointsChanged((A, B)))
     stage.send(Connected(A))
     stage.balancer.done(A, None, 0.1, stage.now)
-    assert stage.balancer._tracker.records[A].in_flight == 0
+    assert stage.members.by_endpoint[A].in_flight == 0

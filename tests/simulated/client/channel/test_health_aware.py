@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from etcd_pinwheel import NotSent, StaleRead, TimedOut
-from etcd_pinwheel.balancers.health_record import HealthAwareOptions
+from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,

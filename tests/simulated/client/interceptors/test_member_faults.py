@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from etcd_pinwheel import CallError
-from etcd_pinwheel.balancers.health_record import HealthAwareOptions
+from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
 from tests.support.faults.simulated import (
     CLOSING_FAULTS,
     PROMPT,

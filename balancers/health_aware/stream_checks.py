@@ -19,34 +19,42 @@ from __future__ import annotations
 
 from math import inf
 from random import Random
-from typing import Final
 
-from .api import Drain, RequestAwareAction
-from .health_record import LATENCY_MULTIPLE, HealthAwareOptions, Record
-from .health_tracker import HealthTracker
-
-JITTER: Final = 0.2
-"""The maximum fraction by which an interval is randomly lengthened."""
-GRACE_SECONDS: Final = 0.1
-"""The time that the host has to respond after the witness. An election releases both checks."""
-MIN_SLOW_SECONDS: Final = 0.1
-"""A check counts as slow after this long, or after several times as long as the fastest check."""
-RECOVERY_STEP: Final = 0.5
-"""The fraction of a doubling that a fast check undoes."""
+from ..api import Drain, RequestAwareAction
+from .detector import FailureDetector
+from .members import Member, Members
+from .options import (
+    GRACE_SECONDS,
+    JITTER,
+    LATENCY_MULTIPLE,
+    MIN_SLOW_SECONDS,
+    RECOVERY_STEP,
+    HealthAwareOptions,
+)
+from .probes import Prober
 
 
 class StreamChecks:
     """The schedule of checks, and the decision to move streams."""
 
-    def __init__(self, random: Random, options: HealthAwareOptions, tracker: HealthTracker) -> None:
+    def __init__(
+        self,
+        random: Random,
+        options: HealthAwareOptions,
+        members: Members,
+        prober: Prober,
+        detector: FailureDetector,
+    ) -> None:
         self._random = random
         self._options = options
-        self._tracker = tracker
+        self._members = members
+        self._prober = prober
+        self._detector = detector
         self.due_at = inf
         """When :meth:`advance` must run next, unless an event comes first."""
         self._was_due_at = -inf
         """When the next check was due at the time that the last stream ended."""
-        self._host: Record | None = None
+        self._host: Member | None = None
         """The member that is being checked."""
         self._started_at = -inf
         self._has_witness = False
@@ -62,15 +70,15 @@ class StreamChecks:
             return self._start_when_due(now)
         if host.confirmed_at >= self._started_at:
             self._finish(now - self._started_at, now)
-        elif not (host.streams and host in self._tracker.fallback):
+        elif not (host.streams and host in self._members.fallback):
             self._finish(None, now)
         else:
             return self._await_host(host, now)
         return []
 
     def _start_when_due(self, now: float) -> list[RequestAwareAction]:
-        pool = self._tracker.fallback
-        hosts = [record for record in pool if record.streams]
+        pool = self._members.fallback
+        hosts = [member for member in pool if member.streams]
         if not hosts or len(pool) < 2 or not self._options.stream_check_interval:
             if self.due_at < inf:
                 self._was_due_at, self.due_at = self.due_at, inf
@@ -81,46 +89,53 @@ class StreamChecks:
             self.due_at = self._was_due_at if is_reopened else now + self._interval()
         if now < self.due_at:
             return []
-        host = min(hosts, key=lambda record: max(record.confirmed_at, record.check_sent_at))
+        host = min(
+            hosts,
+            key=lambda member: max(
+                member.confirmed_at, self._prober.schedules[member].check_sent_at
+            ),
+        )
         if now - host.confirmed_at < self._options.stream_check_interval:
             self.due_at = host.confirmed_at + self._interval()
             return []
-        actions = self._tracker.check_quorum(host, now)
-        self._host, self._started_at = host, host.check_sent_at
+        actions = self._prober.check_quorum(host, now)
+        self._host, self._started_at = host, self._prober.schedules[host].check_sent_at
         self._has_witness, self._move_at = False, inf
         return [*actions, *self._await_host(host, now)]
 
-    def _await_host(self, host: Record, now: float) -> list[RequestAwareAction]:
+    def _await_host(self, host: Member, now: float) -> list[RequestAwareAction]:
         """Wait for the host's response, then involve a witness, and finally move the streams."""
         usual = self._fastest if self._fastest < inf else 0.0
-        suspect_at = self._started_at + max(
-            self._tracker.tolerated_silence(), LATENCY_MULTIPLE * usual
-        )
+        suspect_at = self._started_at + max(self._members.silence(now), LATENCY_MULTIPLE * usual)
         if now < suspect_at:
             self.due_at = suspect_at
             return []
-        others = [record for record in self._tracker.fallback if record is not host]
-        if any(record.confirmed_at >= suspect_at and record.in_rotation for record in others):
+        others = [member for member in self._members.fallback if member is not host]
+        if any(
+            member.confirmed_at >= suspect_at and member.health.in_rotation for member in others
+        ):
             self.due_at = self._move_at = min(self._move_at, now + GRACE_SECONDS)
             return self._move(host, now) if now >= self._move_at else []
-        self.due_at = suspect_at + self._tracker.check_timeout
+        self.due_at = suspect_at + self._prober.check_timeout(now)
         if now >= self.due_at or not others:
             self._finish(inf, now)
         elif not self._has_witness:
             self._has_witness = True
-            return self._tracker.check_quorum(self._choose_witness(others, now), now)
+            return self._prober.check_quorum(self._choose_witness(others, now), now)
         return []
 
-    def _choose_witness(self, others: list[Record], now: float) -> Record:
+    def _choose_witness(self, others: list[Member], now: float) -> Member:
         """Prefer a responsive member. Without one, an ejected member may have recovered."""
         self._random.shuffle(others)
-        responsive = (each for each in others if each.in_rotation and not each.is_late(now))
-        return next(responsive, None) or min(others, key=lambda each: each.check_sent_at)
+        responsive = (each for each in others if each.health.in_rotation and not each.is_late(now))
+        return next(responsive, None) or min(
+            others, key=lambda each: self._prober.schedules[each].check_sent_at
+        )
 
-    def _move(self, host: Record, now: float) -> list[RequestAwareAction]:
+    def _move(self, host: Member, now: float) -> list[RequestAwareAction]:
         self._host, self.due_at = None, now + 2 * self._interval()  # the round had two checks
-        actions = self._tracker.remove(host, "no response to a stream check", now)
-        return [*(actions or [Drain(host.endpoint)]), *self._tracker.probe(host, now)]
+        actions = self._detector.eject(host, "no response to a stream check", now)
+        return [*(actions or [Drain(host.endpoint)]), *self._prober.probe(host, now)]
 
     def _finish(self, seconds: float | None, now: float) -> None:
         """End a round and schedule the next. ``seconds`` is the host's latency, if it matters."""

@@ -1,0 +1,21 @@
+"""The ``health_aware`` policy: writes go to the leader, and reads to the nearest healthy members.
+
+This policy does not model any release of etcd's client. Each field is written only by the module
+that defines it.
+
+- balancer.py is the public class, and legacy.py its bridge to the original interface.
+- policy.py dispatches events, picks and outcomes to the following parts.
+- members.py has each member's requests in flight, and the pools of eligible members.
+- health.py has a member's states, and detector.py decides on the transitions.
+- probes.py schedules probes and quorum checks.
+- latency.py has the latency estimates.
+- selection.py chooses among eligible members by zone, latency and load.
+- leader.py sends writes to the leader, and holds them while the leader is in doubt.
+- stream_checks.py moves streams off members that fall behind.
+- options.py has the options and the tuning constants.
+"""
+
+from .balancer import HealthAware
+from .options import HealthAwareOptions
+
+__all__ = ["HealthAware", "HealthAwareOptions"]

@@ -1,0 +1,192 @@
+"""The members as their requests show them, and the pools that picks choose from."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from math import inf
+
+from ..api import Endpoint, EndpointsChanged
+from .health import MemberHealth
+from .latency import Estimate, Latencies
+from .options import LATENCY_MULTIPLE, HealthAwareOptions
+
+
+class Member:
+    """The member behind one endpoint, and its traffic. Unset timestamps are infinite."""
+
+    def __init__(self, endpoint: Endpoint, options: HealthAwareOptions) -> None:
+        self.endpoint = endpoint
+        self.health = MemberHealth(options)
+        self.latency = Latencies(options.latency_memory)
+        self.is_local = False
+        """Whether the endpoint is in the client's zone."""
+        self.member_id = 0
+        self.streams = 0
+        """The number of open streams that can move."""
+        self.in_flight = 0
+        """Picks without a ``done``. If the endpoint was removed and added again, ``done`` may also
+        arrive for an older pick. Invariant: never negative."""
+        self.waiting_since = inf
+        """The start of the current period with requests in flight but no responses."""
+        self.quorum_response_at = -inf
+        """When a quorum call last succeeded."""
+        self.confirmed_at = -inf
+        """When the latest request was sent whose response proved contact with a quorum."""
+        self.revision = 0
+        """The revision of the last write or serializable read."""
+        self.missing_revision = 0
+        """A revision that the client had seen when the member returned an older one."""
+        self._missing_since = inf
+
+    def is_late(self, now: float) -> bool:
+        """Return whether the member has kept requests waiting for unusually long."""
+        return now - self.waiting_since > self.latency.late_after
+
+    def silence_limit(self, silence: float) -> float:
+        """Return how many seconds the member may stay silent."""
+        usual = self.latency.overall.seconds
+        return self.health.timeout_multiplier * max(silence, LATENCY_MULTIPLE * usual)
+
+    @property
+    def has_responded(self) -> bool:
+        """Whether a call has succeeded on this connection."""
+        return self.latency.overall.measured_at > -inf
+
+    @property
+    def awaits_first_response(self) -> bool:
+        """Whether the connection's first call is in flight. Picks avoid adding a second one."""
+        return self.in_flight > 0 and not self.has_responded
+
+    @property
+    def serves_locally(self) -> bool:
+        """Whether the member is out of the rotation only because it cannot reach a quorum."""
+        report = self.health.report
+        if not self.health.is_connected or report is None or not report.serving or report.corrupt:
+            return False
+        lacks_quorum = report.learner or not report.has_leader
+        return lacks_quorum and not self.health.open_failures and self.waiting_since == inf
+
+    @property
+    def serves_any(self) -> bool:
+        """Whether the member should receive serializable reads while others are available."""
+        is_learner = self.health.report is not None and self.health.report.learner
+        return self.health.in_rotation or (
+            is_learner and not self.missing_revision and self.serves_locally
+        )
+
+    def reset(self) -> None:
+        """Forget the traffic of an earlier connection."""
+        self.waiting_since = inf
+        self.revision = self.missing_revision = 0
+        self.latency.reset()
+
+    def identify(self, member_id: int) -> None:
+        self.member_id = member_id
+
+    def set_streams(self, streams: int) -> None:
+        self.streams = streams
+
+    def on_pick(self, now: float) -> None:
+        self.in_flight += 1
+        if self.waiting_since > now:
+            self.waiting_since = now
+
+    def on_done(self) -> None:
+        if self.in_flight:
+            self.in_flight -= 1
+
+    def on_check(self, now: float) -> None:
+        """Record a quorum check, which is not a pick."""
+        self.waiting_since = min(self.waiting_since, now)
+
+    def on_response(self, now: float) -> None:
+        """Record a response of any kind."""
+        self.waiting_since = now if self.in_flight else inf
+
+    def on_quorum_response(self, confirmed_at: float, now: float) -> None:
+        """Record the success of a request that needs a quorum."""
+        self.confirmed_at, self.quorum_response_at = confirmed_at, now
+
+    def on_no_response(self, now: float, silence: float) -> None:
+        """Record a call that ended without a response. A call that ended early proves nothing."""
+        if not self.in_flight and now - self.waiting_since < self.silence_limit(silence):
+            self.waiting_since = inf
+
+    def on_broken(self) -> None:
+        """Record a call that failed with its connection."""
+        self.waiting_since = inf
+
+    def on_write(self, revision: int) -> None:
+        self.revision = revision
+
+    def stays_behind(self, revision: int, wanted: int, now: float, silence: float) -> bool:
+        """Record a serializable read. Return True once per ``silence`` while the member lags."""
+        self.revision = revision
+        if revision >= min(self.missing_revision, wanted):
+            self.missing_revision = 0
+        if revision >= wanted:
+            return False
+        if not self.missing_revision:  # normal for a moment after each write
+            self.missing_revision, self._missing_since = wanted, now
+        elif now - self._missing_since > silence:
+            self._missing_since = now
+            return True
+        return False
+
+    def forget_lag(self) -> None:
+        self.missing_revision = 0
+
+
+class Members:
+    """All members, and the pools of those that are eligible."""
+
+    def __init__(self, options: HealthAwareOptions) -> None:
+        self._options = options
+        self.by_endpoint: dict[Endpoint, Member] = {}
+        self.rotation: list[Member] = []
+        """The pool for requests that need a quorum."""
+        self.readable: list[Member] = []
+        """The pool for serializable reads."""
+        self.fallback: list[Member] = []
+        """The pool of last resort. Invariant: all of its members are connected."""
+        self.version = 0
+        """The number of times that the pools were rebuilt."""
+        self.latest = Estimate(inf)
+        """The latency of the latest response from any member."""
+
+    def __iter__(self) -> Iterator[Member]:
+        return iter(self.by_endpoint.values())
+
+    def __len__(self) -> int:
+        return len(self.by_endpoint)
+
+    def replace(self, event: EndpointsChanged) -> list[Endpoint]:
+        """Replace the endpoints, keeping the members that stay. Return the removed endpoints."""
+        known = self.by_endpoint
+        self.by_endpoint = {e: known.get(e) or Member(e, self._options) for e in event.endpoints}
+        for member in self:
+            zone = event.labels.get(member.endpoint, {}).get("zone")
+            member.is_local = zone is not None and zone == event.zone
+        return [endpoint for endpoint in known if endpoint not in self.by_endpoint]
+
+    def rebuild_pools(self) -> None:
+        """Update the pools after a change of any member's eligibility."""
+        connected = [each for each in self if each.health.is_connected]
+        self.rotation = [each for each in connected if each.health.in_rotation]
+        self.readable = [each for each in connected if each.serves_any] or [
+            each for each in connected if each.serves_locally
+        ]
+        self.fallback = [each for each in connected if each.health.may_reach_quorum] or connected
+        self.version += 1
+
+    def stretched(self, seconds: float, now: float) -> float:
+        """Return a time limit that grows while all members are slow."""
+        return max(seconds, LATENCY_MULTIPLE * self.latest.get(now))
+
+    def silence(self, now: float) -> float:
+        """Return the base silence limit in seconds."""
+        return self.stretched(self._options.silence, now)
+
+    def are_slow(self, now: float) -> bool:
+        """Return whether the latest response suggests an overload."""
+        return self.latest.get(now) > self._options.silence

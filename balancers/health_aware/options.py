@@ -1,0 +1,183 @@
+"""The options and tuning constants of the ``health_aware`` policy."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, fields
+from math import isfinite
+from typing import Any, Final, get_args
+
+from ..api import MonotonicReads
+
+EWMA_WEIGHT: Final = 0.2
+"""Weight of a new sample in the moving average of the latency."""
+MIN_LATENCY_SECONDS: Final = 0.001
+"""Latencies below this floor are noise and must not make one member preferable to another."""
+LATENCY_MULTIPLE: Final = 4
+"""A member counts as silent only after this multiple of its usual latency."""
+FAILURE_WEIGHT: Final = 4
+"""Each unresolved failure costs as much as this many in-flight calls."""
+MAX_TIMEOUT_MULTIPLIER: Final = 4.0
+"""Upper bound of ``MemberHealth.timeout_multiplier``."""
+MIN_LATE_SECONDS: Final = 0.03
+"""A member counts as late after this long without a response, or longer if it is usually slow.
+Lateness only diverts the next requests, so a false alarm costs little."""
+RISE_WEIGHT: Final = 0.1
+FALL_WEIGHT: Final = 0.3
+"""The latency of a request kind rises slowly and falls quickly, so that one slow response does not
+send the following requests to a distant member."""
+TRUSTED_SAMPLES: Final = 10
+"""Number of responses after which a member's fastest one counts as its distance."""
+FAR_SECONDS: Final = 0.015
+FAR_SAMPLES: Final = 3
+"""Fewer responses suffice for a member that is farther away than start-up noise can explain."""
+SAMPLE_SECONDS: Final = 0.01
+"""The minimum interval between latency samples of a member, which saves a busy client CPU time."""
+CHECK_SECONDS: Final = 0.05
+"""Minimum interval between the checks for silent members that responses trigger."""
+REMOVED_TIMEOUT_FACTOR: Final = 10.0
+"""Multiplier for the probe timeout after a failed probe. No call waits for that probe, and a busy
+member would still have to process a timed-out probe in addition to the next one."""
+CHECK_TIMEOUT_FACTOR: Final = 3.0
+"""A quorum check may take this multiple of ``probe_timeout``, which outlasts an election."""
+MAX_SKIPPED_INTERVALS: Final = 6
+"""Maximum number of consecutive routine probes that successful calls may replace. Only a probe
+detects a corrupt store."""
+RECHECK_SECONDS: Final = 0.05
+"""The delay after a rejected check. It grows with each check, up to the ``silence`` option."""
+LOOKUP_DELAY_SECONDS: Final = 0.25
+"""The maximum random delay between a new term and the request for its leader."""
+MIN_SLOW_WRITE_SECONDS: Final = 0.02
+"""A write counts as slow after this long, or after several times as long as the fastest write."""
+MAX_USUAL_SECONDS: Final = 0.5
+"""A slower write means an overload, wherever the members are."""
+SHARE_STEP: Final = 0.1
+"""The share that the leader regains with each fast write."""
+ROUNDING_SECONDS: Final = 1e-6
+"""The tolerance for a send time that is computed from a duration."""
+WINDOW_RATIO: Final = 1.1
+"""The window extends to this multiple of the fastest latency, plus ``latency_window``."""
+FAR_TRIAL_FACTOR: Final = 4
+"""Trials are this many times less frequent for a member that is both slower and farther away."""
+REFRESH_SECONDS: Final = 0.05
+"""The lifetime of a list of preferred members."""
+JITTER: Final = 0.2
+"""The maximum fraction by which an interval is randomly lengthened."""
+GRACE_SECONDS: Final = 0.1
+"""The time that the host has to respond after the witness. An election releases both checks."""
+MIN_SLOW_SECONDS: Final = 0.1
+"""A check counts as slow after this long, or after several times as long as the fastest check."""
+RECOVERY_STEP: Final = 0.5
+"""The fraction of a doubling that a fast check undoes."""
+
+_MAY_BE_ZERO: Final = ("hedge_ratio", "stream_check_interval")
+_FRACTIONS: Final = ("hedge_ratio", "max_ejected_share")
+
+
+@dataclass(frozen=True, kw_only=True)
+class HealthAwareOptions:
+    """Options of the ``health_aware`` policy. Numbers must be positive unless noted.
+
+    Args:
+        probe_interval: Seconds between routine probes of a member. A successful quorum call defers
+            the probe. Calls detect problems sooner than probes do, and frequent probes from ten
+            thousand idle clients are a significant load (docs/benchmarks/fleet.md).
+        probe_timeout: Timeout for each request of a probe, in seconds.
+        reprobe_first: Initial backoff between probes of an ejected member, in seconds. It doubles
+            after each failed probe.
+        reprobe_max: Maximum of that backoff while the client makes calls, in seconds. An idle
+            client backs off up to ``probe_interval``.
+        trial_within: Ignored. A member serves calls as soon as it reconnects.
+        silence: Seconds for which a member with in-flight calls may send no response while other
+            members do respond.
+        eject_after: Number of consecutive failures that eject a member.
+        max_ejected_share: Fraction of the connected endpoints that failed calls may eject, up to 1.
+            One endpoint can always be ejected, but never the last one.
+        hold_first: Minimum duration of a member's second ejection within ``forgiven_after``, in
+            seconds, even if its probes succeed. It doubles with each further ejection. The first
+            ejection has no minimum.
+        hold_max: Upper bound of that minimum duration, in seconds.
+        forgiven_after: Seconds without an ejection after which earlier ones no longer count.
+        slow_start: Seconds over which a recovered member ramps up to its full share of calls.
+        latency_memory: Seconds for which a member's latency stays valid after its last response.
+        max_lag: A member lags if it has not yet applied what another member had applied this many
+            seconds ago.
+        leader_aware: Send writes to the leader, and hold them while the leader is in doubt.
+        latency_window: Members share the requests of a kind if they take at most this many seconds,
+            plus 10%, longer than the fastest member.
+        hedge_ratio: Extra load that hedged reads may cause, as a fraction of the successful
+            requests, up to 1. Zero disables hedging.
+        monotonic_reads: What a serializable read does if no reachable member has a revision that
+            the client has already seen. ``"best_effort"`` returns the newest data and logs a
+            warning, and ``"strict"`` raises :class:`StaleRead`. ``"off"`` does not check revisions.
+        stream_check_interval: Minimum seconds between the checks of the members that serve the
+            client's streams. Zero disables the checks.
+
+    Raises:
+        ValueError: An option has the wrong type or is out of range.
+    """
+
+    probe_interval: float = 20.0
+    probe_timeout: float = 1.0
+    reprobe_first: float = 0.25
+    reprobe_max: float = 2.0
+    trial_within: float = 2.0
+    silence: float = 0.25
+    eject_after: int = 2
+    max_ejected_share: float = 0.5
+    hold_first: float = 1.0
+    hold_max: float = 30.0
+    forgiven_after: float = 60.0
+    slow_start: float = 1.0
+    latency_memory: float = 2.0
+    max_lag: float = 5.0
+    leader_aware: bool = True
+    latency_window: float = 0.001
+    hedge_ratio: float = 0.05
+    monotonic_reads: MonotonicReads = "best_effort"
+    stream_check_interval: float = 1.0
+
+    def __post_init__(self) -> None:
+        for option in fields(self):
+            value = getattr(self, option.name)
+            if requirement := _unmet_requirement(option.name, value):
+                raise ValueError(f"{option.name} must be {requirement}; got {value!r}")
+
+    @classmethod
+    def of(cls, options: Mapping[str, Any]) -> HealthAwareOptions:
+        """Build the options from a mapping, such as the ``balancer_options`` setting.
+
+        Args:
+            options: Values by option name. Omitted options keep their defaults.
+
+        Returns:
+            The validated options.
+
+        Raises:
+            ValueError: An option is unknown or invalid. The message names it.
+        """
+        known = [option.name for option in fields(cls)]
+        for name in options:
+            if name not in known:
+                valid = ", ".join(known)
+                raise ValueError(f"health_aware has no option {name!r}; valid options: {valid}")
+        return cls(**options)
+
+
+def _unmet_requirement(name: str, value: Any) -> str:
+    """Return what an option's value must be, or an empty string if the value is valid."""
+    if name == "leader_aware":
+        return "" if isinstance(value, bool) else "true or false"
+    if name == "monotonic_reads":
+        modes = get_args(MonotonicReads)
+        return "" if value in modes else f"one of {', '.join(map(repr, modes))}"
+    if name == "eject_after":
+        return "" if type(value) is int and value >= 1 else "a positive integer"
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        return "a number"
+    if name in _MAY_BE_ZERO:
+        if not (value >= 0 and isfinite(value)):
+            return "zero or positive, and finite"
+    elif not (value > 0 and isfinite(value)):
+        return "positive and finite"
+    return "at most 1" if name in _FRACTIONS and value > 1 else ""

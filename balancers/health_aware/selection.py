@@ -1,0 +1,229 @@
+"""The choice among healthy members for the ``health_aware`` policy: by zone, latency and load.
+
+Rule 1: zone. If a member in the client's zone is available, the other zones get no requests.
+
+Rule 2: latency. The *preferred* members for a request kind are those within a window of the fastest
+one. A member's latency expires after a while without responses. It then gets one *trial*
+request, unless its round trip alone is outside the window.
+
+Rule 3: load. A pick draws two preferred members at random and takes the one with fewer requests in
+flight (power of two choices).
+
+Rule 4: lateness. A member that keeps requests waiting for unusually long gets no more of them while
+another member is responsive.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import inf
+from random import Random
+
+from ..api import Endpoint, PickInfo, RequestKind
+from .members import Member, Members
+from .options import (
+    FAILURE_WEIGHT,
+    FAR_TRIAL_FACTOR,
+    REFRESH_SECONDS,
+    WINDOW_RATIO,
+    HealthAwareOptions,
+)
+
+
+class Selector:
+    """Chooses a member from the pools."""
+
+    def __init__(self, random: Random, options: HealthAwareOptions, members: Members) -> None:
+        self._draw = random.random
+        self._options = options
+        self._memory = options.latency_memory
+        self._members = members
+        self._refresh_at = [-inf] * len(RequestKind)
+        self._versions = [0] * len(RequestKind)
+        self._trial_at: dict[Member, list[float]] = {}
+        self._preferred: list[list[Member]] = [[] for _ in RequestKind]
+        self._awaiting_trial: list[list[Member]] = [[] for _ in RequestKind]
+        """The preferred members without a latency, if there is one to compare it with."""
+
+    def members_changed(self) -> None:
+        """Drop the references to endpoints that may have been removed."""
+        self._trial_at = {
+            each: self._trial_at.get(each, [-inf] * len(RequestKind)) for each in self._members
+        }
+        self._preferred = [[] for _ in RequestKind]
+        self._awaiting_trial = [[] for _ in RequestKind]
+
+    def reconsider(self, kind: RequestKind) -> None:
+        """Let a new latency take effect with the next pick."""
+        self._refresh_at[kind] = -inf
+
+    def choose(self, request: PickInfo, now: float) -> Member | None:
+        """Choose for a first attempt. Return None if :meth:`choose_again` has to decide."""
+        kind = request.kind
+        if now >= self._refresh_at[kind] or self._versions[kind] != self._members.version:
+            self._refresh(kind, now)
+        pool = self._preferred[kind]
+        if not pool:
+            return None
+        member = pool[0] if len(pool) == 1 else self._less_loaded(pool, now)
+        if now - member.waiting_since > member.latency.late_after:
+            return None
+        if (trials := self._awaiting_trial[kind]) and member in trials and request.is_small:
+            self._trial_at[member][kind], self._refresh_at[kind] = now, -inf
+        return member
+
+    def _refresh(self, kind: RequestKind, now: float) -> None:
+        pool, remembered = self._fastest(self._pool(kind), kind, now), now - self._memory
+        unmeasured = [each for each in pool if each.latency.by_kind[kind].measured_at <= remembered]
+        if len(unmeasured) == len(pool):
+            unmeasured = []
+        on_trial = [
+            each
+            for each in unmeasured
+            if each.in_flight and self._trial_at[each][kind] > remembered
+        ]
+        self._preferred[kind] = [each for each in pool if each not in on_trial]
+        self._awaiting_trial[kind], self._refresh_at[kind] = unmeasured, now + REFRESH_SECONDS
+        self._versions[kind] = self._members.version
+
+    def choose_again(
+        self, kind: RequestKind, now: float, tried: Sequence[Endpoint], avoided: Member | None
+    ) -> Member | None:
+        """Choose when the usual choice is late, was already tried, or does not exist.
+
+        Args:
+            kind: The kind of request.
+            now: Monotonic time in seconds.
+            tried: The endpoints on which the call has failed, most recent last.
+            avoided: A member to use only if no other one can respond.
+        """
+        pool, fallback = self._pool(kind), self._members.fallback
+        if avoided is not None:
+            others = [
+                each for each in fallback if each is not avoided and _may_respond(each, tried, now)
+            ]
+            if others:
+                pool, fallback = [each for each in pool if each is not avoided], others
+        candidates = _untried(pool, fallback, tried)
+        if not candidates:
+            return None
+        responsive = [each for each in candidates if not each.is_late(now)]
+        if not responsive:
+            # After an election, the member that confirmed the new leader may still be ejected
+            since = max(each.waiting_since for each in candidates)
+            responsive = [
+                each for each in fallback if each.confirmed_at > since and not each.is_late(now)
+            ]
+        return self._less_loaded(self._fastest(responsive or candidates, kind, now), now)
+
+    def choose_extra(
+        self, request: PickInfo, now: float, tried: Sequence[Endpoint]
+    ) -> Member | None:
+        """Choose an untried member for a hedge or a search for newer data, if one is promising."""
+        kind, wanted = request.kind, request.min_revision
+        untried = [each for each in self._pool(kind) if each.endpoint not in tried]
+        candidates = [each for each in untried if not each.is_late(now)]
+        if wanted:
+            leaderless = [
+                each for each in self._members if each.serves_locally and each.endpoint not in tried
+            ]
+            candidates = candidates or leaderless or untried
+        # A near member is usually a moment behind, so it is tried before a far one that is current
+        near = self._fastest(candidates, kind, now)
+        current = [each for each in near if each.revision >= wanted]
+        return self._less_loaded(current or near, now) if near else None
+
+    def choose_for_stream(self, now: float, tried: Sequence[Endpoint]) -> Member | None:
+        """Return a member that has streams already, so that one check covers them all."""
+        pool = self._members.rotation
+        for member in [each for each in pool if each.is_local] or pool:
+            if member.streams and member.endpoint not in tried and not member.is_late(now):
+                return member
+        return None
+
+    def _pool(self, kind: RequestKind) -> list[Member]:
+        is_local = kind is RequestKind.SERIALIZABLE_READ
+        return self._members.readable if is_local else self._members.rotation
+
+    def _fastest(self, members: list[Member], kind: RequestKind, now: float) -> list[Member]:
+        """Return the members in the client's zone, if any, that are within the latency window."""
+        members = [each for each in members if each.is_local] or members
+        if len(members) < 2:
+            return members
+        remembered = now - self._memory
+        estimates: list[float] = []
+        best_latency = best_distance = inf
+        for member in members:
+            is_measured = member.latency.by_kind[kind].measured_at > remembered
+            is_trusted = member.latency.has_known_distance
+            distance = member.latency.round_trip if is_trusted else 0.0
+            estimates.append(member.latency.by_kind[kind].seconds if is_measured else distance)
+            if (
+                now < member.health.warm_at
+            ):  # during its slow start, it must not displace the others
+                continue
+            if is_measured:
+                best_latency = min(best_latency, estimates[-1])
+            elif is_trusted:
+                best_distance = min(best_distance, distance)
+        best = best_latency
+        if best == inf:  # the last latency includes queueing, which is no reason to exclude anyone
+            latest = max(members, key=lambda member: member.latency.by_kind[kind].measured_at)
+            best = (
+                latest.latency.by_kind[kind].seconds
+                if latest.latency.by_kind[kind].measured_at > -inf
+                else best_distance
+            )
+        limit = best * WINDOW_RATIO + self._options.latency_window
+        within = [
+            each for each, seconds in zip(members, estimates, strict=True) if seconds <= limit
+        ]
+        near = (
+            min((each.latency.round_trip for each in within), default=inf)
+            + self._options.latency_window
+        )
+        recently = now - FAR_TRIAL_FACTOR * self._memory
+        return [
+            each
+            for each in within
+            if each.latency.round_trip <= near
+            or each.latency.by_kind[kind].measured_at <= recently
+            or each.latency.by_kind[kind].seconds <= limit
+        ] or members
+
+    def _less_loaded(self, pool: list[Member], now: float) -> Member:
+        """Return the less loaded of two random members."""
+        count = len(pool)
+        if count == 1:
+            return pool[0]
+        pair = int(self._draw() * (count * (count - 1)))
+        first = pair % count
+        one, other = pool[first], pool[first - 1 - pair // count]
+        if now < one.health.warm_at and (
+            one.awaits_first_response
+            or self._draw() * self._options.slow_start < one.health.warm_at - now
+        ):
+            return other
+        if now < other.health.warm_at and other.awaits_first_response:
+            return one
+        excess = one.in_flight - other.in_flight
+        if one.health.open_failures or other.health.open_failures:
+            excess += FAILURE_WEIGHT * (one.health.open_failures - other.health.open_failures)
+        return other if excess > 0 else one
+
+
+def _may_respond(member: Member, tried: Sequence[Endpoint], now: float) -> bool:
+    """Return False if the member has ignored its last probe or this call's last attempt."""
+    if tried and member.endpoint == tried[-1] and member.is_late(now):
+        return False
+    return member.health.report is None or member.health.report.answered
+
+
+def _untried(pool: list[Member], fallback: list[Member], tried: Sequence[Endpoint]) -> list[Member]:
+    """Return the members on which the call has not failed yet, or else the next best ones."""
+    fresh = [member for member in pool if member.endpoint not in tried]
+    if fresh:
+        return fresh
+    if len(pool) > 1:  # the call has failed everywhere, so avoid only the latest endpoint
+        return [member for member in pool if member.endpoint != tried[-1]]
+    return [member for member in fallback if member.endpoint not in tried] or pool or fallback
