@@ -23,6 +23,15 @@ def is_request_aware(balancer: object) -> bool:
     return hasattr(type(balancer), "pick_for")
 
 
+def balances_addresses(balancer: Balancer) -> bool:
+    """Return whether a balancer wants each address of a DNS name as an endpoint.
+
+    Its class must declare that, so a wrapper's ``__getattr__`` does not opt in by accident.
+    """
+    name = "balances_addresses"
+    return hasattr(type(balancer), name) and bool(getattr(balancer, name))
+
+
 def as_request_aware(balancer: Balancer) -> RequestAwareBalancer:
     """Return the balancer itself if it is request-aware, or else an adapter.
 

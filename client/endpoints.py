@@ -276,6 +276,16 @@ def find_url(written: str, urls: Container[str]) -> str:
     return url if url in urls or _has_scheme(written) else _with_tls(url)
 
 
+def address_url(url: str, address: str) -> str:
+    """Return the URL of one address of a DNS name, such as ``http://etcd:2379#10.0.0.1:2379``."""
+    return f"{url}#{address}"
+
+
+def configured_url(url: str) -> str:
+    """Return the endpoint that an :func:`address_url` belongs to. Other URLs stay unchanged."""
+    return url if url.startswith(_UNIX) else url.partition("#")[0]
+
+
 def is_local(url: str) -> bool:
     """Return whether a URL refers to the local machine."""
     host = urlsplit(url).hostname or "localhost"

@@ -48,6 +48,8 @@ LOOK_SECONDS: Final = 1.0
 class Channel(BalancerDriver):
     """A balancer and its subchannels. The balancer decides which exist and which serves a call."""
 
+    _endpoints: Sequence[Endpoint] = ()
+
     def set_endpoints(self, endpoints: Iterable[Endpoint], *, is_deliberate: bool = False) -> None:
         """Replace the endpoints. Raises ClientClosed.
 
@@ -55,20 +57,31 @@ class Channel(BalancerDriver):
         calls. Its calls in flight finish, and its streams move. With ``is_deliberate``, the
         application chose the endpoints, so they may belong to another cluster.
         """
-        wanted = {endpoint.url: endpoint for endpoint in endpoints}
+        self._update_subchannels(tuple(endpoints), is_deliberate=is_deliberate)
+
+    def _members(self) -> dict[str, Endpoint]:
+        """Return the URLs to balance across, each with its endpoint. The lock is held."""
+        return {endpoint.url: endpoint for endpoint in self._endpoints}
+
+    def _update_subchannels(
+        self, endpoints: Sequence[Endpoint] | None = None, *, is_deliberate: bool = False
+    ) -> None:
+        """Give each member of these endpoints, or else of the current ones, a subchannel."""
         with self._lock:
             self.check_open()
-            known = self._subchannels
+            if endpoints is not None:
+                self._endpoints = endpoints
+            known, wanted = self._subchannels, self._members()
             self._subchannels = {
                 url: subchannel
                 if (subchannel := known.get(url)) and subchannel.endpoint == each
-                else Subchannel(each, self._attempts())
+                else Subchannel(each, self._attempts(), url)
                 for url, each in wanted.items()
             }
             self.size = len(wanted)
             kept = set(self._subchannels.values())
             gone = [subchannel for subchannel in known.values() if subchannel not in kept]
-            self._update(EndpointsChanged(tuple(wanted), _labels(wanted.values()), self._zone))
+            self._update(EndpointsChanged(tuple(wanted), _labels(wanted), self._zone))
             for subchannel in gone:
                 self._retired.add(subchannel)
                 subchannel.retired = True
@@ -281,7 +294,7 @@ class Channel(BalancerDriver):
         now = self._clock()
         with self._lock:
             self.check_open()
-            subchannel = self._subchannels[find_url(endpoint, self._subchannels)]
+            subchannel = self._subchannels[self._find(endpoint)]
             if subchannel.is_excluded:
                 return subchannel
             is_unconnected = not subchannel.wanted
@@ -290,10 +303,16 @@ class Channel(BalancerDriver):
             subchannel.attempts.bring_forward(now)
             is_due = subchannel.attempts.due is not None
         if is_unconnected:
-            return self._open_extra(subchannel.endpoint)
+            return self._open_extra(subchannel.endpoint, subchannel.url)
         if is_due:
             self._execute_pending()
-        return self.subchannel(subchannel.url)
+        with self._lock:
+            self.check_open()
+            return self._subchannels[self._find(endpoint)]
+
+    def _find(self, endpoint: str) -> str:
+        """Return the key of the subchannel for a targeted request. The lock is held."""
+        return find_url(endpoint, self._subchannels)
 
     def reached(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
         """Like :meth:`reach`, but wait for the next connection attempt if the last one failed.
@@ -309,6 +328,13 @@ class Channel(BalancerDriver):
             pause = MIN_POLL_SECONDS if due is None else max(MIN_POLL_SECONDS, due - now)
             yield AwaitChange(seen, min(pause, deadline - now))
 
+    def member_urls(self, deadline: float) -> Flow[list[str]]:
+        """Return a target for :meth:`reached` for every known member. Raises ClientClosed."""
+        yield from ()
+        with self._lock:
+            self.check_open()
+            return list(self._subchannels)
+
     def visit(self, endpoint: Endpoint) -> StreamRegistration:
         """Connect to an endpoint that serves no calls yet, until the registration ends."""
         return self.keep_open(self._open_extra(endpoint))
@@ -318,13 +344,17 @@ class Channel(BalancerDriver):
     def view(self) -> Mapping[str, EndpointView]:
         """Return the state of every endpoint."""
         with self._lock:
-            standings = self._balancer.standings(self._clock())
-            leaving = [each.endpoint for each in streams_on(self._retired) if each.is_stream]
-            return {
-                url: subchannel.view(standings[url], leaving.count(url), self._transport)
-                for url, subchannel in self._subchannels.items()
-                if url in standings
-            }
+            return self._views()
+
+    def _views(self) -> dict[str, EndpointView]:
+        """Return the state of every subchannel. The lock is held."""
+        standings = self._balancer.standings(self._clock())
+        leaving = [each.endpoint for each in streams_on(self._retired) if each.is_stream]
+        return {
+            url: subchannel.view(standings[url], leaving.count(url), self._transport)
+            for url, subchannel in self._subchannels.items()
+            if url in standings
+        }
 
     def held_writes(self) -> HeldWrites:
         """Return the counts of held writes."""
@@ -367,10 +397,10 @@ class Channel(BalancerDriver):
         return isinstance(self._closed, ClientForked)
 
 
-def _labels(endpoints: Iterable[Endpoint]) -> dict[str, dict[str, str]]:
+def _labels(endpoints: Mapping[str, Endpoint]) -> dict[str, dict[str, str]]:
     """Return the labels of the endpoints that have any, including their zones."""
     return {
-        each.url: {**each.labels, **({"zone": each.zone} if each.zone else {})}
-        for each in endpoints
+        url: {**each.labels, **({"zone": each.zone} if each.zone else {})}
+        for url, each in endpoints.items()
         if each.labels or each.zone
     }

@@ -200,9 +200,9 @@ class BalancerDriver:
         """Return an endpoint's current and retired subchannels. The lock is held."""
         return [each for each in (*self._retired, *self._subchannels.values()) if each.url == url]
 
-    def _open_extra(self, endpoint: Endpoint) -> Subchannel:
+    def _open_extra(self, endpoint: Endpoint, url: str = "") -> Subchannel:
         """Open an extra connection that the balancer does not know about."""
-        extra = Subchannel(endpoint)
+        extra = Subchannel(endpoint, url=url)
         extra.retired = True
         with self._lock:
             self.check_open()
@@ -295,13 +295,16 @@ class BalancerDriver:
         if not subchannel.enter(state, reason, self._clock(), self._idle_clock()):
             return
         state, reason = subchannel.state, subchannel.reason
-        self._changes.add(
-            partial(self._changes.changes.link, url, before.value, state.value, reason)
-        )
+        self._log_state(subchannel, before)
         if state is ready and before is not ready:
             self._report(Connected(url, subchannel.identity))
         elif before is ready or state is ConnectivityState.FAILING:
             self._report(Disconnected(url, reason))
+
+    def _log_state(self, subchannel: Subchannel, before: ConnectivityState) -> None:
+        """Collect the log event for a subchannel's new state. The lock is held."""
+        change = subchannel.url, before.value, subchannel.state.value, subchannel.reason
+        self._changes.add(partial(self._changes.changes.link, *change))
 
     # Driving the balancer
 
@@ -445,7 +448,7 @@ class BalancerDriver:
         try:
             subchannel = self.subchannel(url)
             if isinstance(action, Probe) and action.fresh_connection:
-                subchannel = self._open_extra(subchannel.endpoint)
+                subchannel = self._open_extra(subchannel.endpoint, url)
         except (ClientClosed, KeyError):  # the client closed, or the endpoint was removed
             return
         match action:

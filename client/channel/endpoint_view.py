@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import TypeAlias
 
@@ -48,6 +49,9 @@ class EndpointView:
     """The transport in use: ``http2`` (built in) or ``grpcio``."""
     zone: str | None = None
     """The endpoint's availability zone, or None if it has none."""
+    addresses: Mapping[str, EndpointView] = field(default_factory=dict, repr=False, hash=False)
+    """The state of each address by ``host:port``, if the client balances across the addresses of a
+    DNS name. The counters are then totals, and the other fields describe the best address."""
 
     @property
     def last_error(self) -> str:
@@ -69,6 +73,33 @@ class EndpointView:
         :meta private:
         """
         return self.last_error
+
+
+def usability(view: EndpointView) -> tuple[bool, ...]:
+    """Return a sort key that is highest for the address that is most likely to serve a call."""
+    is_ready, status = view.state is ConnectivityState.READY, view.standing
+    return is_ready, status.eligible, not status.reason, view.state is ConnectivityState.CONNECTING
+
+
+def combine_views(url: str, views: Sequence[EndpointView]) -> EndpointView:
+    """Return the view of a DNS name, given the views of its addresses."""
+    best = max(views, key=lambda view: (usability(view), view.standing.leader))
+    addresses = {view.url.partition("#")[2]: view for view in views}
+    reasons = (
+        f"{address}: {view.reason.removeprefix(f'{address}: ')}"
+        for address, view in addresses.items()
+        if view.reason
+    )
+    return replace(
+        best,
+        url=url,
+        reason="" if best.state is ConnectivityState.READY else "; ".join(reasons),
+        calls=sum(view.calls for view in views),
+        failures=sum(view.failures for view in views),
+        streams=sum(view.streams for view in views),
+        standing=replace(best.standing, ejections=sum(view.standing.ejections for view in views)),
+        addresses=addresses,
+    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -45,6 +45,16 @@ def name_mismatch(server_name: str) -> str:
     )
 
 
+def lookup_failed(host: str, error: object) -> str:
+    """Describe a DNS lookup that found no address."""
+    return f"the name {host!r} {UNRESOLVED}: {error}"
+
+
+def lookup_pending(host: str) -> str:
+    """Describe a connection that waits for its first DNS lookup."""
+    return f"the name {host!r} has not been resolved yet"
+
+
 def cause(error: BaseException) -> str:
     """Describe an exception, using the operating system's message if it has an errno."""
     number = error.errno if isinstance(error, OSError) else None

@@ -29,7 +29,18 @@ class ElectCluster:
     """Count the cluster IDs without waiting any longer for the remaining endpoints."""
 
 
-Task: TypeAlias = Reconnect | ScheduleTimer | ElectCluster
+@dataclass(frozen=True, slots=True)
+class ResolveName:
+    """Look up the addresses of an endpoint's DNS name."""
+
+    endpoint: str
+
+
+class UpdateAddresses:
+    """Add and remove subchannels, because the addresses of a name have changed."""
+
+
+Task: TypeAlias = ResolveName | UpdateAddresses | Reconnect | ScheduleTimer | ElectCluster
 
 
 class Scheduler:
@@ -39,18 +50,24 @@ class Scheduler:
         self.balancer_wakes_at = math.inf
         self.elects_at = math.inf
         """When to yield :class:`ElectCluster`."""
+        self.resolves_at = math.inf
+        """When a DNS name next needs attention."""
         self._timer_at = math.inf
         """When the timer fires, or ``math.inf`` if it is not set."""
         self._fired_at = -math.inf
         """The latest time that the timer fired for. It may be slightly ahead of the clock."""
 
+    def now(self, clock_time: float) -> float:
+        """Return the time to compare due times with, allowing for a timer that fired early."""
+        return max(clock_time, self._fired_at)
+
     def tasks(self, subchannels: Iterable[Subchannel], now: float) -> Iterator[Task]:
         """Yield the due tasks, then a timer for the next event unless it is already set."""
-        now = max(now, self._fired_at)
+        now = self.now(now)
         if self.elects_at <= now:
             self.elects_at = math.inf
             yield ElectCluster()
-        timer_at = min(self.balancer_wakes_at, self.elects_at)
+        timer_at = min(self.balancer_wakes_at, self.resolves_at, self.elects_at)
         for subchannel in subchannels:
             if not subchannel.wanted:
                 continue

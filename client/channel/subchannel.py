@@ -12,6 +12,7 @@ from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
+from ..runtime.addresses import Address
 from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from .connection import Connection
 from .endpoint_view import ConnectivityState, EndpointView
@@ -37,6 +38,7 @@ class Subchannel:
     """
 
     __slots__ = (
+        "addresses",
         "attempts",
         "callables",
         "endpoint",
@@ -58,9 +60,14 @@ class Subchannel:
         "watcher",
     )
 
-    def __init__(self, endpoint: Endpoint, attempts: ReconnectBackoff | None = None) -> None:
+    def __init__(
+        self, endpoint: Endpoint, attempts: ReconnectBackoff | None = None, url: str = ""
+    ) -> None:
         self.endpoint = endpoint
-        self.url = endpoint.url
+        self.url = url or endpoint.url
+        """The balancer's key: the endpoint's URL, or the URL of one of its addresses."""
+        self.addresses: tuple[Address, ...] = ()
+        """The addresses to dial. If there are none, the transport resolves the endpoint's host."""
         self.handle: Any = None
         """The transport's :class:`.Connection`, or None if there is none."""
         self.unopened = ""
@@ -97,7 +104,7 @@ class Subchannel:
 
     def successor(self) -> Subchannel:
         """Return the next, unconnected subchannel for the same endpoint."""
-        subchannel = Subchannel(self.endpoint, self.attempts)
+        subchannel = Subchannel(self.endpoint, self.attempts, self.url)
         subchannel.tally = self.tally
         return subchannel
 

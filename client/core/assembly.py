@@ -6,11 +6,14 @@ from functools import partial
 from typing import Any, Final, Protocol
 
 from ... import environment
+from ...balancers.adapter import balances_addresses
+from ...balancers.api import Balancer
 from ..balancing import policy_of
 from ..channel.channel import Channel
 from ..channel.credentials import Credentials
 from ..channel.endpoint_set import EndpointSet
 from ..channel.preissued_token import PreissuedToken
+from ..channel.resolving_channel import ResolvingChannel
 from ..channel.runtime import Runtime
 from ..channel.state_changes import StateChanges
 from ..config import Config, parse_cluster_id
@@ -48,8 +51,9 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         select_metrics(config),
         select_tracing(config, runtime.endpoint_set.destination),
     )
-    channel = Channel(
-        policy.build(environment.new_random(), config.balancer_options),
+    balancer = policy.build(environment.new_random(), config.balancer_options)
+    channel = _channel_type(config, balancer)(
+        balancer,
         runtime,
         max_backoff_seconds=config.reconnect_backoff_max,
         attempt_timeout_seconds=config.connect_timeout + GRACE_SECONDS,
@@ -100,6 +104,12 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         metrics.follow(channel)
     runtime.discovery = Discovery(config, runtime.endpoint_set, caller, environment.new_random())
     return caller
+
+
+def _channel_type(config: Config, balancer: Balancer) -> type[Channel]:
+    # A proxy resolves the names, which may be unknown on this side of it
+    has_proxy = config.proxy is not None or config.grpc_options.get("grpc.enable_http_proxy")
+    return ResolvingChannel if balances_addresses(balancer) and not has_proxy else Channel
 
 
 def _credentials(config: Config) -> Credentials | PreissuedToken | None:

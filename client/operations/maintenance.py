@@ -261,7 +261,7 @@ def _leader_endpoint(caller: Caller, deadline: float) -> Flow[str]:
     If that endpoint is not the leader either, it rejects the request. Each endpoint gets an equal
     share of the remaining time, so an unresponsive member cannot use up the whole timeout.
     """
-    endpoints = list(caller.channel.view())
+    endpoints = yield from caller.channel.member_urls(caller.now() + caller.left(deadline) / 2)
     for index, endpoint in enumerate(endpoints[:-1]):
         share = caller.left(deadline) / (len(endpoints) - index)
         try:

@@ -20,6 +20,7 @@ from google.protobuf.message import Message
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
+from ..endpoints import configured_url
 from ..errors import raise_as_misuse
 from ..metadata import Metadata as Metadata
 from ..metadata import override
@@ -103,13 +104,20 @@ class LookUp(NamedTuple):
     name: str
 
 
+class Resolve(NamedTuple):
+    """A step that returns the addresses of a host name. It raises what ``getaddrinfo`` raises."""
+
+    host: str
+    port: int
+
+
 class CallBlocking(NamedTuple):
     """A step that calls a function that may block. It raises what the function raises."""
 
     function: Callable[[], Any]
 
 
-Step: TypeAlias = Send | Sleep | AwaitChange | LookUp | CallBlocking
+Step: TypeAlias = Send | Sleep | AwaitChange | LookUp | Resolve | CallBlocking
 
 Flow: TypeAlias = Generator[Step, Any, T]
 """An operation in progress that returns a ``T``. Use ``yield from`` to wait for it."""
@@ -178,7 +186,7 @@ def noting_endpoints(flow: Flow[T], rpc: Rpc[Any, Any], urls: list[str]) -> Flow
 
     def execute(step: Step) -> Flow[Any]:
         if type(step) is Send and step.rpc is rpc:
-            urls.append(step.subchannel.url)
+            urls.append(configured_url(step.subchannel.url))
         return (yield step)
 
     return wrap_steps(flow, execute)

@@ -9,6 +9,7 @@ from typing import Any, Final, Literal, NamedTuple, Protocol
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..channel.endpoint_view import ConnectivityState, EndpointView
+from ..endpoints import configured_url
 from .observer import Observer
 from .record import AttemptRecord, CallRecord, code_of
 
@@ -177,20 +178,20 @@ class ClientMetrics(Observer):
             _, seconds, endpoint, code, _ = step
             observe = self._attempts.get((endpoint, code))
             if observe is None:
-                observe = self._meters.timer(ATTEMPTS, endpoint, code.name)
+                observe = self._meters.timer(ATTEMPTS, configured_url(endpoint), code.name)
                 self._attempts[endpoint, code] = observe
             observe(seconds)
             if failed is not None:
                 self._count(RETRIES, rpc.name, failed.code.name)
                 if failed.endpoint != endpoint:
-                    self._count(FAILOVERS, failed.endpoint)
+                    self._count(FAILOVERS, configured_url(failed.endpoint))
             failed = None if code is Code.OK else step
 
     def ejected(self, endpoint: str) -> None:
-        self._count(EJECTIONS, endpoint)
+        self._count(EJECTIONS, configured_url(endpoint))
 
     def hedged(self, endpoint: str) -> None:
-        self._count(HEDGES, endpoint)
+        self._count(HEDGES, configured_url(endpoint))
 
     def stream_opened(self, stream: object, rpc: str) -> None:
         self._streams[stream] = rpc
@@ -199,7 +200,7 @@ class ClientMetrics(Observer):
         self._streams.pop(stream, None)
 
     def stream_moved(self, rpc: str, endpoint: str) -> None:
-        self._count(STREAMS_MOVED, rpc, endpoint)
+        self._count(STREAMS_MOVED, rpc, configured_url(endpoint))
 
     def lease_kept(self, lease: object) -> None:
         self._leases.add(lease)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import weakref
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
 from typing import Any, TypeVar
 
@@ -17,12 +17,14 @@ from ...endpoints import EndpointLike
 from ...errors import WrongEventLoop
 from ...operations.endpoint_discovery import Discovery
 from ...runtime.async_loop import get_running_loop
+from ...runtime.async_resolver import resolve
 from ...runtime.clock import monotonic
 from ...runtime.flow import (
     AwaitChange,
     CallBlocking,
     Flow,
     LookUp,
+    Resolve,
     Send,
     Sleep,
     Step,
@@ -54,7 +56,7 @@ class AsyncRuntime:
         self._tasks: set[asyncio.Task[None]] = set()
         self._discovering: asyncio.Task[None] | None = None
         self._asking: set[asyncio.Task[Any] | None] = set()
-        """Tasks that wait for one of the application's functions, which may take any time."""
+        """Tasks that wait for a resolver or an application's function, which may take any time."""
 
     def begin(self) -> None:
         """Bind to the running loop and start connecting, unless that is already done.
@@ -125,8 +127,10 @@ class AsyncRuntime:
         match step:
             case LookUp(resolver, name):
                 return await asyncio.to_thread(resolver, name)
+            case Resolve(host, port):
+                return await self._ask(resolve(host, port))
             case CallBlocking(function):
-                return await self._ask(function)
+                return await self._ask(asyncio.to_thread(function))
             case Sleep(seconds):
                 await asyncio.sleep(seconds)
             case AwaitChange(seen_version, seconds):
@@ -145,12 +149,12 @@ class AsyncRuntime:
                 reject_step(step)
         return None
 
-    async def _ask(self, function: Callable[[], T]) -> T:
-        """Call a blocking function. It cannot be interrupted, so closing does not wait for it."""
+    async def _ask(self, blocking: Awaitable[T]) -> T:
+        """Await a blocking function. It cannot be interrupted, so closing does not wait for it."""
         task = asyncio.current_task()
         self._asking.add(task)
         try:
-            return await asyncio.to_thread(function)
+            return await blocking
         finally:
             self._asking.discard(task)
 

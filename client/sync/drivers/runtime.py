@@ -16,12 +16,14 @@ from ...config import Config
 from ...endpoints import EndpointLike
 from ...operations.endpoint_discovery import Discovery
 from ...runtime import forks, reentrancy
+from ...runtime.addresses import resolve
 from ...runtime.clock import monotonic
 from ...runtime.flow import (
     AwaitChange,
     CallBlocking,
     Flow,
     LookUp,
+    Resolve,
     Send,
     Sleep,
     Step,
@@ -123,6 +125,8 @@ class SyncRuntime:
         match step:
             case LookUp(resolver, name):
                 return self._look_up(resolver, name)
+            case Resolve(host, port):
+                return self._look_up(resolve, host, port)
             case CallBlocking(function):
                 return self._look_up(function)
             case Sleep(seconds):

@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, TypeAlias
 
 import grpc
@@ -24,6 +24,7 @@ from ...channel.failure_reason import name_mismatch
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls
+from ...runtime.addresses import Address, format_address
 from ...runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from ..certificates import read_certificates
 
@@ -43,6 +44,20 @@ class ChannelSetup:
     """None for a plaintext connection."""
     server_name: str = ""
     """The name that the server's certificate must match."""
+
+    def dialing(self, addresses: Sequence[Address]) -> ChannelSetup:
+        """Return the setup for resolved addresses, keeping the name's authority and TLS identity.
+
+        A gRPC target cannot mix IP families, so grpcio resolves a dual-stack host again.
+        """
+        if len(addresses) != 1:
+            return self
+        options = dict(self.options)
+        authority = options.get("grpc.ssl_target_name_override", self.target)
+        options.setdefault("grpc.default_authority", authority)
+        address = format_address(addresses[0]).replace("%", "%25")
+        target = f"ipv6:{address}" if address.startswith("[") else f"ipv4:{address}"
+        return replace(self, target=target, options=tuple(options.items()))
 
 
 def check_files() -> None:

@@ -88,7 +88,7 @@ class GrpcioTransport:
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Create a subchannel's grpcio channel and connect it; see :meth:`.Runtime.open`."""
         check_files()
-        setup = self._endpoint_set.setup(subchannel.endpoint)
+        setup = self._endpoint_set.setup(subchannel.endpoint).dialing(subchannel.addresses)
         if setup.credentials is None:
             channel = grpc.insecure_channel(setup.target, setup.options)
         else:

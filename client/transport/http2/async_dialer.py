@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures.thread  # noqa: F401, asyncio would import it during the first DNS lookup
 import socket
 
 from .... import environment
-from ...channel.failure_reason import UNRESOLVED, cause
+from ...channel.failure_reason import cause, lookup_failed
 from ...platforms import unix_family
-from .addresses import (
+from ...runtime.addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,
     format_address,
-    interleaved,
     join_reasons,
     numeric_addresses,
 )
+from ...runtime.async_resolver import resolve
 from .async_socket import Wire
 from .reasons import connect_reason
 from .setup import ConnectionSetup
@@ -74,16 +73,15 @@ async def _addresses(setup: ConnectionSetup) -> list[Address]:
     if setup.is_unix:
         return [(unix_family(), setup.address)]
     host, port = setup.host_and_port
-    if found := numeric_addresses(host, port):
+    if found := list(setup.addresses) or numeric_addresses(host, port):
         return found
     try:
         async with asyncio.timeout(setup.connect_seconds):
-            loop = asyncio.get_running_loop()
-            return interleaved(await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+            return await resolve(host, port)
     except TimeoutError:
         raise ConnectionError(f"the name {host!r} was not resolved in time") from None
     except OSError as error:
-        raise ConnectionError(f"the name {host!r} {UNRESOLVED}: {error}") from error
+        raise ConnectionError(lookup_failed(host, error)) from error
 
 
 async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:

@@ -15,6 +15,7 @@ from ....protos.rpc import Rpc
 from ...config import Config
 from ...config_sources.proxy import Proxy, parse_proxy
 from ...endpoints import Endpoint
+from ...runtime.addresses import Address
 from .request_heads import RequestHeads
 
 if TYPE_CHECKING:
@@ -41,6 +42,8 @@ class ConnectionSetup:
     keepalive_seconds: float | None
     keepalive_timeout_seconds: float
     max_receive_bytes: int
+    addresses: tuple[Address, ...] = ()
+    """The addresses to dial. If there are none, the dialer resolves the host."""
 
     def tls_layer(self) -> Tls | None:
         """Return the TLS layer for a new connection, or None for plaintext."""

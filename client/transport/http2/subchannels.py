@@ -39,7 +39,7 @@ class SubchannelReport:
         The connection drains its calls in the meantime. If it never completed a call, it is
         reported as lost instead, so that the channel backs off from that server.
         """
-        self._ping_throttle.on_goaway(self._subchannel.url, goaway)
+        self._ping_throttle.on_goaway(self._subchannel.endpoint.url, goaway)
         text = f"the server is closing the connection: {goaway.text or goaway.code}"
         return partial(self, ConnectivityState.CLOSED, text, is_draining=http2.outbox.completed > 0)
 
@@ -57,9 +57,12 @@ class Http2Subchannels:
     ) -> tuple[ConnectionSetup, SubchannelReport]:
         """Return a subchannel's connection settings and its state reporter."""
         setup = self._endpoint_set.setup(subchannel.endpoint)
-        every_seconds = self._ping_throttle.seconds(subchannel.url, setup.keepalive_seconds)
+        every_seconds = self._ping_throttle.seconds(
+            subchannel.endpoint.url, setup.keepalive_seconds
+        )
         report = SubchannelReport(subchannel, changed, self._ping_throttle)
-        return replace(setup, keepalive_seconds=every_seconds), report
+        setup = replace(setup, keepalive_seconds=every_seconds, addresses=subchannel.addresses)
+        return setup, report
 
     def discard_all(self) -> None:
         """Close a forked child's copies of the sockets, leaving the parent's connections intact."""

@@ -12,17 +12,17 @@ from collections.abc import Callable
 from typing import Any, Final, cast
 
 from ....http2.client import GoAway
-from ...channel.failure_reason import SERVER_CLOSED, UNRESOLVED
+from ...channel.failure_reason import SERVER_CLOSED, lookup_failed
 from ...platforms import unix_family
-from ...runtime.clock import real_monotonic
-from .addresses import (
+from ...runtime.addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,
     format_address,
-    interleaved,
     join_reasons,
     numeric_addresses,
+    resolve,
 )
+from ...runtime.clock import real_monotonic
 from .reasons import connect_reason
 from .session import Http2Session
 from .setup import ConnectionSetup
@@ -38,12 +38,12 @@ def addresses_of(setup: ConnectionSetup) -> list[Address]:
     if setup.is_unix:
         return [(unix_family(), setup.address)]
     host, port = setup.host_and_port
-    if found := numeric_addresses(host, port):
+    if found := list(setup.addresses) or numeric_addresses(host, port):
         return found
     try:
-        return interleaved(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+        return resolve(host, port)
     except OSError as error:
-        raise ConnectionError(f"the name {host!r} {UNRESOLVED}: {error}") from error
+        raise ConnectionError(lookup_failed(host, error)) from error
 
 
 class DialAttempt:

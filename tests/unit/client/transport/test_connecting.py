@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import Config, ConfigError, Endpoint, NotSent
-from etcd_pinwheel.client.transport.http2.addresses import interleaved
+from etcd_pinwheel.client.runtime.addresses import interleaved
 from etcd_pinwheel.client.transport.http2.keep_alive import KeepAlive, KeepAliveAction, PingThrottle
 from etcd_pinwheel.client.transport.http2.setup import connection_setup
 from etcd_pinwheel.client.transport.selection import select_transport

@@ -1,4 +1,4 @@
-"""Address ordering for Happy Eyeballs (RFC 8305)."""
+"""Host name lookups, and address ordering for Happy Eyeballs (RFC 8305)."""
 
 from __future__ import annotations
 
@@ -24,6 +24,11 @@ def numeric_addresses(host: str, port: int) -> list[Address]:
     return interleaved(found)
 
 
+def resolve(host: str, port: int) -> list[Address]:
+    """Return the addresses of a name, which may block indefinitely. Raises OSError."""
+    return interleaved(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+
+
 def interleaved(found: Iterable[tuple[Any, ...]]) -> list[Address]:
     """Deduplicate getaddrinfo results and alternate between address families."""
     addresses = list(dict.fromkeys((int(each[0]), each[4]) for each in found))
@@ -33,11 +38,13 @@ def interleaved(found: Iterable[tuple[Any, ...]]) -> list[Address]:
 
 
 def format_address(address: Address) -> str:
-    """Format an address for error messages."""
+    """Format an address as ``host:port`` or a path."""
     family, where = address
     if family not in (socket.AF_INET, socket.AF_INET6):
         return str(where)
     host, port = where[:2]
+    if any(where[3:]):  # the interface of a link-local address
+        host = f"{host}%{where[3]}"
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 

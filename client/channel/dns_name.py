@@ -1,0 +1,212 @@
+"""The addresses of one DNS name, and the schedule of its lookups. No I/O.
+
+Rule 1: members. A name with at most one address per IP family is one member. Once it has had more,
+each address is a member with its own URL.
+
+Rule 2: one family. A dual-stack name lists each member twice, so only one family is used. While no
+address is connected, the other family is tried too, and the first connection decides (RFC 8305).
+
+Rule 3: delisting. Kubernetes omits the pods that are not ready, which can leave only a stray member
+in the records. An address that DNS no longer lists therefore stays for a while, unless it is down
+and a new address has replaced it. A connected one stays until a listed address is connected.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from ipaddress import ip_address
+from math import inf
+from random import Random
+from typing import Final, NamedTuple, TypeAlias
+
+from ..endpoints import Endpoint, address_url
+from ..runtime.addresses import ATTEMPT_DELAY_SECONDS, Address, format_address
+from .endpoint_view import ConnectivityState
+from .subchannel import Subchannel
+
+HEALTHY_REFRESH_SECONDS: Final = 30.0
+"""The lookup interval while every address works. The system's resolver reports no TTL."""
+DEGRADED_REFRESH_SECONDS: Final = 5.0
+"""The lookup interval while some addresses fail. A rolling restart replaces them one by one."""
+OUTAGE_REFRESH_SECONDS: Final = 0.5
+"""The lookup interval while no address works, which is about the rate of connection attempts."""
+JITTER: Final = 0.2
+"""The maximum fraction by which an interval is shortened, to spread the lookups of a fleet."""
+DELISTED_SECONDS: Final = 60.0
+"""How long an address outlasts its record, which covers a pod's restart and readiness probes."""
+MAX_ADDRESSES: Final = 9
+"""The limit per name and family. It allows seven voting members and two replacements."""
+
+_READY, _FAILING = ConnectivityState.READY, ConnectivityState.FAILING
+
+Subchannels: TypeAlias = Mapping[str, Subchannel]
+
+
+class _Record(NamedTuple):
+    address: Address
+    listed_with: int
+    """The size of the last response that listed the address, within its family."""
+    expires_at: float = inf
+    """Finite once the address is delisted."""
+
+
+def has_dns_name(endpoint: Endpoint) -> bool:
+    """Return whether an endpoint's host could stand for several machines."""
+    if endpoint.url.startswith("unix"):
+        return False
+    host, _ = _host_and_port(endpoint)
+    try:
+        ip_address(host)
+    except ValueError:
+        return host != "localhost"
+    return False
+
+
+class DnsName:
+    """The members behind one endpoint. Guarded by the channel's lock."""
+
+    def __init__(self, endpoint: Endpoint, random: Random) -> None:
+        self.url = endpoint.url
+        self.host, self.port = _host_and_port(endpoint)
+        self._random = random
+        self._interval_share = 1 - JITTER * random.random()
+        self.members: dict[str, tuple[Address, ...]] = {self.url: ()}
+        """The addresses to dial for each member's URL. There are none until a lookup succeeds."""
+        self.error = ""
+        """Why the latest lookup failed, or empty."""
+        self.is_resolving = False
+        """Whether a lookup is in flight. There is at most one, because it holds a thread."""
+        self._looked_up_at = -inf
+        self._records: dict[int, dict[str, _Record]] = {}
+        """The known addresses by family and URL. Empty while the name is one member."""
+        self._family = 0
+        self._has_connected = False
+        self._races_at = inf
+        """When to try the other family too, or ``-inf`` while both are being tried."""
+
+    @property
+    def is_split(self) -> bool:
+        """Whether each address is a member."""
+        return bool(self._records)
+
+    def is_settled(self, subchannels: Subchannels) -> bool:
+        """Return whether the first lookup and the search for an IP family have taken effect."""
+        is_applied = self._looked_up_at > -inf and self.members.keys() <= subchannels.keys()
+        return is_applied and not self.may_find_family(subchannels)
+
+    # Lookups
+
+    def lookup_at(self, subchannels: Subchannels) -> float:
+        """Return when the next lookup is due."""
+        if self.is_resolving:
+            return inf
+        wanted = [each for each in self._own(subchannels) if each.wanted]
+        working = sum(map(_works, wanted))
+        if working == len(wanted):
+            seconds = HEALTHY_REFRESH_SECONDS
+        else:
+            seconds = DEGRADED_REFRESH_SECONDS if working else OUTAGE_REFRESH_SECONDS
+        return self._looked_up_at + seconds * self._interval_share
+
+    def lookup_failed(self, reason: str, now: float) -> None:
+        """Record a lookup that found nothing. The known addresses stay."""
+        self.error, self.is_resolving, self._looked_up_at = reason, False, now
+
+    def resolved(self, found: Sequence[Address], subchannels: Subchannels, now: float) -> None:
+        """Record the addresses of a lookup, in the resolver's order of preference."""
+        self.error, self.is_resolving, self._looked_up_at = "", False, now
+        counts = Counter(family for family, _ in found)
+        preferred, size = counts.most_common(1)[0]
+        if size == 1 and not self.is_split:
+            self.members = {self.url: tuple(found)}
+            return
+        states = {each.url: each.state for each in self._own(subchannels)}
+        listed = {address_url(self.url, format_address(each)): each for each in found}
+        merged = {
+            family: self._merge(family, listed, states, now) for family in (*counts, *self._records)
+        }
+        self._records = {family: records for family, records in merged.items() if records}
+        if self._family not in self._records:
+            self._family = preferred
+        self._list_members()
+
+    def _merge(
+        self,
+        family: int,
+        found: Mapping[str, Address],
+        states: Mapping[str, ConnectivityState],
+        now: float,
+    ) -> dict[str, _Record]:
+        """Return the records of one family after a lookup (rule 3)."""
+        listed = [url for url, address in found.items() if address[0] == family]
+        self._random.shuffle(listed)  # beyond the limit, clients should use different addresses
+        listed.sort(key=lambda url: (states.get(url) is _FAILING, url not in states))
+        records = {url: _Record(found[url], len(listed)) for url in listed}
+        is_served = any(states.get(url) is _READY for url in listed)
+        down = {}
+        for url, known in self._records.get(family, {}).items():
+            if url in records:
+                continue
+            record = known._replace(expires_at=min(known.expires_at, now + DELISTED_SECONDS))
+            if states.get(url) is _READY and (now < record.expires_at or not is_served):
+                records[url] = record
+            elif now < record.expires_at:
+                down[url] = record
+        for url, record in down.items():
+            if len(records) < record.listed_with:
+                records[url] = record
+        return dict(sorted(list(records.items())[:MAX_ADDRESSES]))
+
+    # IP families
+
+    def choose_family(self, subchannels: Subchannels, now: float) -> float:
+        """Apply rule 2, and return when to apply it again even if no connection changes."""
+        if len(self._records) < 2:
+            return inf
+        own = self._own(subchannels)
+        if connected := [self.members[each.url][0][0] for each in own if _is_connected(each)]:
+            self._family = self._family if self._family in connected else connected[0]
+            self._has_connected, self._races_at = True, inf
+        elif now >= self._races_at or self._have_all_failed(subchannels):
+            self._races_at = -inf
+        else:
+            self._races_at = min(self._races_at, now + ATTEMPT_DELAY_SECONDS)
+        self._list_members()
+        return inf if self._races_at == -inf else self._races_at
+
+    def may_find_family(self, subchannels: Subchannels) -> bool:
+        """Return whether a failure may only mean that the members use the other family."""
+        if len(self._records) < 2 or self._has_connected:
+            return False
+        return self._races_at > -inf or not self._have_all_failed(subchannels)
+
+    def _list_members(self) -> None:
+        self.members = {
+            url: (record.address,)
+            for family, records in self._records.items()
+            if family == self._family or self._races_at == -inf
+            for url, record in records.items()
+        }
+
+    def _have_all_failed(self, subchannels: Subchannels) -> bool:
+        return sum(each.state is _FAILING for each in self._own(subchannels)) == len(self.members)
+
+    def _own(self, subchannels: Subchannels) -> list[Subchannel]:
+        return [subchannels[url] for url in self.members if url in subchannels]
+
+
+def _works(subchannel: Subchannel) -> bool:
+    """Return whether a member is connected, and had a leader when it was last probed."""
+    health = subchannel.tally.health
+    has_quorum = health is None or (health.answered and health.has_leader)
+    return subchannel.state is _READY and has_quorum
+
+
+def _is_connected(subchannel: Subchannel) -> bool:
+    return subchannel.state is _READY or subchannel.is_identifying or subchannel.is_excluded
+
+
+def _host_and_port(endpoint: Endpoint) -> tuple[str, int]:
+    host, _, port = endpoint.target.rpartition(":")
+    return host.strip("[]"), int(port)
