@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, MutableMapping
+from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from ...balancers.api import Consistency
+from ...balancers.api import Consistency, PickInfo
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from .. import arguments
@@ -60,6 +60,10 @@ class Call:
 
     state: CallState | None = None
     """Created at the first failure or wait, so most calls have none. :meta private:"""
+    pick_info: PickInfo | None = None
+    """The description for the balancer, where the request does not imply it. :meta private:"""
+    excluded: Sequence[Subchannel] | None = None
+    """If set, the attempt neither waits for an endpoint nor uses one of these. :meta private:"""
     subchannel: Subchannel
     """:meta private:"""
     hedge_winner: tuple[int, Subchannel, Any] | None = None

@@ -40,6 +40,7 @@ from .call import Call
 from .exactly_once import ExactlyOnceInterceptor
 from .idempotency_keys import IdempotencyKeys
 from .login import Login
+from .monotonic import MonotonicReadInterceptor
 from .namespace import NamespaceInterceptor
 from .options import CallOptions, to_timeout
 from .pick import PickInterceptor, send
@@ -97,6 +98,8 @@ class Caller:
         if credentials is not None:
             login = Login(credentials, channel, self._authenticate, clock)
             self._auth = AuthInterceptor(self._tracker, credentials, login)
+        is_monotonic = channel.safeguards.monotonic_reads != "off"
+        self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
         self._pick = PickInterceptor(
             self._tracker, AttemptTimeouts(first_attempt_share), self.observer
         )
@@ -115,6 +118,7 @@ class Caller:
             self._telemetry,  # below exactly-once, so that it measures the RPCs that etcd sees
             self._retry,
             self._auth,
+            self._monotonic,
             self._pick,  # above the application's interceptors, so that they see the endpoint
             self._user_link(per_attempt=True),
         ]

@@ -6,35 +6,91 @@ linearizable read, which works behind a load balancer and also reveals a restore
 
 from __future__ import annotations
 
+from contextlib import suppress
 from copy import copy
 from dataclasses import replace
 from typing import Any, Final
 
-from ...balancers.api import PickInfo, RequestKind
-from ...protos.errors import Code
-from ...protos.rpcs import KV_RANGE
-from ..channel.channel import Channel
-from ..channel.subchannel import Subchannel
+from ...balancers.api import Consistency, PickInfo, RequestKind
+from ...protos.errors import FUTURE_REVISION, Code
+from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..error_handler.attempt_timeouts import EARLY_SECONDS, LATENCY_FACTOR
-from ..error_handler.request_kinds import consistency_of
+from ..error_handler.request_kinds import STREAM, consistency_of, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import StaleRead
 from ..metadata import override
 from ..runtime import events
-from ..runtime.flow import REQUIRE_LEADER, Flow
-from .api import Proceed
+from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow
+from .api import Interceptor, Proceed
 from .call import Call
-from .extra_attempts import pick_untried, try_once
+from .pick import NoOtherEndpoint
+from .tracker import AttemptTracker
 
 SEARCH_SHARE: Final = 0.5
 """The share of a call's remaining time that one attempt of the search may take."""
+_QUORUM: Final = Consistency.QUORUM
+_SERIALIZABLE: Final = RequestKind.SERIALIZABLE_READ
+
+
+class MonotonicReadInterceptor(Interceptor):
+    """Keeps a serializable read from returning a revision below one that the client has seen."""
+
+    per_attempt = True
+
+    def __init__(self, tracker: AttemptTracker) -> None:
+        self._tracker = tracker
+        self._channel = tracker.channel
+        self._last_request = STREAM
+        """The last description that has a ``min_revision``, which is slow to create."""
+
+    def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
+        if call.consistency is _QUORUM or call.target is not None:
+            return proceed(call)
+        seen = self._channel.guard.revision if call.rpc is KV_RANGE or call.rpc is KV_TXN else 0
+        if call.rpc is KV_RANGE and (asked := call.request.revision):
+            seen = asked if 0 < asked <= seen else 0  # newer revisions do not affect the result
+        return self._read(call, proceed, seen) if seen else proceed(call)
+
+    def _read(self, call: Call, proceed: Proceed, seen: int) -> Flow[Any]:
+        given, request = call.pick_info, self._last_request
+        plain = given or pick_info_of(call.rpc, call.request, call.consistency)
+        if (
+            request.min_revision != seen
+            or request.is_small is not plain.is_small
+            or request.is_extra is not plain.is_extra
+        ):
+            request = PickInfo(_SERIALIZABLE, plain.is_small, seen, plain.is_extra)
+        call.pick_info = self._last_request = request
+        try:
+            response = yield from proceed(call)
+        except AttemptFailed as failed:
+            if failed.text != FUTURE_REVISION.text:
+                raise
+            response = yield from NewerData(self._tracker, call, proceed, request).search(None)
+            if response is None:
+                raise
+        finally:
+            call.pick_info = given
+        revision = response.header.revision
+        if (
+            0 < revision < seen
+            and revision < self._channel.guard.revision
+            and call.sent_at is not None
+        ):
+            return (
+                yield from NewerData(self._tracker, call, proceed, request).instead_of(response)
+            )
+        return response
 
 
 class NewerData:
     """The search of one call, whose last attempt was served by a member that is behind."""
 
-    def __init__(self, channel: Channel, call: Call, proceed: Proceed, request: PickInfo) -> None:
-        self._channel = channel
+    def __init__(
+        self, tracker: AttemptTracker, call: Call, proceed: Proceed, request: PickInfo
+    ) -> None:
+        self._tracker = tracker
+        self._channel = tracker.channel
         self._call = call
         self._proceed = proceed
         self._request = request
@@ -64,46 +120,52 @@ class NewerData:
 
     def search(self, newest: Any) -> Flow[Any]:
         """Return the newest response that can be found, which may be the given one or None."""
-        call, channel, seen = self._call, self._channel, self._request.min_revision
-        request, tried = replace(self._request, is_extra=True), [call.subchannel.url]
-        while self._has_time and (other := pick_untried(channel, request, call.clock(), tried)):
-            tried.append(other.url)
-            response = yield from self._attempt(other, request, copy(call))
-            if response is None:
-                continue
-            if newest is None or response.header.revision > newest.header.revision:
-                newest, call.subchannel, call.endpoint = response, other, other.url
-            if response.header.revision >= seen:
-                return newest
-        return (yield from self._read_linearizably()) or newest
+        call, seen = self._call, self._request.min_revision
+        request, used = replace(self._request, is_extra=True), [call.subchannel]
+        with suppress(NoOtherEndpoint):
+            while self._has_time:
+                attempt = self._tracker.optional_attempt(call, request, used)
+                response = yield from self._send(attempt)
+                used.append(attempt.subchannel)
+                if response is None:
+                    continue
+                if newest is None or response.header.revision > newest.header.revision:
+                    newest = response
+                    call.subchannel, call.endpoint = attempt.subchannel, attempt.endpoint
+                if response.header.revision >= seen:
+                    return newest
+        with suppress(NoOtherEndpoint):
+            return (yield from self._read_linearizably()) or newest
+        return newest
 
     def _read_linearizably(self) -> Flow[Any]:
-        call, channel = self._call, self._channel
+        call = self._call
         request = PickInfo(RequestKind.LINEARIZABLE_READ, self._request.is_small)
-        attempt = copy(call)
+        attempt = self._tracker.optional_attempt(call, request, [])
         attempt.request = _linearizable(call)
         attempt.headers = override(call.headers, REQUIRE_LEADER)
         # A transaction that only compares is always served locally
-        is_possible = consistency_of(call.rpc, attempt.request) is request.consistency
-        subchannel = channel.pick(request, call.clock()) if is_possible and self._has_time else None
-        if subchannel is None:
+        if consistency_of(call.rpc, attempt.request) is not _QUORUM or not self._has_time:
             return None
-        response = yield from self._attempt(subchannel, request, attempt)
+        response = yield from self._send(attempt)
         if response is not None:
-            call.subchannel, call.endpoint = subchannel, subchannel.url
-            if response.header.revision < self._request.min_revision:
-                channel.rewind(response.header.revision, self._request.min_revision)
+            call.subchannel, call.endpoint = attempt.subchannel, attempt.endpoint
         return response
 
     @property
     def _has_time(self) -> bool:
         return self._call.time_left * SEARCH_SHARE > MIN_ATTEMPT_SECONDS
 
-    def _attempt(self, subchannel: Subchannel, request: PickInfo, attempt: Call) -> Flow[Any]:
-        attempt.attempt = self._call.attempt = self._call.attempt + 1
-        attempt.subchannel, attempt.endpoint = subchannel, subchannel.url
-        attempt.attempt_timeout = min(self._attempt_seconds, attempt.time_left * SEARCH_SHARE)
-        return try_once(self._channel, subchannel, request, self._proceed(attempt), attempt.clock)
+    def _send(self, attempt: Call) -> Flow[Any]:
+        """Return the response of an attempt, or None if it failed."""
+        seconds = min(self._attempt_seconds, attempt.time_left * SEARCH_SHARE)
+        attempt.deadline = attempt.clock() + seconds
+        try:
+            return (yield from self._proceed(attempt))
+        except AttemptFailed:
+            return None
+        finally:
+            self._call.attempt = attempt.attempt
 
 
 def _linearizable(call: Call) -> Any:

@@ -7,27 +7,29 @@ from typing import Any, Final
 
 from ...balancers.api import Consistency, DoneInfo, Failure, PickInfo, RequestKind
 from ...http2.delivery import Delivery
-from ...protos.errors import FUTURE_REVISION, Code
+from ...protos.errors import Code
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..channel.subchannel import Subchannel
-from ..endpoints import find_url
 from ..error_handler.attempt_timeouts import AttemptTimeouts
 from ..error_handler.decision import Idempotency
 from ..error_handler.hedge_policy import HedgePolicy
-from ..error_handler.request_kinds import STREAM, consistency_of, pick_info_of
+from ..error_handler.request_kinds import consistency_of, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ..errors import ConfigError, InvalidArgument
 from ..runtime.flow import AttemptFailed, AwaitChange, Flow, Send
 from ..telemetry.observer import Observer
 from .api import Interceptor, Proceed
 from .call import Call
 from .hedge import HedgedAttempt, Hedging
+from .target import send_to_target
 from .tracker import AttemptTracker, raise_for_write
 
 _new = tuple.__new__
 """A named tuple's own constructor takes twice as long, and every attempt creates two."""
 _WRITE: Final = RequestKind.WRITE
-_SERIALIZABLE: Final = RequestKind.SERIALIZABLE_READ
+
+
+class NoOtherEndpoint(Exception):
+    """The balancer has no endpoint outside ``call.excluded``, so the attempt was not sent."""
 
 
 def send(call: Call) -> Flow[Any]:
@@ -51,19 +53,19 @@ class PickInterceptor(Interceptor):
         self._hedge_policy = policy = HedgePolicy(channel.safeguards.hedge_ratio)
         self._hedging = Hedging(channel, policy, observer)
         self._is_monotonic = channel.safeguards.monotonic_reads != "off"
-        self._monotonic_read = STREAM
-        """The last description that has a ``min_revision``, which is slow to create."""
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         if call.target is not None:
-            return (yield from self._send_to_target(call, call.target, proceed))
+            return (yield from send_to_target(self._tracker, call, call.target, proceed))
         channel, clock, state, rpc = self._channel, call.clock, call.state, call.rpc
-        request, seen = pick_info_of(rpc, call.request, call.consistency), channel.guard.revision
-        kind, is_small = request.kind, request.is_small
-        if kind is _SERIALIZABLE and seen and self._is_monotonic:
-            request = self._with_min_revision(call, request, seen)
+        request = call.pick_info or pick_info_of(rpc, call.request, call.consistency)
+        kind, is_small, seen = request.kind, request.is_small, channel.guard.revision
         now = clock()
         subchannel = channel.pick(request, now, state.tried if state else ())
+        if call.excluded is not None and (subchannel is None or subchannel in call.excluded):
+            if subchannel is not None:
+                channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, 0.0), now)
+            raise NoOtherEndpoint
         if subchannel is None:
             subchannel = yield from self.wait_for_endpoint(call, request)
             now = clock()
@@ -79,7 +81,7 @@ class PickInterceptor(Interceptor):
             # would bypass that link, so only these clients hedge.
             if proceed is send:
                 hedge, delay = None, self._hedge_policy.delays[kind]
-                if delay and is_small and channel.size > 1:
+                if delay and is_small and channel.size > 1 and call.excluded is None:
                     hedge = _new(HedgedAttempt, (self._hedging, call, request, delay))
                 step = subchannel, rpc, call.request, timeout, call.headers or None, hedge
                 response = yield _new(Send, step)
@@ -90,10 +92,11 @@ class PickInterceptor(Interceptor):
                 if header is not None and header.cluster_id != channel.guard.cluster_id:
                     self._check_cluster(subchannel, header.cluster_id)
         except AttemptFailed as failed:
-            response = yield from self._recover(call, proceed, request, failed)
+            response = self._recover(call, request, failed)
             if response is None:
                 raise
-            return (yield from self._checked(call, proceed, request, response, seen))
+            self._check_for_restore(call, response.header.revision, seen)
+            return response
         except BaseException:
             ended = clock()
             channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, ended - now), ended)
@@ -103,10 +106,10 @@ class PickInterceptor(Interceptor):
             channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, 0.0), ended)
             return response
         seconds, timeouts = ended - sent_at, self._timeouts
-        if is_small:
+        if is_small and call.excluded is None:
             timeouts.latest = seconds
             self._hedge_policy.succeeded(kind, seconds, ended)
-        if timeouts.spent or not is_small:
+        if (timeouts.spent or not is_small) and call.excluded is None:
             timeouts.answered(rpc, call.request, seconds)
         revision = seen if header is None else header.revision
         if header is not None and revision > seen:
@@ -117,9 +120,9 @@ class PickInterceptor(Interceptor):
             if kind is _WRITE:
                 raise_for_write(error, call)
             raise
-        if revision >= seen or kind is _WRITE:
-            return response
-        return (yield from self._checked(call, proceed, request, response, seen))
+        if revision < seen and kind is not _WRITE:
+            self._check_for_restore(call, revision, seen)
+        return response
 
     def wait_for_endpoint(self, call: Call, request: PickInfo) -> Flow[Subchannel]:
         """Wait until the balancer picks an endpoint, or raise the call's error when time is up."""
@@ -152,30 +155,12 @@ class PickInterceptor(Interceptor):
         finally:
             channel.hold_ended(state)
 
-    def _with_min_revision(self, call: Call, request: PickInfo, seen: int) -> PickInfo:
-        """Add the revision that a serializable read of keys needs."""
-        if call.rpc is KV_RANGE:
-            if asked := call.request.revision:  # newer revisions do not affect the result
-                seen = asked if 0 < asked <= seen else 0
-        elif call.rpc is not KV_TXN:
-            return request
-        last = self._monotonic_read
-        if last.min_revision != seen or last.is_small is not request.is_small or not seen:
-            last = self._monotonic_read = PickInfo(_SERIALIZABLE, request.is_small, seen)
-        return last
-
     def _check_cluster(self, subchannel: Subchannel, cluster_id: int) -> None:
         if not self._channel.accepts(subchannel, cluster_id):
             text = f"the response came from another cluster, {cluster_id:x}"
             raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.UNKNOWN)
 
-    def _recover(
-        self,
-        call: Call,
-        proceed: Proceed,
-        request: PickInfo,
-        failed: AttemptFailed,
-    ) -> Flow[Any]:
+    def _recover(self, call: Call, request: PickInfo, failed: AttemptFailed) -> Any:
         """Report a failed attempt. Return another member's response if there is one, or None."""
         now, subchannel = call.clock(), call.subchannel
         sent_at = now if call.sent_at is None else call.sent_at
@@ -187,30 +172,18 @@ class PickInterceptor(Interceptor):
             call.endpoint, call.attempt = call.subchannel.url, call.attempt + 1
             return response
         failure = self._tracker.record(call, failed, now).failure
-        if failure is Failure.TIMED_OUT:
+        if failure is Failure.TIMED_OUT and call.excluded is None:
             self._timeouts.timed_out(sent_at, now)
         self._channel.done(subchannel, DoneInfo(request, failure, now - sent_at), now)
-        if request.min_revision and failed.text == FUTURE_REVISION.text:
-            from .monotonic import NewerData
-
-            return (yield from NewerData(self._channel, call, proceed, request).search(None))
         return None
 
-    def _checked(
-        self, call: Call, proceed: Proceed, request: PickInfo, response: Any, seen: int
-    ) -> Flow[Any]:
-        """Handle a read whose revision may be below ``seen``, the client's when it was picked."""
-        channel, revision = self._channel, response.header.revision
-        if not revision or not self._is_monotonic or call.rpc not in (KV_RANGE, KV_TXN):
-            return response
-        if revision < min(request.min_revision, channel.guard.revision):
-            from .monotonic import NewerData
-
-            return (yield from NewerData(channel, call, proceed, request).instead_of(response))
+    def _check_for_restore(self, call: Call, revision: int, seen: int) -> None:
+        """Report a linearizable read below ``seen``, the client's revision when it was picked."""
+        if not (0 < revision < seen and self._is_monotonic and call.rpc in (KV_RANGE, KV_TXN)):
+            return
         is_linearizable = consistency_of(call.rpc, call.request) is Consistency.QUORUM
-        if revision < seen and is_linearizable and channel.has_endpoint(call.subchannel.url):
-            channel.rewind(revision, seen)
-        return response
+        if is_linearizable and self._channel.has_endpoint(call.subchannel.url):
+            self._channel.rewind(revision, seen)
 
     def _attempt_timeout(self, call: Call, is_small: bool, left: float) -> float | None:
         """Return the timeout of the next attempt in seconds, or None for no limit.
@@ -218,7 +191,7 @@ class PickInterceptor(Interceptor):
         A read that had to wait for an endpoint gets all of its time for the first attempt. Many
         other calls have waited as well, and are sent at the same moment.
         """
-        if self._channel.size > 1:
+        if self._channel.size > 1 and call.excluded is None:
             rpc, state, limits = call.rpc, call.state, self._timeouts
             opted_in, is_retried = call.retry != "safe", rpc in self._retried_rpcs
             if not limits.latest and call.subchannel.identity is not None:
@@ -232,31 +205,3 @@ class PickInterceptor(Interceptor):
                 if opted_in or (may_cut_short and kind is Idempotency.IDEMPOTENT):
                     left = limits.seconds(rpc, call.request, left, timeouts, asked=opted_in)
         return None if left == math.inf else left
-
-    def _send_to_target(self, call: Call, target: str, proceed: Proceed) -> Flow[Any]:
-        """Send an attempt to the endpoint that the application chose, without the balancer."""
-        subchannel = yield from self._connect(target, call.deadline)
-        registration = self._channel.register_stream(subchannel, lambda: None)  # keeps it open
-        call.subchannel, call.endpoint = subchannel, subchannel.url
-        call.attempt += 1
-        call.attempt_timeout = None if call.deadline == math.inf else call.time_left
-        try:
-            response = yield from proceed(call)
-        except AttemptFailed as failed:
-            self._tracker.record(call, failed, call.clock())
-            raise
-        finally:
-            registration.leave()
-        if (header := getattr(response, "header", None)) is not None:
-            self._channel.saw(header)
-        return response
-
-    def _connect(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
-        try:
-            url = find_url(endpoint, self._channel.view())
-            return (yield from self._channel.reached(url, deadline))
-        except ConfigError as error:
-            raise InvalidArgument(f"endpoint: {error.problem}") from error
-        except KeyError:
-            problem = f"endpoint: {endpoint} is not among the client's endpoints"
-            raise InvalidArgument(problem) from None

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from copy import copy
 from typing import NoReturn
 
-from ...balancers.api import Failure
+from ...balancers.api import Failure, PickInfo
 from ...protos.errors import Code
 from ..channel.channel import Channel
+from ..channel.subchannel import Subchannel
 from ..error_handler.classification import AttemptError, classify
 from ..error_handler.decision import IDEMPOTENT_WRITES, ErrorTable, Idempotency
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
@@ -34,6 +36,14 @@ class AttemptTracker:
             if call.ambiguous_failures is not None:
                 state.ambiguous_failures = call.ambiguous_failures
         return state
+
+    def optional_attempt(self, call: Call, request: PickInfo, used: list[Subchannel]) -> Call:
+        """Copy a call for an attempt on an unused endpoint, whose failure the call ignores."""
+        attempt = copy(call)
+        attempt.state = attempt.ambiguous_failures = None
+        attempt.pick_info, attempt.excluded = request, used
+        self.state_of(attempt).tried.extend(each.url for each in used)
+        return attempt
 
     def record(self, call: Call, failed: AttemptFailed, now: float) -> AttemptError:
         """Classify a failed attempt, and record it with the error handler's decision."""
