@@ -318,7 +318,8 @@ class NotSent(CallError, ConnectionError):
 class WrongCluster(NotSent):
     """No endpoint may serve the request, because of the cluster IDs that the endpoints report.
 
-    Either they all differ from the expected ID, or the endpoints are evenly split between clusters.
+    The reachable endpoints all differ from the expected ID, they are evenly split between clusters,
+    or the only one that responds looks like a wiped member.
     """
 
 

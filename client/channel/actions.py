@@ -8,9 +8,10 @@ from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
 from ...balancers.api import RequestAwareAction
+from .cluster_guard import GuardTask
 from .scheduler import Task
 
-Pending: TypeAlias = RequestAwareAction | Task
+Pending: TypeAlias = RequestAwareAction | Task | GuardTask
 
 
 class NoTimer(Exception):

@@ -3,13 +3,18 @@
 An address can come back as another cluster, after a wiped disk or when it is reused. Requests there
 would succeed against the wrong data. Each new connection therefore reports its cluster ID first.
 
-Rule 1: start-up. The endpoints that respond decide by plurality. A tie admits none of them, until a
-majority of the configured endpoints agrees.
+Rule 1: majority. An ID that a majority of the configured endpoints reports is *confirmed*. An
+unreachable endpoint reports nothing, and endpoints that lead to one member count once.
 
-Rule 2: change. The client follows a new ID if a majority of the configured endpoints reports it and
-none reports the old one. An unreachable endpoint reports nothing.
+Rule 2: minority. Without a majority, the most reported ID is *provisional*, and a tie admits none.
+Its member list is read first. If that list cannot account for most endpoints, the cluster is
+*suspect*. It then serves only once the other endpoints have failed, and only until another ID has
+as many reports. A blank cluster needs those endpoints to be down, and not just silent.
 
-Rule 3: pin. A configured ID never changes.
+Rule 3: change. A majority overturns a provisional ID. It replaces a confirmed ID only if no
+endpoint still reports that one.
+
+Rule 4: pin. A configured ID never changes.
 
 A lone endpoint is always a majority, so it needs no check unless the ID is pinned. Its responses
 reveal the ID.
@@ -19,14 +24,18 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
+from enum import Enum, auto
 from functools import partial
 from math import inf
-from typing import Final
+from typing import Final, NamedTuple, TypeAlias
 
 from ...balancers.api import Identity, ResponseHeader
+from ...protos.errors import Code
+from ..errors import CallError, NotSent, WrongCluster
 from ..runtime import events
 from ..runtime.log_queue import Report
 from .endpoint_view import ConnectivityState
+from .member_list import MemberList
 from .subchannel import Subchannel
 
 CHECK_TIMEOUT_SECONDS: Final = 30.0
@@ -36,10 +45,47 @@ reconnecting would add to its load. Keepalive pings detect a dead member sooner.
 GRACE_SECONDS: Final = 0.5
 """The time that a decision waits for connecting endpoints, if they could change it."""
 
+RECHECK_SECONDS: Final = 2.0
+"""The time in which a connection must repeat its ID when another cluster first appears."""
+
 CHECKING: Final = "waiting for the cluster ID check"
 NO_ID: Final = "does not report a cluster ID, but cluster_id is set"
 
 _READY, _FAILING = ConnectivityState.READY, ConnectivityState.FAILING
+
+
+class Trust(Enum):
+    """The evidence for the client's cluster ID. In the first two states, it has none."""
+
+    UNDECIDED = auto()
+    TIED = auto()
+    SUSPECT = auto()
+    PROVISIONAL = auto()
+    CONFIRMED = auto()
+
+
+class ListMembers(NamedTuple):
+    """Task: read the member list, and pass it to :meth:`ClusterGuard.answered`."""
+
+    subchannel: Subchannel
+    cluster_id: int
+
+
+class Recheck(NamedTuple):
+    """Task: ask a connection for its ID again, and pass it to :meth:`ClusterGuard.answered`."""
+
+    subchannel: Subchannel
+    timeout_seconds: float
+
+
+class LeaveCluster(NamedTuple):
+    """Task: give up what belongs to the previous cluster."""
+
+    is_overturned: bool
+    """Whether that cluster never had a majority. Otherwise the new one may be its restored copy."""
+
+
+GuardTask: TypeAlias = ListMembers | Recheck | LeaveCluster
 
 
 class ClusterGuard:
@@ -49,12 +95,20 @@ class ClusterGuard:
         is_wanted: Whether the balancer asks for the check. A pinned ID is checked regardless.
         pinned: The configured cluster ID, if any.
         log: Collects an event to log after the lock is released.
+        schedule: Collects a task to execute after the lock is released.
     """
 
-    def __init__(self, is_wanted: bool, pinned: int | None, log: Callable[[Report], None]) -> None:
+    def __init__(
+        self,
+        is_wanted: bool,
+        pinned: int | None,
+        log: Callable[[Report], None],
+        schedule: Callable[[GuardTask], None],
+    ) -> None:
         self.is_enabled = is_wanted or pinned is not None
         self._is_pinned = pinned is not None
         self._log = log
+        self._schedule = schedule
         self.cluster_id = self._last_id = pinned or 0
         """The client's cluster, or 0 while it is undecided."""
         self.revision = 0
@@ -63,7 +117,24 @@ class ClusterGuard:
         """Why no endpoint can serve until the configuration or the servers change, or empty."""
         self.elects_at = inf
         """When to decide without the endpoints that are still connecting."""
-        self._is_tied = False
+        self.on_change: list[Callable[[], None]] = []
+        """The callbacks for every :class:`LeaveCluster`."""
+        self.on_overturn: list[Callable[[], None]] = []
+        """The callbacks for a cluster that the client should never have used."""
+        self._trust = Trust.UNDECIDED
+        self._was_confirmed = False
+        """Whether ``_last_id`` had a majority."""
+        self._overturned_id = 0
+        self._lists: dict[int, MemberList | None] = {}
+        """The member list of each candidate, or None while it is being read."""
+        self._asked: set[Subchannel] = set()
+        """The connections with a task in flight."""
+        self._rival = self._last_rival = 0
+        """Another cluster's ID that was just reported, and the last that caused a recheck."""
+        self._suspicion = ""
+        """Why the only candidate may not serve yet, or empty."""
+        self._obstacle = ""
+        """Why every endpoint that responds is excluded, or empty. Others may still connect."""
 
     def checks(self, endpoints: int) -> bool:
         """Return whether a new connection must report its cluster ID before it serves."""
@@ -80,23 +151,50 @@ class ClusterGuard:
         subchannel.is_identifying, subchannel.identity = False, identity
         subchannel.was_identified = True
         tally.cluster_id, tally.is_reachable = found, True
+        tally.member_id = identity.member_id
+        if self.cluster_id not in (0, found):
+            self._rival = found
+
+    def answered(self, task: ListMembers | Recheck, result: MemberList | Identity | str) -> None:
+        """Record the result of a task, which is the reason if it failed."""
+        self._asked.discard(task.subchannel)
+        if isinstance(task, ListMembers) and isinstance(result, MemberList):
+            if task.cluster_id in self._lists:
+                self._lists[task.cluster_id] = result
+        elif isinstance(result, Identity) and task.subchannel.identity is not None:
+            self.identified(task.subchannel, result)
+
+    def explain(self, error: CallError) -> CallError:
+        """Turn NotSent into WrongCluster if the check is the cause. This needs no lock."""
+        if type(error) is not NotSent or not (obstacle := self._obstacle):
+            return error
+        return WrongCluster(
+            f"nothing was sent: {obstacle}",
+            code=Code.FAILED_PRECONDITION,
+            rpc=error.rpc,
+            attempts=error.attempts,
+            elapsed_seconds=error.elapsed_seconds,
+            reasons=error.reasons,
+        )
 
     def responded(self, subchannel: Subchannel, cluster_id: int) -> None:
         """Record the cluster ID of a response."""
         if subchannel.state is _READY:
             self.identified(subchannel, Identity(cluster_id))
             if not self.cluster_id:  # it has served a call already, so it cannot be outvoted
-                self._follow(cluster_id)
+                self._follow(cluster_id, Trust.CONFIRMED)
 
     def accepts_from_retired(self, subchannel: Subchannel, cluster_id: int) -> bool:
         """Return whether a connection that was replaced has responded from its verified cluster."""
+        if cluster_id == self._overturned_id:
+            return False
         return subchannel.identity is None or subchannel.identity.cluster_id in (0, cluster_id)
 
     def endpoints_replaced(self, subchannels: Iterable[Subchannel]) -> None:
         """Start over if the application has removed every endpoint of the current cluster."""
         remaining = {self._last_report(each) for each in subchannels}
         if not self._is_pinned and not (self.cluster_id and self.cluster_id in remaining):
-            self.cluster_id, self._is_tied = 0, False
+            self.cluster_id, self._trust = 0, Trust.UNDECIDED
 
     def verdicts(
         self, subchannels: Sequence[Subchannel], now: float, *, has_waited: bool = False
@@ -111,7 +209,7 @@ class ClusterGuard:
         reports = {each: found for each in subchannels if (found := self._report(each))}
         if not self._is_pinned:
             self._elect(subchannels, reports, now, has_waited)
-        if self._is_tied:
+        if self._trust is Trust.TIED:
             self.conflict = (
                 "the endpoints belong to different clusters; remove some or set cluster_id"
             )
@@ -123,6 +221,9 @@ class ClusterGuard:
             self.conflict = f"no endpoint belongs to cluster {self.cluster_id:x}"
         else:
             self.conflict = ""
+        self._obstacle = self.conflict or self._suspicion
+        if not self._obstacle and reports and self.cluster_id not in (0, *reports.values()):
+            self._obstacle = f"no reachable endpoint belongs to cluster {self.cluster_id:x}"
         identified = [(each, each.identity) for each in subchannels if each.identity is not None]
         changes = []
         for subchannel, identity in sorted(identified, key=lambda pair: pair[1].is_learner):
@@ -146,7 +247,7 @@ class ClusterGuard:
         if self.cluster_id:
             expected = f"belongs to cluster {found:x}, but the client uses {self.cluster_id:x}"
             return "" if found == self.cluster_id else expected
-        return f"belongs to cluster {found:x}" if self._is_tied else None
+        return f"belongs to cluster {found:x}" if self._trust is Trust.TIED else None
 
     def _last_report(self, subchannel: Subchannel) -> int:
         """Return an endpoint's last ID. One that serves without a check has the client's."""
@@ -164,33 +265,95 @@ class ClusterGuard:
         now: float,
         has_waited: bool,
     ) -> None:
-        """Apply rules 1 and 2."""
-        counts = Counter(reports.values()).most_common()
-        is_majority = bool(counts) and 2 * counts[0][1] > len(subchannels)
-        needs_majority = bool(self.cluster_id) or self._is_tied
-        if (
-            not counts
-            or self.cluster_id in reports.values()
-            or (needs_majority and not is_majority)
-        ):
-            self.elects_at = inf
+        """Apply rules 1 to 3."""
+        votes, voters = _count(reports, len(subchannels))
+        elects_at, self.elects_at, self._suspicion = self.elects_at, inf, ""
+        if not votes:
             return
+        (best, count), *others = votes.most_common()
+        is_majority, is_tie = 2 * count > voters, bool(others) and others[0][1] == count
         is_incomplete = any(each not in reports and _is_connecting(each) for each in subchannels)
-        if is_incomplete and not has_waited and (self.cluster_id or not is_majority):
-            self.elects_at = min(self.elects_at, now + GRACE_SECONDS)
-            return
-        self.elects_at = inf
-        if len(counts) > 1 and counts[0][1] == counts[1][1]:
-            self._is_tied = True
-        else:
-            self._follow(counts[0][0])
+        if self._trust is Trust.CONFIRMED:
+            if self.cluster_id in votes:
+                self._recheck(reports, is_outvoted=is_majority and best != self.cluster_id)
+            elif is_majority and is_incomplete and not has_waited:
+                self.elects_at = min(elects_at, now + GRACE_SECONDS)
+            elif is_majority:
+                self._follow(best, Trust.CONFIRMED)
+        elif is_majority:
+            self._follow(best, Trust.CONFIRMED)
+        elif self._trust is Trust.SUSPECT and others and (is_tie or best != self.cluster_id):
+            self.cluster_id, self._trust = 0, Trust.TIED
+        elif self._trust is Trust.UNDECIDED:
+            if is_incomplete and not has_waited and best not in self._lists:
+                self.elects_at = min(elects_at, now + GRACE_SECONDS)
+            elif is_tie:
+                self._trust = Trust.TIED
+            else:
+                ours = [each for each in reports if reports[each] == best]
+                rest = [each for each in subchannels if each not in ours]
+                self._vet(best, ours, rest, is_half=2 * count == voters)
 
-    def _follow(self, cluster_id: int) -> None:
+    def _vet(
+        self, found: int, ours: list[Subchannel], rest: list[Subchannel], *, is_half: bool
+    ) -> None:
+        """Follow a cluster that has no majority, if its member list allows that."""
+        members = self._lists.setdefault(found, None)
+        if members is None:
+            for each in ours:
+                if each.identity is not None:
+                    self._ask(ListMembers(each, found))
+        elif members.accounts_for([each.url for each in ours], [each.url for each in rest]):
+            self._follow(found, Trust.PROVISIONAL)
+        elif is_half or all(_is_ruled_out(each, members) for each in rest):
+            self._follow(found, Trust.SUSPECT)
+        else:
+            self._suspicion = (
+                f"the member list of cluster {found:x} does not account for the endpoints that have"
+                " not responded, so it may be a wiped member; remove them or set cluster_id"
+            )
+
+    def _recheck(self, reports: dict[Subchannel, int], *, is_outvoted: bool) -> None:
+        """Verify the reports of the client's ID after a rival's. They may be from dead connections.
+
+        A rival without a majority triggers this only once, and allows more time.
+        """
+        rival, self._rival = self._rival, 0
+        if not rival or (rival == self._last_rival and not is_outvoted):
+            return
+        self._last_rival = rival
+        seconds = GRACE_SECONDS if is_outvoted else RECHECK_SECONDS
+        for each, found in reports.items():
+            if found == self.cluster_id and each.identity is not None:
+                self._ask(Recheck(each, seconds + 2 * each.identity.seconds))
+
+    def _ask(self, task: ListMembers | Recheck) -> None:
+        if task.subchannel not in self._asked:
+            self._asked.add(task.subchannel)
+            self._schedule(task)
+
+    def _follow(self, cluster_id: int, trust: Trust) -> None:
         if self._last_id not in (0, cluster_id):
             self._log(partial(events.cluster_changed, self._last_id, cluster_id))
             self.revision = 0
+            self._overturned_id = 0 if self._was_confirmed else self._last_id
+            self._schedule(LeaveCluster(is_overturned=not self._was_confirmed))
         self.cluster_id = self._last_id = cluster_id
-        self._is_tied = False
+        self._trust, self._was_confirmed = trust, trust is Trust.CONFIRMED
+        self._lists.clear()
+
+
+def _count(reports: dict[Subchannel, int], endpoints: int) -> tuple[Counter[int], int]:
+    """Return the votes for each ID, and the number of voters. A member has one vote."""
+    members = {(found, each.tally.member_id or each.url): found for each, found in reports.items()}
+    return Counter(members.values()), endpoints - len(reports) + len(members)
+
+
+def _is_ruled_out(subchannel: Subchannel, members: MemberList) -> bool:
+    """Return whether a suspect cluster no longer has to wait for this endpoint."""
+    if subchannel.tally.is_reachable:
+        return True
+    return not _is_connecting(subchannel) and (subchannel.tally.is_down or not members.is_blank)
 
 
 def _is_connecting(subchannel: Subchannel) -> bool:

@@ -15,10 +15,12 @@ waiting happens in the interceptors. A *login* is one Authenticate RPC.
 
 from __future__ import annotations
 
+import math
 import threading
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
+from ... import environment
 from ...protos.etcdserverpb import AuthenticateRequest
 from ..errors import CallError
 from ..runtime.flow import Metadata
@@ -44,11 +46,41 @@ class Token:
     """The time at which the client received the token."""
     known_to: set[str] = field(default_factory=set)
     """The URLs of the endpoints that have accepted the token."""
+    expires_at: float = math.inf
+    """The Unix time at which a JWT expires, if it is known."""
+    lifetime_seconds: float = math.inf
+    """The time that it had left when the client received it."""
+
+    @classmethod
+    def of(cls, text: str, issued: float) -> Token:
+        """Build a token that has just arrived. Empty text means that authentication is disabled."""
+        expires_at = _expiry_of(text)
+        lifetime = expires_at - environment.wall_time()
+        if not lifetime > 0:  # the clocks may disagree, so the server has to decide
+            expires_at = lifetime = math.inf
+        return cls((("token", text),) if text else (), issued, set(), expires_at, lifetime)
+
+    def seconds_left(self) -> float:
+        """Return the time until the token expires, or ``math.inf`` if that is unknown."""
+        return self.expires_at - environment.wall_time()
 
     def may_be_unknown_to(self, endpoint: str, now: float) -> bool:
         """Return whether the token may not have replicated to this endpoint yet."""
         is_new = now - self.issued < REPLICATION_SECONDS
         return is_new and endpoint not in self.known_to and bool(self.metadata)
+
+
+def _expiry_of(text: str) -> float:
+    """Return the ``exp`` claim of a JWT (RFC 7519), or ``math.inf`` for any other token."""
+    if text.count(".") != 2:
+        return math.inf
+    import base64
+    import json
+
+    try:
+        return float(json.loads(base64.urlsafe_b64decode(text.split(".")[1] + "=="))["exp"])
+    except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
+        return math.inf
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +122,11 @@ class Tokens:
         token = self.token
         return () if token is None else token.metadata
 
+    @property
+    def is_logging_in(self) -> bool:
+        """Whether a call's login is in flight."""
+        return self._in_flight
+
     def ask(self, joined: int = 0) -> Answer:
         """Return the current token, or tell the request how to get one.
 
@@ -109,7 +146,14 @@ class Tokens:
 
     def succeeded(self, text: str, now: float) -> Token:
         """Finish the login with a token. Empty text means that authentication is disabled."""
-        return self.use(Token((("token", text),) if text else (), now))
+        return self.use(Token.of(text, now))
+
+    def offer(self, old: Token | None, text: str, now: float) -> None:
+        """Replace ``old`` with a token from the background, unless a call has replaced it."""
+        token = Token.of(text, now)
+        with self._lock:
+            if self.token is old:
+                self.token = token
 
     def use(self, token: Token) -> Token:
         """Finish the login with an existing token object."""
@@ -143,6 +187,10 @@ class Credentials(Tokens):
         super().__init__()
         self.request = AuthenticateRequest(name=username, password=password)
         self.username = username
+
+    def forget(self) -> None:
+        """Discard the token, because the client has moved to another cluster."""
+        self.token = None
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} of {self.username}>"

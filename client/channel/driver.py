@@ -50,9 +50,10 @@ from ..runtime import events, forks
 from ..runtime.clock import monotonic
 from ..runtime.flow import Flow, T
 from .actions import ActionQueue, NoTimer, Pending
-from .cluster_guard import CHECKING, ClusterGuard
+from .cluster_guard import CHECKING, ClusterGuard, LeaveCluster, ListMembers, Recheck
 from .endpoint_view import ConnectivityState
 from .failure_reason import cause
+from .member_list import MemberList
 from .queries import Queries
 from .reconnect_backoff import ReconnectBackoff
 from .runtime import Runtime
@@ -110,7 +111,9 @@ class BalancerDriver:
         self._scheduler = Scheduler()
         self._waiting: list[Callable[[], None]] = []
         self._changes = changes or StateChanges(clock)
-        self.guard = ClusterGuard(self.safeguards.verify_cluster, cluster_id, self._changes.add)
+        self.guard = ClusterGuard(
+            self.safeguards.verify_cluster, cluster_id, self._changes.add, self._pending.append
+        )
         self._closed: ClientClosed | None = None
         self._left: list[Subchannel] = []
         """The subchannels that an interrupted ``close`` has not returned yet."""
@@ -270,8 +273,32 @@ class BalancerDriver:
                 self._admit()
         self._publish()
 
+    def _guard_answered(
+        self, task: ListMembers | Recheck, result: MemberList | Identity | str
+    ) -> None:
+        """Pass a result to the guard, and give up a connection that did not respond."""
+        subchannel = task.subchannel
+        with self._lock:
+            self.guard.answered(task, result)
+            is_current = self._subchannels.get(subchannel.url) is subchannel
+            if isinstance(result, str) and is_current and subchannel.identity is not None:
+                self._pending.append(Drain(subchannel.url))
+                self._change_state(subchannel, ConnectivityState.FAILING, result)
+            else:
+                self._admit()
+        self._publish()
+
+    def _leave_cluster(self, *, is_overturned: bool) -> None:
+        """Reopen all streams, so that watches and leases notice the new cluster at once."""
+        for callback in self.guard.on_change + (self.guard.on_overturn if is_overturned else []):
+            callback()
+        for url in list(self._subchannels):
+            self._drain(url)
+
     def _change_state(self, subchannel: Subchannel, state: ConnectivityState, reason: str) -> None:
         """Handle a state that does not depend on the cluster ID. The lock is held."""
+        if subchannel.attempts.due is None:  # or else this failure has been reported before
+            subchannel.tally.is_down = subchannel.attempts.ends_early(self._clock())
         subchannel.is_identifying, subchannel.identity = False, None
         subchannel.tally.is_reachable = False
         self._enter(subchannel, state, reason)
@@ -370,6 +397,12 @@ class BalancerDriver:
                 self._drain(url)
             case Probe() | CheckQuorum() | FindLeader():
                 self._query(action)
+            case ListMembers(subchannel):
+                self.queries.list_members(subchannel, partial(self._guard_answered, action))
+            case Recheck(subchannel, seconds):
+                self.queries.identify(subchannel, partial(self._guard_answered, action), seconds)
+            case LeaveCluster(is_overturned):
+                self._leave_cluster(is_overturned=is_overturned)
             case WakeCalls():
                 self.announce()
             case ElectCluster():

@@ -49,9 +49,7 @@ class PreissuedToken(Tokens):
             raise NotSent(problem, code=Code.UNAUTHENTICATED)
         metadata, last = (("token", bare_token(text)),), self._last
         if last is None or last.metadata != metadata:
-            is_simple = _SIMPLE_TOKEN.fullmatch(bare_token(text))
-            issued = now + TOLD_SECONDS - REPLICATION_SECONDS if is_simple else -math.inf
-            self._last = Token(metadata, issued)
+            self._last = _new_token(bare_token(text), now)
             self._retried_at = -math.inf
         elif last.known_to or now - self._retried_at > MAX_REJECTION_SECONDS:
             self._last, self._retried_at = Token(metadata, -math.inf), now
@@ -60,6 +58,21 @@ class PreissuedToken(Tokens):
             message = f"{table.INVALID_AUTH_TOKEN.text}, and no other token is available"
             raise Unauthenticated(message, code=Code.UNAUTHENTICATED)
         return self.use(self._last)
+
+    def offer(self, old: Token | None, text: str, now: float) -> None:
+        if not is_token(text):
+            return
+        token = _new_token(bare_token(text), now)
+        with self._lock:
+            is_new = self._last is None or self._last.metadata != token.metadata
+            if is_new and self.token is old and not self._in_flight:
+                self.token = self._last = token
+                self._retried_at = -math.inf
+
+
+def _new_token(text: str, now: float) -> Token:
+    is_simple = _SIMPLE_TOKEN.fullmatch(text)
+    return Token.of(text, now + TOLD_SECONDS - REPLICATION_SECONDS if is_simple else -math.inf)
 
 
 def _describe(value: Any) -> str:

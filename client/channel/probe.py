@@ -1,4 +1,8 @@
-"""The requests that the client sends for its own use: probes, checks and leader lookups."""
+"""The requests that the client sends for its own use: probes, checks and leader lookups.
+
+A learner rejects all of them except Status, and each rejection counts toward etcd's alert on failed
+requests. A known learner therefore gets only Status, which also reveals its promotion.
+"""
 
 from __future__ import annotations
 
@@ -11,104 +15,86 @@ from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 from ...balancers.api import Health, Identity, LeaderFound
 from ...protos import errors as table
-from ...protos.errors import Code
-from ...protos.etcdserverpb import RangeRequest, StatusRequest, StatusResponse, TxnRequest
+from ...protos.etcdserverpb import MemberListRequest, StatusResponse, TxnRequest
 from ...protos.rpc import Rpc
-from ...protos.rpcs import KV_RANGE, KV_TXN, MAINTENANCE_STATUS
-from ..error_handler.classification import GO_DEADLINE_TEXT
+from ...protos.rpcs import CLUSTER_MEMBER_LIST, KV_TXN
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata, Send
+from .member_list import MemberList
+from .query_auth import QueryAuth
+from .quorum_read import (
+    UNREACHABLE_CODES,
+    effective_code,
+    is_from_learner,
+    read_quorum,
+    read_status,
+)
 from .subchannel import Subchannel
 
 HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(
     "/grpc.health.v1.Health/Check", HealthCheckRequest, HealthCheckResponse
 )
 
-_UNREACHABLE_CODES: Final = frozenset({Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED})
-"""Status codes that indicate no response, or a response from an unhealthy member."""
-
-_PROBE_READ: Final = RangeRequest(key=b"\0", count_only=True)
-"""A read of a key that does not exist."""
+_NOT_SERVING: Final = "reports that it is not serving"
+_CORRUPT_MEMBER: Final = re.compile(r"\bmemberID:(\d+)\s+alarm:CORRUPT\b")
 
 
 def check_health(
     subchannel: Subchannel,
     timeout_seconds: float,
+    auth: QueryAuth,
     *,
     linearizable: bool = False,
     brief: bool = False,
-    token: Metadata = (),
 ) -> Flow[Health]:
     """Probe a member with a health check, a Status request and optionally a linearizable read.
 
-    The first request that gets no response ends the probe. Servers without the health service, and
-    learners, which reject it, are judged by the other responses.
+    The first request that gets no response ends the probe. Servers without the health service are
+    judged by the other responses.
 
     Args:
         subchannel: The connection to the member.
         timeout_seconds: The timeout of each request.
+        auth: The source of the token. A rejected token or user still counts as a response.
         linearizable: Also send the read. A partitioned member reports for a while that it is
             serving and has a leader, and only a linearizable read exposes the partition.
         brief: Send only the linearizable read.
-        token: The metadata for Status and the read. A rejection of the token or the user still
-            counts as a response.
     """
+    yield from auth.await_login()
     if brief:
-        return (yield from _probe_with_read(subchannel, timeout_seconds, REQUIRE_LEADER + token))
+        return (yield from _probe_with_read(subchannel, timeout_seconds, auth, REQUIRE_LEADER))
     try:
-        serving = yield from _is_serving(subchannel, timeout_seconds)
-        status = yield from _status(subchannel, timeout_seconds, token)
+        is_learner = subchannel.tally.is_learner
+        serving = is_learner or (yield from _is_serving(subchannel, timeout_seconds))
+        status = yield from read_status(subchannel, timeout_seconds, auth)
     except AttemptFailed as failed:
         return Health(serving=False, reason=failed.text, answered=False)
-    not_serving = "" if serving else "reports that it is not serving"
+    if not serving:
+        health = Health(serving=False) if status is None else _health_of(status)
+        return replace(health, serving=False, reason=_NOT_SERVING)
     if status is None:
-        if not_serving:
-            return Health(serving=False, reason=not_serving)
-        found = yield from _probe_with_read(subchannel, timeout_seconds, REQUIRE_LEADER + token)
+        found = yield from _probe_with_read(subchannel, timeout_seconds, auth, REQUIRE_LEADER)
         return replace(found, serving=True, answered=True)
-    has_leader = status.leader != 0
-    reason = not_serving or "; ".join(status.errors)
-    if linearizable and serving and has_leader and not status.isLearner:
-        error = yield from _linearizable_read_error(subchannel, timeout_seconds, token)
-        if error:
-            has_leader, reason = False, f"no linearizable read: {error}"
+    health = _health_of(status)
+    if linearizable and health.has_leader and not health.learner:
+        found = yield from _probe_with_read(subchannel, timeout_seconds, auth, ())
+        if not found.has_leader:
+            return replace(health, has_leader=False, leads=False, reason=found.reason)
+    return health
+
+
+def _health_of(status: StatusResponse) -> Health:
+    own = status.header.member_id
     return Health(
-        serving=serving,
-        has_leader=has_leader,
+        serving=True,
+        has_leader=status.leader != 0,
         learner=status.isLearner,
-        corrupt=_has_corrupt_alarm(status),
+        # Every member reports the alarms of all members
+        corrupt=any(str(own) in _CORRUPT_MEMBER.findall(error) for error in status.errors),
         raft_term=status.raftTerm,
         applied_index=status.raftAppliedIndex,
-        reason=reason,
-        leads=has_leader and status.leader == status.header.member_id,
+        reason="; ".join(status.errors),
+        leads=0 != status.leader == own,
     )
-
-
-def _status(
-    subchannel: Subchannel, timeout_seconds: float, token: Metadata
-) -> Flow[StatusResponse | None]:
-    """Return the member's status, or None if it rejects the request.
-
-    Raises AttemptFailed if there is no response. With authentication enabled, etcd requires a known
-    user for Status (since 3.4.43, 3.5.29, 3.6.10 and 3.7.0), and some releases require root.
-    """
-    try:
-        reply: StatusResponse = yield Send(
-            subchannel, MAINTENANCE_STATUS, StatusRequest(), timeout_seconds, token or None
-        )
-    except AttemptFailed as failed:
-        if effective_code(failed) in _UNREACHABLE_CODES:
-            raise
-        return None
-    return reply
-
-
-_CORRUPT_MEMBER: Final = re.compile(r"\bmemberID:(\d+)\s+alarm:CORRUPT\b")
-
-
-def _has_corrupt_alarm(status: StatusResponse) -> bool:
-    """Return whether this member has a CORRUPT alarm. Every member reports all members' alarms."""
-    own = str(status.header.member_id)
-    return any(own in _CORRUPT_MEMBER.findall(error) for error in status.errors)
 
 
 def _is_serving(subchannel: Subchannel, timeout_seconds: float) -> Flow[bool]:
@@ -118,72 +104,59 @@ def _is_serving(subchannel: Subchannel, timeout_seconds: float) -> Flow[bool]:
             subchannel, HEALTH_CHECK, HealthCheckRequest(), timeout_seconds, None
         )
     except AttemptFailed as failed:
-        if (
-            failed.code in _UNREACHABLE_CODES
-            and failed.text != table.NOT_SUPPORTED_FOR_LEARNER.text
-        ):
+        if failed.code in UNREACHABLE_CODES and not is_from_learner(failed):
             raise
         return True
     return bool(reply.status != HealthCheckResponse.NOT_SERVING)
 
 
-def _linearizable_read_error(
-    subchannel: Subchannel, timeout_seconds: float, token: Metadata
-) -> Flow[str]:
-    """Send a linearizable read and return the error message, or an empty string on success.
-
-    A rejection counts as success, because etcd checks permissions after the quorum has responded.
-    """
-    try:
-        yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, token or None)
-    except AttemptFailed as failed:
-        return (
-            failed.text or failed.code.name if effective_code(failed) in _UNREACHABLE_CODES else ""
-        )
-    return ""
-
-
 def _probe_with_read(
-    subchannel: Subchannel, timeout_seconds: float, metadata: Metadata
+    subchannel: Subchannel, timeout_seconds: float, auth: QueryAuth, metadata: Metadata
 ) -> Flow[Health]:
-    """Probe a member with one linearizable read."""
+    """Probe a member with one linearizable read, or a known learner with Status."""
+    tally = subchannel.tally
     try:
-        yield Send(subchannel, KV_RANGE, _PROBE_READ, timeout_seconds, metadata or None)
+        if tally.is_learner:
+            status = yield from read_status(subchannel, timeout_seconds, auth)
+            if status is not None and status.isLearner:
+                return Health(serving=True, learner=True)
+        yield from read_quorum(subchannel, timeout_seconds, auth, metadata)
     except AttemptFailed as failed:
-        if failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text:
+        if is_from_learner(failed):
+            tally.is_learner = True
+            auth.renew_if_rejected(subchannel)
             return Health(serving=True, learner=True)
         if failed.text == table.CORRUPT.text:
             return Health(serving=True, corrupt=True)
         if failed.text == table.NO_LEADER.text:
             return Health(serving=True, has_leader=False)
-        if effective_code(failed) in _UNREACHABLE_CODES:
-            answered = failed.text in table.BY_TEXT
-            reason = f"no linearizable read: {failed.text or failed.code.name}"
-            return Health(serving=answered, has_leader=False, reason=reason, answered=answered)
+        answered = failed.text in table.BY_TEXT
+        reason = f"no linearizable read: {failed.text or failed.code.name}"
+        return Health(serving=answered, has_leader=False, reason=reason, answered=answered)
+    tally.is_learner = False
     return Health(serving=True)
 
 
 def check_quorum(
-    subchannel: Subchannel, timeout_seconds: float, require_leader: bool
+    subchannel: Subchannel, timeout_seconds: float, auth: QueryAuth, require_leader: bool
 ) -> Flow[Health]:
     """Send a linearizable read, which outlasts an election unless it requires a leader.
 
-    It carries no token. etcd checks permissions only after the quorum has responded, and it would
-    log a warning for each check with an expired token.
+    It never waits for a login, because the balancer may be holding that login until this check.
     """
     metadata = REQUIRE_LEADER if require_leader else ()
-    health = yield from _probe_with_read(subchannel, timeout_seconds, metadata)
+    health = yield from _probe_with_read(subchannel, timeout_seconds, auth, metadata)
     if health.reason.endswith(table.LEADER_CHANGED.text):  # etcd aborts the reads that waited
-        health = yield from _probe_with_read(subchannel, timeout_seconds, metadata)
+        health = yield from _probe_with_read(subchannel, timeout_seconds, auth, metadata)
     return health
 
 
 def find_leader(
-    subchannel: Subchannel, timeout_seconds: float, token: Metadata
+    subchannel: Subchannel, timeout_seconds: float, auth: QueryAuth
 ) -> Flow[LeaderFound]:
     """Ask a member which member leads."""
     try:
-        status = yield from _status(subchannel, timeout_seconds, token)
+        status = yield from read_status(subchannel, timeout_seconds, auth)
     except AttemptFailed:
         return LeaderFound()
     return (
@@ -192,42 +165,59 @@ def find_leader(
 
 
 def identify(
-    subchannel: Subchannel, timeout_seconds: float, token: Metadata, clock: Callable[[], float]
+    subchannel: Subchannel, timeout_seconds: float, auth: QueryAuth, clock: Callable[[], float]
 ) -> Flow[Identity | str]:
-    """Ask a new connection for its cluster ID. Return the identity, or why there is none.
+    """Ask a connection for its cluster ID. Return the identity, or why there is none.
 
     etcd serves an empty transaction locally and to anyone, even without a leader or a token, while
     most other RPCs require a user. A learner rejects it, and is asked for its Status instead.
     """
+    tally = subchannel.tally
+    if tally.is_learner:
+        yield from auth.await_login()
     started = clock()
+    for uses_status in (tally.is_learner, not tally.is_learner):
+        try:
+            if uses_status:
+                response = yield from read_status(subchannel, timeout_seconds, auth)
+            else:
+                response = yield Send(subchannel, KV_TXN, TxnRequest(), timeout_seconds, None)
+                tally.is_learner = False
+        except AttemptFailed as failed:
+            if _is_unanswered(failed):
+                return failed.text or failed.code.name
+            tally.is_learner |= is_from_learner(failed)
+            continue
+        if response is not None:
+            ids = response.header.cluster_id, response.header.member_id
+            return Identity(*ids, tally.is_learner, clock() - started)
+    if tally.is_learner:
+        auth.renew_if_rejected(subchannel)
+        return "a learner that does not report its cluster ID"
+    return Identity(seconds=clock() - started)  # not etcd, so calls fail with the server's error
+
+
+def list_members(subchannel: Subchannel, timeout_seconds: float) -> Flow[MemberList | str]:
+    """Ask a member for its own member list. Return the list, or why there was no response.
+
+    The request carries no token. A wiped member has authentication disabled and is no learner, so a
+    rejection rules one out.
+    """
+    if subchannel.tally.is_learner:
+        return MemberList()
     try:
+        request = MemberListRequest()
+        listed = yield Send(subchannel, CLUSTER_MEMBER_LIST, request, timeout_seconds, None)
+        if not listed.header.cluster_id:  # etcd's gRPC proxy lists only itself
+            return MemberList()
+        urls = tuple(tuple(each.clientURLs) for each in listed.members)
+        if len(urls) != 1:
+            return MemberList(urls)
         response = yield Send(subchannel, KV_TXN, TxnRequest(), timeout_seconds, None)
     except AttemptFailed as failed:
-        is_learner = failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text
-        if failed.text not in table.BY_TEXT and effective_code(failed) in _UNREACHABLE_CODES:
-            return failed.text or failed.code.name
-    else:
-        header = response.header
-        return Identity(header.cluster_id, header.member_id, seconds=clock() - started)
-    try:
-        status = yield from _status(subchannel, timeout_seconds, token)
-    except AttemptFailed as failed:
-        if failed.text not in table.BY_TEXT:
-            return failed.text or failed.code.name
-        status = None
-    if status is None:  # a server that is not etcd is left to fail the calls with its own error
-        return (
-            "a learner that does not report its cluster ID"
-            if is_learner
-            else Identity(seconds=clock() - started)
-        )
-    header = status.header
-    return Identity(header.cluster_id, header.member_id, is_learner, clock() - started)
+        return (failed.text or failed.code.name) if _is_unanswered(failed) else MemberList()
+    return MemberList(urls, is_blank=response.header.revision <= 1)
 
 
-def effective_code(failed: AttemptFailed) -> Code:
-    """Return a failure's canonical status code. etcd sends some errors with a different one."""
-    if failed.text == GO_DEADLINE_TEXT:
-        return Code.DEADLINE_EXCEEDED
-    row = table.BY_TEXT.get(failed.text)
-    return failed.code if row is None else row.code
+def _is_unanswered(failed: AttemptFailed) -> bool:
+    return failed.text not in table.BY_TEXT and effective_code(failed) in UNREACHABLE_CODES

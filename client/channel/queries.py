@@ -10,8 +10,9 @@ from ..errors import ClientClosed
 from ..runtime.flow import Flow, Metadata, T, with_metadata
 from . import probe
 from .cluster_guard import CHECK_TIMEOUT_SECONDS
-from .credentials import Tokens
 from .failure_reason import cause
+from .member_list import MemberList
+from .query_auth import QueryAuth
 from .runtime import Runtime
 from .subchannel import StreamRegistration, Subchannel
 
@@ -39,14 +40,18 @@ class Queries:
         self._runtime = runtime
         self._clock = clock
         self._keep_open = keep_open
-        self.credentials: Tokens | None = None
-        """The source of the token, if the client has credentials."""
+        self.auth = QueryAuth()
         self.metadata: Metadata = ()
         """The client's ``metadata`` setting, which every query carries."""
 
-    def identify(self, subchannel: Subchannel, then: Then[Identity | str]) -> None:
-        """Ask a new connection for its identity. The result of a failure is its reason."""
-        flow = probe.identify(subchannel, CHECK_TIMEOUT_SECONDS, self._token, self._clock)
+    def identify(
+        self,
+        subchannel: Subchannel,
+        then: Then[Identity | str],
+        seconds: float = CHECK_TIMEOUT_SECONDS,
+    ) -> None:
+        """Ask a connection for its identity. The result of a failure is its reason."""
+        flow = probe.identify(subchannel, seconds, self.auth, self._clock)
         self._spawn(flow, then, str)
 
     def check_health(self, subchannel: Subchannel, action: Probe, then: Then[Health]) -> None:
@@ -54,9 +59,9 @@ class Queries:
         flow = probe.check_health(
             subchannel,
             action.timeout_seconds,
+            self.auth,
             linearizable=action.linearizable,
             brief=action.brief,
-            token=self._token,
         )
         self._query(subchannel, flow, then, _unanswered)
 
@@ -64,17 +69,17 @@ class Queries:
         self, subchannel: Subchannel, seconds: float, require_leader: bool, then: Then[Health]
     ) -> None:
         """Check that a member can reach a quorum."""
-        flow = probe.check_quorum(subchannel, seconds, require_leader)
+        flow = probe.check_quorum(subchannel, seconds, self.auth, require_leader)
         self._query(subchannel, flow, then, _unanswered)
 
     def find_leader(self, subchannel: Subchannel, seconds: float, then: Then[LeaderFound]) -> None:
         """Ask a member which member leads."""
-        flow = probe.find_leader(subchannel, seconds, self._token)
+        flow = probe.find_leader(subchannel, seconds, self.auth)
         self._query(subchannel, flow, then, lambda _: LeaderFound())
 
-    @property
-    def _token(self) -> Metadata:
-        return self.credentials.metadata if self.credentials else ()
+    def list_members(self, subchannel: Subchannel, then: Then[MemberList | str]) -> None:
+        """Ask a member for its member list. The result of a failure is its reason."""
+        self._spawn(probe.list_members(subchannel, CHECK_TIMEOUT_SECONDS), then, str)
 
     def _query(
         self, subchannel: Subchannel, flow: Flow[T], then: Then[T], failed: Callable[[str], T]

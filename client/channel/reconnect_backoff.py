@@ -20,6 +20,10 @@ STEADY_SECONDS: Final = 1.0
 """A connection that is lost sooner counts as a failed attempt. Otherwise the client would reconnect
 hundreds of times per second to a member that accepts connections and drops them."""
 
+REPORT_SECONDS: Final = 1.0
+"""A connection attempt counts as failed this long after its timeout if grpcio reports nothing. With
+threads, grpcio does not report a connection that is lost right after it was established."""
+
 JITTER: Final = 0.2
 """The maximum fraction by which a delay is randomly shortened, so that the clients of a failed
 member do not all reconnect at once."""
@@ -37,6 +41,7 @@ class ReconnectBackoff:
     __slots__ = (
         "_attempt_timeout_seconds",
         "_backoff",
+        "_early_until",
         "_ended",
         "_failures",
         "_up_since",
@@ -62,6 +67,7 @@ class ReconnectBackoff:
         self._failures = 0
         """The number of consecutive failures."""
         self._up_since: float | None = None
+        self._early_until = -math.inf
         self._ended = -math.inf
         """When the latest attempt failed."""
         self.due: float | None = None
@@ -73,6 +79,11 @@ class ReconnectBackoff:
         """Record the start of an attempt."""
         self.due = None
         self.deadline = now + self._attempt_timeout_seconds
+        self._early_until = now + 0.9 * (self._attempt_timeout_seconds - REPORT_SECONDS)
+
+    def ends_early(self, now: float) -> bool:
+        """Return whether an attempt that fails now was refused, and did not time out."""
+        return now < self._early_until
 
     def end(self) -> None:
         """Stop reconnecting."""

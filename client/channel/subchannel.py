@@ -13,8 +13,9 @@ from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
 from ..runtime.addresses import Address
-from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
+from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed, Metadata
 from .connection import Connection
+from .credentials import Token
 from .endpoint_view import ConnectivityState, EndpointView
 from .reconnect_backoff import ReconnectBackoff
 
@@ -38,6 +39,7 @@ class Subchannel:
     """
 
     __slots__ = (
+        "access",
         "addresses",
         "attempts",
         "callables",
@@ -89,6 +91,7 @@ class Subchannel:
         """The result of that check, for as long as the connection lasts."""
         self.was_identified = False
         """Whether the check has ever succeeded. The transport must not reconnect after that."""
+        self.access = Access()
         self.tally = Tally()
         self.attempts = attempts or ReconnectBackoff()
         self.in_flight = 0
@@ -179,7 +182,16 @@ class Subchannel:
 class Tally:
     """An endpoint's counters and health, which persist across reconnects."""
 
-    __slots__ = ("calls", "cluster_id", "failures", "health", "is_reachable")
+    __slots__ = (
+        "calls",
+        "cluster_id",
+        "failures",
+        "health",
+        "is_down",
+        "is_learner",
+        "is_reachable",
+        "member_id",
+    )
 
     def __init__(self) -> None:
         self.calls = 0
@@ -190,6 +202,25 @@ class Tally:
         """The cluster ID that the endpoint reported last, or 0."""
         self.is_reachable = False
         """Whether that report still counts, because no connection has failed since."""
+        self.member_id = 0
+        """The member ID in that report, or 0."""
+        self.is_down = False
+        """Whether the last failed attempt was refused, so that no silent member hides there."""
+        self.is_learner = False
+        """Whether the last query found a learner."""
+
+
+class Access:
+    """The queries that a connection's server accepts, so that none is rejected twice."""
+
+    __slots__ = ("lists_members", "rejected_token", "status_denied_for")
+
+    def __init__(self) -> None:
+        self.lists_members: bool | None = None
+        """Whether a linearizable MemberList proves a quorum, or None if that is not known yet."""
+        self.rejected_token: Token | None = None
+        self.status_denied_for: Metadata | None = None
+        """The token, possibly empty, whose user may not call Status."""
 
 
 class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Any, Final, Protocol
+from typing import Any, Protocol
 
 from ... import environment
 from ...balancers.adapter import balances_addresses
@@ -13,6 +13,8 @@ from ..channel.channel import Channel
 from ..channel.credentials import Credentials
 from ..channel.endpoint_set import EndpointSet
 from ..channel.preissued_token import PreissuedToken
+from ..channel.query_auth import TokenQueryAuth
+from ..channel.reconnect_backoff import REPORT_SECONDS
 from ..channel.resolving_channel import ResolvingChannel
 from ..channel.runtime import Runtime
 from ..channel.state_changes import StateChanges
@@ -28,10 +30,6 @@ from ..runtime.clock import request_clock
 from ..telemetry.choice import select_metrics, select_tracing
 from ..telemetry.observer import Observer
 from ..transport.version_page import read_version
-
-GRACE_SECONDS: Final = 1.0
-"""A connection attempt counts as failed this long after its timeout if grpcio reports nothing. With
-threads, grpcio does not report a connection that is lost right after it was established."""
 
 
 class ClientRuntime(Runtime, Protocol):
@@ -56,7 +54,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         balancer,
         runtime,
         max_backoff_seconds=config.reconnect_backoff_max,
-        attempt_timeout_seconds=config.connect_timeout + GRACE_SECONDS,
+        attempt_timeout_seconds=config.connect_timeout + REPORT_SECONDS,
         clock=request_clock(),
         idle_clock=request_clock(counts_sleep=True),
         transport=runtime.transport_name,
@@ -65,7 +63,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         cluster_id=parse_cluster_id(config.cluster_id),
     )
     runtime.channel = channel
-    channel.queries.credentials = credentials = _credentials(config)
+    credentials = _credentials(config)
     backoff = Backoff(
         environment.new_random(),
         first_seconds=config.retry_backoff_first,
@@ -98,6 +96,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         receive_limited=config.max_receive_bytes < Config.max_receive_bytes,
         credentials=credentials,
     )
+    _authenticate_queries(config, caller)
     if not environment.current().is_simulated:  # the page is read with a blocking socket
         caller.version_page = partial(read_version, config)
     if metrics is not None:
@@ -110,6 +109,16 @@ def _channel_type(config: Config, balancer: Balancer) -> type[Channel]:
     # A proxy resolves the names, which may be unknown on this side of it
     has_proxy = config.proxy is not None or config.grpc_options.get("grpc.enable_http_proxy")
     return ResolvingChannel if balances_addresses(balancer) and not has_proxy else Channel
+
+
+def _authenticate_queries(config: Config, caller: Caller) -> None:
+    """Give the channel's own requests the client's credentials."""
+    channel, credentials = caller.channel, caller.credentials
+    if credentials is not None:
+        channel.queries.auth = TokenQueryAuth(credentials, caller.invoke, channel.spawn, caller.now)
+    channel.queries.auth.has_certificate = config.cert is not None
+    if isinstance(credentials, Credentials):
+        channel.guard.on_change.append(credentials.forget)
 
 
 def _credentials(config: Config) -> Credentials | PreissuedToken | None:

@@ -7,6 +7,7 @@ import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
+from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, TypeAlias, TypeVar, cast
 from weakref import WeakSet, WeakValueDictionary
 
@@ -155,7 +156,9 @@ class ClientCore(Generic[AnyPump]):
         with self._lock:
             if not self._keep_alive:
                 machine = KeepAliveMachine(environment.new_random())
-                self._keep_alive.append(self._pump(LEASE_LEASE_KEEP_ALIVE, machine, REQUIRE_LEADER))
+                pump = self._pump(LEASE_LEASE_KEEP_ALIVE, machine, REQUIRE_LEADER)
+                self._keep_alive.append(pump)
+                self.caller.channel.guard.on_overturn.append(partial(pump.update, machine.lose_all))
             (pump,) = self._keep_alive
             return cast("KeepAliveMachine", pump.machine), pump
 
@@ -221,6 +224,7 @@ class ClientCore(Generic[AnyPump]):
             elapsed_seconds=waited_seconds,
             reasons={} if machine.phase is Phase.OPEN else self.caller.channel.reasons(),
         )
+        error = self.caller.channel.guard.explain(error)
         error.__cause__ = machine.last_error
         return error
 

@@ -68,7 +68,8 @@ class AuthInterceptor(Interceptor):
                 error.rpc = error.rpc or call.rpc.path  # a pre-issued token has no login RPC
                 raise
             attempts = state.attempts if state else 0
-            raise error.not_sent(call.rpc, attempts, call.elapsed) from error.cause
+            not_sent = error.not_sent(call.rpc, attempts, call.elapsed)
+            raise self._tracker.channel.guard.explain(not_sent) from error.cause
 
     def invalidate(self, token: Token, endpoint: str, text: str, now: float) -> None:
         """Invalidate a rejected token, unless it may not have replicated to that member yet.

@@ -73,7 +73,8 @@ class AttemptTracker:
 
     def error(self, state: CallState, now: float) -> EtcdError:
         """Return the error that ends a call, or ClientClosed if the client was closed meanwhile."""
-        error = self.channel.closed or state.error(now, self.channel.reasons())
+        channel = self.channel
+        error = channel.closed or channel.guard.explain(state.error(now, channel.reasons()))
         if isinstance(error, NotSent) and self.channel.balancer_error is not None:
             error.__cause__ = self.channel.balancer_error
         return error

@@ -21,7 +21,7 @@ from ...protos.rpcs import MAINTENANCE_STATUS
 from ..arguments import Duration
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
-from ..channel.probe import effective_code
+from ..channel.quorum_read import effective_code
 from ..config import Config
 from ..config_sources.srv import (
     SrvRecord,

@@ -276,6 +276,10 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 self._plan(renewal, now)
         return self._settle(now)
 
+    def lose_all(self, now: float) -> _Actions:
+        """Mark every lease as lost, because a stray cluster has granted it."""
+        return self.revoked(self._all_renewals(), now)
+
     # Events, reported by the pump
 
     def broke(self, error: Exception | None, now: float) -> _Actions:

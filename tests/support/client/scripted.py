@@ -58,8 +58,9 @@ class Runtime(StubRuntime):
                 flow.send(RangeResponse())
             then(answered.value.value)
             return
-        assert step.rpc is HEALTH_CHECK
-        step = flow.send(HealthCheckResponse(status=HealthCheckResponse.SERVING))
+        if not step.subchannel.tally.is_learner:
+            assert step.rpc is HEALTH_CHECK
+            step = flow.send(HealthCheckResponse(status=HealthCheckResponse.SERVING))
         assert isinstance(step, Send)
         assert step.rpc is MAINTENANCE_STATUS
         assert step.subchannel.handle is not None

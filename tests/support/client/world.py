@@ -23,6 +23,10 @@ class Member:
     has_quorum: bool = True
     is_learner: bool = False
     seconds: float = 0.001
+    member_id: int = 0
+    """By default, each endpoint leads to another member."""
+    listed: tuple = ()
+    """The client URLs in its member list."""
 
 
 def rejection(row):
@@ -122,8 +126,13 @@ class World(Scene, StubRuntime):
         if rpc is rpcs.KV_RANGE and request.revision > member.revision:
             raise rejection(errors.FUTURE_REVISION)
         member.revision += rpc is rpcs.KV_PUT
+        if rpc is rpcs.MAINTENANCE_STATUS:
+            response.isLearner = member.is_learner
+        if rpc is rpcs.CLUSTER_MEMBER_LIST:
+            for each in member.listed:
+                response.members.add(clientURLs=[each])
         if hasattr(response, "header"):
             header = response.header
             header.cluster_id, header.revision = member.cluster_id, member.revision
-            header.member_id = 1 + list(self.members).index(url)
+            header.member_id = member.member_id or 1 + list(self.members).index(url)
         return response

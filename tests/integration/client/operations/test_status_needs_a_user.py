@@ -54,16 +54,21 @@ def assert_none_ejected(client: Any) -> None:
         assert view.health is None or view.health.serving
 
 
+def wait_for_probes(client):
+    for url in [*client.endpoints] * 5:
+        last = client.endpoints[url].health
+        eventually(lambda url=url, last=last: client.endpoints[url].health is not last)
+
+
 def test_probes_carry_the_token(
     fronts: dict[str, GuardedStatus], connect: Connect, for_root_alone: bool
 ) -> None:
     count_of = counted(list(fronts.values()))
     alice = connect([*fronts], **FAST_PROBES, **ALICE)
     with alice.watch("a", prefix=True) as watch:
-        seen = count_of(NOT_ROOT if for_root_alone else "")
-        eventually(
-            lambda: count_of(NOT_ROOT if for_root_alone else "") > seen + 6, message="probes"
-        )
+        wait_for_probes(alice)
+        assert count_of(NOT_ROOT if for_root_alone else "")
+        assert count_of(NOT_ROOT) <= 2 * len(fronts)
         assert count_of(INVALID_TOKEN) == 0
         assert_none_ejected(alice)
         alice.put("a", "here")
@@ -73,11 +78,10 @@ def test_probes_carry_the_token(
 def test_an_expired_token_takes_no_endpoint_out_of_rotation(
     etcd: Secured, fronts: dict[str, GuardedStatus], connect: Connect
 ) -> None:
-    count_of = counted(list(fronts.values()))
     alice = connect([*fronts], **FAST_PROBES, **ALICE)
     alice.put("a", "")
     etcd.outdate_tokens()
-    eventually(lambda: count_of(INVALID_TOKEN) > 6, message="probes with the old token")
+    wait_for_probes(alice)
     assert_none_ejected(alice)
     alice.put("a", "")
 
@@ -89,7 +93,8 @@ def test_a_client_without_a_user_keeps_its_endpoints(
     anonymous = connect([*fronts], **FAST_PROBES)
     with pytest.raises(Unauthenticated):
         anonymous.get("a")
-    eventually(lambda: count_of(NO_USER) > 6, message="probes without a token")
+    wait_for_probes(anonymous)
+    assert count_of(NO_USER)
     assert_none_ejected(anonymous)
 
 

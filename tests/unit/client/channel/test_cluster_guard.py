@@ -4,8 +4,9 @@ import pickle
 
 import pytest
 
-from etcd_pinwheel import Config, ConfigError, ConnectionLost, Endpoint, NotSent, WrongCluster
+from etcd_pinwheel import Config, ConfigError, ConnectionLost, Endpoint, WrongCluster
 from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.client.channel.member_list import MemberList
 from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import StatusRequest
@@ -15,10 +16,11 @@ KINDS = {
     "o": lambda: Member(OURS),
     "t": lambda: Member(THEIRS),
     "x": lambda: Member(0xCCC),
+    "s": lambda: Member(THEIRS, listed=(A,)),
     "-": lambda: Member(is_up=False),
     "h": lambda: Member(accepts=False),
 }
-"""Ours, theirs, a third cluster, down, and hung."""
+"""Ours, theirs, a third cluster, a stray, down, and hung."""
 
 
 def world_of(letters, **arguments):
@@ -71,6 +73,60 @@ def test_a_tie_ends_with_a_majority_but_not_with_an_outage():
     assert world.ready == [A, C]
 
 
+def test_a_stray_serves_nothing_while_other_endpoints_are_connecting():
+    world = world_of("shh")
+    with pytest.raises(WrongCluster, match="may be a wiped member"):
+        world.run(kv.put, "k", "v")
+    world.members[B].accepts = world.members[C].accepts = True
+    assert clusters(world) == {OURS}
+    assert A not in dict(world.served)
+
+
+@pytest.mark.parametrize("letters", ["s--", "sh"])
+def test_a_single_member_serves_if_the_rest_is_down_or_no_majority(letters):
+    assert clusters(world_of(letters)) == {THEIRS}
+
+
+@pytest.mark.parametrize(("letters", "meanwhile"), [("s--", []), ("t--", [A])])
+def test_a_majority_overturns_a_minority_and_a_tie_suspends_a_suspect(letters, meanwhile):
+    world = world_of(letters)
+    world.restart(B, Member())
+    assert world.ready == meanwhile
+    world.restart(C, Member())
+    assert world.ready == [B, C]
+
+
+def test_a_late_response_from_an_overturned_cluster_is_rejected():
+    world = world_of("t--")
+    connection = world.channel.subchannel(A)
+    world.restart(B, Member())
+    world.restart(C, Member())
+    assert not world.channel.accepts(connection, THEIRS)
+
+
+def test_endpoints_that_lead_to_one_member_have_one_vote():
+    stray = Member(THEIRS, member_id=9)
+    assert World({A: stray, B: stray, C: Member()}).ready == []
+    assert World({A: stray, B: stray}).ready == [A, B]
+
+
+@pytest.mark.parametrize(
+    ("listed", "expected"),
+    [
+        ("abc", True),
+        ("abx", True),
+        ("xyz", True),
+        ("", True),
+        ("a", False),
+        ("x", False),
+        ("axy", False),
+    ],
+)
+def test_a_member_list_is_compared_by_url_if_possible_or_else_by_size(listed, expected):
+    members = MemberList(tuple((url,) for url in listed))
+    assert members.accounts_for(["a"], ["b", "c"]) is expected
+
+
 def test_an_endpoint_that_comes_back_as_another_cluster_serves_nothing(logged):
     world = world_of("ooo")
     world.restart(B, Member(THEIRS))
@@ -103,7 +159,7 @@ def test_a_new_id_needs_a_majority_and_no_report_of_the_old_one(after, expected)
     if expected is not None:
         assert clusters(world) == {expected}
     else:
-        with pytest.raises(NotSent, match="belongs to cluster bbb"):
+        with pytest.raises(WrongCluster, match="belongs to cluster bbb"):
             world.run(kv.get, "k")
 
 

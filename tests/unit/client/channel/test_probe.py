@@ -10,6 +10,7 @@ from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from etcd_pinwheel.balancers.api import Health
 from etcd_pinwheel.client.channel.probe import HEALTH_CHECK, check_health
+from etcd_pinwheel.client.channel.query_auth import QueryAuth
 from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.flow import REQUIRE_LEADER, AttemptFailed, Send
@@ -39,7 +40,9 @@ def asked(
     *answers: Message | AttemptFailed, linearizable: bool = True, brief: bool = False
 ) -> tuple[list[Any], Health]:
     """Play a probe with these answers; return what was asked, and what was found."""
-    flow = check_health(Subchannel(Endpoint("a")), 0.7, linearizable=linearizable, brief=brief)
+    flow = check_health(
+        Subchannel(Endpoint("a")), 0.7, QueryAuth(), linearizable=linearizable, brief=brief
+    )
     rpcs: list[Any] = []
     step, refused = next(flow), False
     for answer in answers:
@@ -215,21 +218,3 @@ def test_in_brief_no_answer_is_none(failed: AttemptFailed) -> None:
     _, health = asked(failed, brief=True)
     assert (health.serving, health.has_leader, health.answered) == (False, False, False)
     assert health.reason == f"no linearizable read: {failed.text}"
-
-
-@pytest.mark.parametrize("brief", [False, True])
-def test_status_and_read_carry_the_token_and_a_refusal_of_it_is_an_answer(brief: bool) -> None:
-    token = (("token", "t.1"),)
-    flow = check_health(Subchannel(Endpoint("a")), 0.7, linearizable=True, brief=brief, token=token)
-    step = next(flow)
-    for answer in () if brief else (SERVING, FOLLOWER):
-        assert isinstance(step, Send)
-        assert step.metadata == (None if answer is SERVING else token)
-        step = flow.send(answer)
-    assert isinstance(step, Send)
-    assert step.metadata == ((*REQUIRE_LEADER, *token) if brief else token)
-    refusal = table.INVALID_AUTH_TOKEN
-    with pytest.raises(StopIteration) as ended:
-        flow.throw(AttemptFailed(refusal.code, refusal.text))
-    assert ended.value.value.serving
-    assert ended.value.value.has_leader
