@@ -7,8 +7,8 @@ Rule 2: one family. A dual-stack name lists each member twice, so only one famil
 address is connected, the other family is tried too, and the first connection decides (RFC 8305).
 
 Rule 3: delisting. Kubernetes omits the pods that are not ready, which can leave only a stray member
-in the records. An address that DNS no longer lists therefore stays for a while, unless it is down
-and a new address has replaced it. A connected one stays until a listed address is connected.
+in the records. A connected address therefore outlasts its record for a while, and in any case until
+a listed address serves. An address that is neither listed nor connected is dropped.
 """
 
 from __future__ import annotations
@@ -25,16 +25,16 @@ from ..runtime.addresses import ATTEMPT_DELAY_SECONDS, Address, format_address
 from .endpoint_view import ConnectivityState
 from .subchannel import Subchannel
 
-HEALTHY_REFRESH_SECONDS: Final = 30.0
+HEALTHY_REFRESH_SECONDS: Final = 15.0
 """The lookup interval while every address works. The system's resolver reports no TTL."""
 DEGRADED_REFRESH_SECONDS: Final = 5.0
 """The lookup interval while some addresses fail. A rolling restart replaces them one by one."""
 OUTAGE_REFRESH_SECONDS: Final = 0.5
-"""The lookup interval while no address works, which is about the rate of connection attempts."""
+"""The minimum interval while no address works. A lookup then follows each connection attempt."""
 JITTER: Final = 0.2
 """The maximum fraction by which an interval is shortened, to spread the lookups of a fleet."""
 DELISTED_SECONDS: Final = 60.0
-"""How long an address outlasts its record, which covers a pod's restart and readiness probes."""
+"""How long a connected address outlasts its record, which covers a failed readiness probe."""
 MAX_ADDRESSES: Final = 9
 """The limit per name and family. It allows seven voting members and two replacements."""
 
@@ -45,8 +45,6 @@ Subchannels: TypeAlias = Mapping[str, Subchannel]
 
 class _Record(NamedTuple):
     address: Address
-    listed_with: int
-    """The size of the last response that listed the address, within its family."""
     expires_at: float = inf
     """Finite once the address is delisted."""
 
@@ -75,7 +73,9 @@ class DnsName:
         """The addresses to dial for each member's URL. There are none until a lookup succeeds."""
         self.error = ""
         """Why the latest lookup failed, or empty."""
-        self.is_resolving = False
+        self._has_dialed = False
+        """Whether a connection attempt has begun since the latest lookup started."""
+        self._is_resolving = False
         """Whether a lookup is in flight. There is at most one, because it holds a thread."""
         self._looked_up_at = -inf
         self._records: dict[int, dict[str, _Record]] = {}
@@ -85,40 +85,46 @@ class DnsName:
         self._races_at = inf
         """When to try the other family too, or ``-inf`` while both are being tried."""
 
-    @property
-    def is_split(self) -> bool:
-        """Whether each address is a member."""
-        return bool(self._records)
-
     def is_settled(self, subchannels: Subchannels) -> bool:
         """Return whether the first lookup and the search for an IP family have taken effect."""
         is_applied = self._looked_up_at > -inf and self.members.keys() <= subchannels.keys()
         return is_applied and not self.may_find_family(subchannels)
 
+    def dial(self, url: str) -> tuple[Address, ...]:
+        """Record a connection attempt to a member, and return the member's known addresses."""
+        self._has_dialed = True
+        return self.members.get(url, ())
+
     # Lookups
 
     def lookup_at(self, subchannels: Subchannels) -> float:
         """Return when the next lookup is due."""
-        if self.is_resolving:
+        if self._is_resolving:
             return inf
         wanted = [each for each in self._own(subchannels) if each.wanted]
         working = sum(map(_works, wanted))
         if working == len(wanted):
             seconds = HEALTHY_REFRESH_SECONDS
+        elif working or not self._has_dialed:
+            seconds = DEGRADED_REFRESH_SECONDS
         else:
-            seconds = DEGRADED_REFRESH_SECONDS if working else OUTAGE_REFRESH_SECONDS
+            seconds = OUTAGE_REFRESH_SECONDS
         return self._looked_up_at + seconds * self._interval_share
+
+    def lookup_started(self) -> None:
+        """Record that a lookup is in flight."""
+        self._is_resolving, self._has_dialed = True, False
 
     def lookup_failed(self, reason: str, now: float) -> None:
         """Record a lookup that found nothing. The known addresses stay."""
-        self.error, self.is_resolving, self._looked_up_at = reason, False, now
+        self.error, self._is_resolving, self._looked_up_at = reason, False, now
 
     def resolved(self, found: Sequence[Address], subchannels: Subchannels, now: float) -> None:
         """Record the addresses of a lookup, in the resolver's order of preference."""
-        self.error, self.is_resolving, self._looked_up_at = "", False, now
+        self.error, self._is_resolving, self._looked_up_at = "", False, now
         counts = Counter(family for family, _ in found)
         preferred, size = counts.most_common(1)[0]
-        if size == 1 and not self.is_split:
+        if size == 1 and not self._records:
             self.members = {self.url: tuple(found)}
             return
         states = {each.url: each.state for each in self._own(subchannels)}
@@ -142,20 +148,12 @@ class DnsName:
         listed = [url for url, address in found.items() if address[0] == family]
         self._random.shuffle(listed)  # beyond the limit, clients should use different addresses
         listed.sort(key=lambda url: (states.get(url) is _FAILING, url not in states))
-        records = {url: _Record(found[url], len(listed)) for url in listed}
+        records = {url: _Record(found[url]) for url in listed}
         is_served = any(states.get(url) is _READY for url in listed)
-        down = {}
         for url, known in self._records.get(family, {}).items():
-            if url in records:
-                continue
-            record = known._replace(expires_at=min(known.expires_at, now + DELISTED_SECONDS))
-            if states.get(url) is _READY and (now < record.expires_at or not is_served):
-                records[url] = record
-            elif now < record.expires_at:
-                down[url] = record
-        for url, record in down.items():
-            if len(records) < record.listed_with:
-                records[url] = record
+            expires_at = min(known.expires_at, now + DELISTED_SECONDS)
+            if states.get(url) is _READY and (now < expires_at or not is_served):
+                records.setdefault(url, _Record(known.address, expires_at))
         return dict(sorted(list(records.items())[:MAX_ADDRESSES]))
 
     # IP families

@@ -88,7 +88,8 @@ class ResolvingChannel(Channel):
                 super()._execute(action)
 
     def _start_lookup(self, name: DnsName) -> None:
-        name.is_resolving = True
+        with self._lock:
+            name.lookup_started()
         try:
             self.spawn(self._look_up(name), partial(self._looked_up, name))
         except Exception as error:  # out of threads or memory
@@ -110,6 +111,7 @@ class ResolvingChannel(Channel):
                 name.lookup_failed(result, now)
             else:
                 name.resolved(result, self._subchannels, now)
+            # A single member's attempt starts over if it waits for this result, or is outdated
             subchannel = self._subchannels.get(name.url)
             if subchannel is not None and subchannel.state is not ConnectivityState.READY:
                 has_moved = set(name.members.get(name.url, ())) != set(before or ())
@@ -122,7 +124,7 @@ class ResolvingChannel(Channel):
     def _open(self, subchannel: Subchannel) -> None:
         with self._lock:
             name = self._names.get(subchannel.endpoint.url)
-            subchannel.addresses = name.members.get(subchannel.url, ()) if name else ()
+            subchannel.addresses = name.dial(subchannel.url) if name else ()
         if name is None or subchannel.addresses or subchannel.retired:
             super()._open(subchannel)
         elif name.error:
