@@ -61,8 +61,10 @@ class ResolvingChannel(Channel):
     # Lookups
 
     def _due(self) -> Iterable[Task]:
-        self._scheduler.resolves_at = inf
-        if not self._names or self._closed is not None:
+        if self._closed is not None:
+            return ()
+        if not self._names:
+            self._scheduler.resolves_at = inf
             return super()._due()
         now, subchannels = self._scheduler.now(self._clock()), self._subchannels
         races_at = min(name.choose_family(subchannels, now) for name in self._names.values())
