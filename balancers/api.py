@@ -321,7 +321,42 @@ class LeaderFound(NamedTuple):
     denied: bool = False
 
 
-RequestAwareEvent: TypeAlias = Event | CallWaiting | StreamsChanged | QuorumChecked | LeaderFound
+class CallOverdue(NamedTuple):
+    """Event: a call that is safe to retry is still waiting for this endpoint. It may repeat."""
+
+    endpoint: Endpoint
+
+
+class GoingAway(NamedTuple):
+    """Event: a connection with streams got a GOAWAY. They stay on it until a :class:`Drain`."""
+
+    endpoint: Endpoint
+
+
+class ProposalDropped(NamedTuple):
+    """Event: a member rejected a write as a leader does during a transfer. A retry follows."""
+
+    endpoint: Endpoint
+
+
+class CandidateConnected(NamedTuple):
+    """Event: an :class:`OpenCandidate` has reached a voting member, whose quorum check begins."""
+
+    endpoint: Endpoint
+    identity: Identity
+
+
+RequestAwareEvent: TypeAlias = (
+    Event
+    | CallWaiting
+    | StreamsChanged
+    | QuorumChecked
+    | LeaderFound
+    | CallOverdue
+    | GoingAway
+    | ProposalDropped
+    | CandidateConnected
+)
 """The events of a :class:`RequestAwareBalancer`."""
 
 
@@ -431,9 +466,27 @@ class WakeCalls:
     """Action: let the waiting calls ask for an endpoint again. Events do this anyway."""
 
 
+class OpenCandidate(NamedTuple):
+    """Action: open another connection to an endpoint, and switch to it if it reaches a quorum.
+
+    A switch arrives as ``Disconnected`` and ``Connected``. Streams move, and calls finish.
+    """
+
+    endpoint: Endpoint
+    timeout_seconds: float
+
+
+class CloseCandidates(NamedTuple):
+    """Action: close an endpoint's candidates, and keep its existing connection."""
+
+    endpoint: Endpoint
+
+
 Action: TypeAlias = Connect | Disconnect | Drain | Probe | SetBalancerTimer
 
-RequestAwareAction: TypeAlias = Action | CheckQuorum | FindLeader | WakeCalls
+RequestAwareAction: TypeAlias = (
+    Action | CheckQuorum | FindLeader | WakeCalls | OpenCandidate | CloseCandidates
+)
 """The actions of a :class:`RequestAwareBalancer`."""
 
 

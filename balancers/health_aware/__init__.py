@@ -7,7 +7,8 @@ that defines it.
 - policy.py dispatches events, picks and outcomes to the following parts.
 - members.py has each member's requests in flight, and the pools of eligible members.
 - health.py has a member's states, and detector.py decides on the transitions.
-- probes.py schedules probes and quorum checks.
+- probes.py schedules probes.
+- quorum.py searches for a member that reaches a quorum, and redial.py for a connection to one.
 - latency.py has the latency estimates.
 - selection.py chooses among eligible members by zone, latency and load.
 - leader.py sends writes to the leader, and holds them while the leader is in doubt.

@@ -19,7 +19,7 @@ from random import Random
 from ..api import Action, Drain, Failure, Health, Identity
 from .health import Trigger
 from .members import Member, Members
-from .options import CHECK_SECONDS, HealthAwareOptions
+from .options import REVIEW_SECONDS, HealthAwareOptions
 from .probes import Prober
 
 
@@ -43,13 +43,15 @@ class FailureDetector:
         """Start using a connection immediately, unless it leads to a learner."""
         if member.health.is_connected:
             return
+        self._watermark.reset()  # the member may have been restored from a snapshot
         member.health.connect(now)
         member.reset()
         self._prober.connected(member, now)
         if identity is None:
+            member.identify(0)
             return
         member.identify(identity.member_id)
-        member.latency.on_identified(identity.seconds)
+        member.latency.on_round_trip(identity.seconds, now)
         if not any(each.has_responded for each in self._members):
             self._members.latest.set(identity.seconds, now)  # a client may start during an overload
         if identity.is_learner:
@@ -78,7 +80,7 @@ class FailureDetector:
                 return []
             case Failure.TIMED_OUT:
                 member.on_no_response(now, silence)
-                if seconds < member.silence_limit(silence):
+                if seconds < member.silence_limit(silence, now):
                     return []  # the deadline was too short to prove anything
                 self._prober.budget.spend()
             case Failure.UNAVAILABLE:
@@ -103,15 +105,14 @@ class FailureDetector:
 
         This runs only after a response, which proves that the client itself is not stalled.
         """
-        self.review_at = now + CHECK_SECONDS
+        self.review_at = now + REVIEW_SECONDS
         members, silence = self._members, self._members.silence(now)
         actions: list[Action] = []
         for member in members.fallback:
-            member.latency.update_late_threshold(now)
             member.health.advance(now)
         for member in members.rotation:
             seconds = now - member.waiting_since
-            if seconds > member.silence_limit(silence):
+            if seconds > member.silence_limit(silence, now):
                 actions += self.suspect(member, Trigger.SILENT, f"silent for {seconds:.2f} s", now)
         if len(members.rotation) < len(members) and not members.are_slow(now):
             actions += self._prober.probe_instead_of_calls(now)
@@ -126,14 +127,18 @@ class FailureDetector:
         member.forget_lag()
         if (actions := self._prober.probe_ended(member, report, now)) is not None:
             return actions
+        before = health.report.applied_index if health.report else 0
+        if 0 < report.applied_index < before:  # a restore behind a proxy
+            self._watermark.reset()
         health.set_report(report)
         if report.serving:
             health.clear_open_failures()
             member.on_response(now)
         if problem := self._problem(report, now):
             return self._found_unhealthy(member, report, problem, now)
-        if probe is not None and not probe.linearizable and report.applied_index:
-            member.latency.on_probed_round_trip((now - schedule.sent_at) / 2)  # it has two requests
+        if probe is not None and not probe.linearizable:
+            requests = 2 if report.applied_index else 1  # at least
+            member.latency.on_round_trip((now - schedule.sent_at) / requests, now)
         if report.applied_index:
             self._watermark.observe(report.applied_index, now)
         if health.ejection_reason and health.hold_until <= now and probe and probe.linearizable:
@@ -151,8 +156,10 @@ class FailureDetector:
             member.health.set_report(report)
             return self._found_unhealthy(member, report, self._problem(report, now), now)
         if report.has_leader:
-            member.on_quorum_response(max(member.confirmed_at, sent_at), now)
-            member.latency.on_round_trip(now - sent_at)
+            member.on_quorum_response(sent_at, now)
+            member.latency.on_round_trip(now - sent_at, now)
+            if now - sent_at < self._members.latest.get(now):  # a slow one may span an election
+                self._members.latest.set(now - sent_at, now)
             member.health.clear_open_failures()
             self.reached_quorum(member, now)
         return []
@@ -168,7 +175,7 @@ class FailureDetector:
         if not report.has_leader:
             return report.reason or "no leader"
         if report.applied_index and self._watermark.behind(report.applied_index, now):
-            if self._members.rotation:
+            if self._members.rotation and not report.leads:
                 return "lagging"
             self._watermark.reset()
         return ""

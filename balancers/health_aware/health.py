@@ -8,7 +8,7 @@ from random import Random
 from typing import Final
 
 from ..api import Health
-from .options import MAX_TIMEOUT_MULTIPLIER, HealthAwareOptions
+from .options import JITTER, MAX_TIMEOUT_MULTIPLIER, PATIENCE_MEMORY_SECONDS, HealthAwareOptions
 
 
 class State(Enum):
@@ -65,8 +65,7 @@ class MemberHealth:
         """Consecutive failed calls. A probe keeps them, as a disk may hang for writes only."""
         self.open_failures = 0
         """Failed calls since the last successful quorum call or probe."""
-        self.timeout_multiplier = 1.0
-        """The factor for the silence limit and probe timeout. It grows after each false alarm."""
+        self._multiplier, self._multiplied_at = 1.0, -inf
         self.ejection_reason = ""
         """Why the member has left the rotation, or empty. It outlasts the connection."""
         self.ejected_at = -inf
@@ -102,6 +101,10 @@ class MemberHealth:
         report = self.report
         return report is None or not report.answered or (report.serving and not report.has_leader)
 
+    def timeout_multiplier(self, now: float) -> float:
+        """Return the factor for the silence limit and probe timeout, which false alarms raise."""
+        return self._multiplier if now - self._multiplied_at < PATIENCE_MEMORY_SECONDS else 1.0
+
     # Transitions
 
     def _fire(self, trigger: Trigger, now: float) -> None:
@@ -114,7 +117,7 @@ class MemberHealth:
         """Record a new connection, which ends an ejection unless the member is on hold."""
         self._fire(Trigger.RECONNECTED if self._was_connected else Trigger.CONNECTED, now)
         if self._was_connected:  # a restarted member is busy accepting connections
-            self.timeout_multiplier = MAX_TIMEOUT_MULTIPLIER
+            self._multiplier, self._multiplied_at = MAX_TIMEOUT_MULTIPLIER, now
         self._was_connected, self._is_drained = True, False
         self.clear_failures()
         if now < self.hold_until:
@@ -137,8 +140,9 @@ class MemberHealth:
 
     def recover(self, now: float) -> None:
         """Return to the rotation, and discard a probe result that is now stale."""
-        doubled = min(2 * self.timeout_multiplier, MAX_TIMEOUT_MULTIPLIER)
-        self.timeout_multiplier = doubled if self.state is State.SUSPECT else 1.0
+        doubled = min(2 * self.timeout_multiplier(now), MAX_TIMEOUT_MULTIPLIER)
+        self._multiplier = doubled if self.state is State.SUSPECT else 1.0
+        self._multiplied_at = now
         if self.read_proves_recovery:
             self.report = None
         self.ejection_reason, self.failures, self._is_drained = "", 0, False
@@ -171,7 +175,7 @@ class MemberHealth:
         self._strikes, self._last_strike_at = 1 if is_forgiven else self._strikes + 1, now
         if self._strikes > 1:
             hold = min(options.hold_first * 2 ** min(self._strikes - 2, 30), options.hold_max)
-            self.hold_until = now + hold * random.uniform(0.75, 1.25)
+            self.hold_until = now + hold * random.uniform(1.0 - JITTER, 1.0 + JITTER)
 
     def claim_drain(self) -> bool:
         """Return True once per ejection."""

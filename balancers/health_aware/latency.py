@@ -6,13 +6,13 @@ from math import inf
 
 from ..api import PickInfo, RequestKind
 from .options import (
-    EWMA_WEIGHT,
+    BASELINE_MEMORY_SECONDS,
     FALL_WEIGHT,
     FAR_SAMPLES,
     FAR_SECONDS,
     LATENCY_MULTIPLE,
     MIN_LATE_SECONDS,
-    MIN_LATENCY_SECONDS,
+    PATIENCE_MEMORY_SECONDS,
     RISE_WEIGHT,
     TRUSTED_SAMPLES,
 )
@@ -21,14 +21,16 @@ from .options import (
 class Estimate:
     """A duration that expires ``memory_seconds`` after the last sample that supported it.
 
-    Feed it with :meth:`set` for the latest sample, :meth:`average` for a typical one, or
-    :meth:`lower` for the fastest. The first sample after the expiry replaces it.
+    Feed it with one of :meth:`set`, :meth:`average`, :meth:`sustain` and :meth:`lower`. The first
+    sample after the expiry replaces it.
     """
 
-    __slots__ = ("_memory", "expires_at", "measured_at", "seconds")
+    __slots__ = ("_earlier", "_memory", "expires_at", "measured_at", "seconds")
 
     def __init__(self, memory_seconds: float) -> None:
         self._memory = memory_seconds
+        self._earlier = inf
+        """The earlier sample that a minimum includes."""
         self.seconds = 0.0
         """The last value, which is valid before ``expires_at``."""
         self.measured_at = self.expires_at = -inf
@@ -47,10 +49,17 @@ class Estimate:
         change = min(seconds - usual, usual)
         self.set(usual + (RISE_WEIGHT if change > 0 else FALL_WEIGHT) * change, now)
 
+    def sustain(self, seconds: float, now: float) -> None:
+        """Keep the faster of the last two samples, so that one slow sample has no effect."""
+        self.set(min(seconds, self._earlier) if now < self.expires_at else seconds, now)
+        self._earlier = seconds
+
     def lower(self, seconds: float, now: float) -> None:
-        """Add a sample to a minimum. A slower sample does not renew it."""
-        if seconds <= self.seconds or now >= self.expires_at:
-            self.set(seconds, now)
+        """Keep the fastest sample. After half of the memory, the fastest since then replaces it."""
+        self._earlier = min(seconds, self._earlier) if now < self.expires_at else seconds
+        if seconds <= self.seconds or now >= self.measured_at + self._memory / 2:
+            self.set(self._earlier, now)
+            self._earlier = inf
 
 
 class Latencies:
@@ -58,55 +67,43 @@ class Latencies:
 
     def __init__(self, memory_seconds: float) -> None:
         self._memory = memory_seconds
-        self.round_trip = inf
-        """The fastest response in seconds, which approximates the network distance."""
+        self.round_trip = Estimate(BASELINE_MEMORY_SECONDS)
+        """The fastest response, which approximates the network distance."""
         self._samples = 0
-        self._probed_round_trip = 0.0
-        self.late_after = MIN_LATE_SECONDS
-        """Seconds of silence after which picks prefer other members."""
+        self._slowest_kind = Estimate(PATIENCE_MEMORY_SECONDS)
         self.reset()
 
     def reset(self) -> None:
         """Forget the responses of an earlier connection."""
         self.overall = Estimate(self._memory)
+        """The typical latency of all requests, including large ones."""
         self.by_kind = [Estimate(self._memory) for _ in RequestKind]
+        """The typical latency of small requests."""
 
-    @property
-    def has_known_distance(self) -> bool:
-        """Whether ``round_trip`` rests on enough responses."""
-        return self._samples >= (FAR_SAMPLES if self.round_trip > FAR_SECONDS else TRUSTED_SAMPLES)
+    def late_after(self, now: float) -> float:
+        """Return the seconds of silence after which picks prefer other members."""
+        seconds = LATENCY_MULTIPLE * (self._slowest_kind.get(now) or self.round_trip.get(now))
+        return seconds if seconds > MIN_LATE_SECONDS else MIN_LATE_SECONDS
+
+    def distance(self, now: float) -> float:
+        """Return the round trip in seconds, or 0 unless it rests on enough responses."""
+        seconds = self.round_trip.get(now)
+        needed = FAR_SAMPLES if seconds > FAR_SECONDS else TRUSTED_SAMPLES
+        return seconds if self._samples >= needed else 0.0
 
     def measure(self, request: PickInfo, seconds: float, now: float) -> bool:
         """Record a response, and return whether it replaced an expired estimate."""
-        usual = self.overall.get(now, seconds)
-        self.overall.set(max(usual + EWMA_WEIGHT * (seconds - usual), MIN_LATENCY_SECONDS), now)
-        self.on_round_trip(seconds)
+        self.overall.average(seconds, now)
         if not request.is_small:
             return False
+        self.on_round_trip(seconds, now)
         estimate = self.by_kind[request.kind]
         is_new = now >= estimate.expires_at
         estimate.average(seconds, now)
-        if is_new:
-            self.update_late_threshold(now)
+        self._slowest_kind.set(max(each.get(now) for each in self.by_kind), now)
         return is_new
 
-    def on_identified(self, seconds: float) -> None:
-        """Record the duration of the cluster ID check."""
-        self.on_round_trip(seconds)
-        self.late_after = max(MIN_LATE_SECONDS, LATENCY_MULTIPLE * seconds)
-
-    def on_round_trip(self, seconds: float) -> None:
-        """Record the duration of a request of any kind."""
-        self.round_trip = min(self.round_trip, seconds)
+    def on_round_trip(self, seconds: float, now: float) -> None:
+        """Record the duration of a small request of any kind, including the client's own."""
+        self.round_trip.lower(seconds, now)
         self._samples += 1
-
-    def on_probed_round_trip(self, seconds: float) -> None:
-        """Record a probe's round trip. Two slow probes in a row mean that the route has changed."""
-        self.round_trip = max(self.round_trip, min(seconds, self._probed_round_trip))
-        self._probed_round_trip = seconds
-        self.on_round_trip(seconds)
-
-    def update_late_threshold(self, now: float) -> None:
-        """Derive from the latencies when the member counts as late."""
-        if usual := max(each.get(now) for each in self.by_kind):
-            self.late_after = max(MIN_LATE_SECONDS, LATENCY_MULTIPLE * usual)

@@ -8,7 +8,7 @@ from math import inf
 from ..api import Endpoint, EndpointsChanged
 from .health import MemberHealth
 from .latency import Estimate, Latencies
-from .options import LATENCY_MULTIPLE, HealthAwareOptions
+from .options import LATENCY_MULTIPLE, MIN_LATE_SECONDS, PATIENCE_MEMORY_SECONDS, HealthAwareOptions
 
 
 class Member:
@@ -28,10 +28,10 @@ class Member:
         arrive for an older pick. Invariant: never negative."""
         self.waiting_since = inf
         """The start of the current period with requests in flight but no responses."""
-        self.quorum_response_at = -inf
-        """When a quorum call last succeeded."""
         self.confirmed_at = -inf
         """When the latest request was sent whose response proved contact with a quorum."""
+        self.quorum_response_at = -inf
+        """When that response arrived."""
         self.revision = 0
         """The revision of the last write or serializable read."""
         self.missing_revision = 0
@@ -40,12 +40,13 @@ class Member:
 
     def is_late(self, now: float) -> bool:
         """Return whether the member has kept requests waiting for unusually long."""
-        return now - self.waiting_since > self.latency.late_after
+        seconds = now - self.waiting_since
+        return seconds > MIN_LATE_SECONDS and seconds > self.latency.late_after(now)
 
-    def silence_limit(self, silence: float) -> float:
+    def silence_limit(self, silence: float, now: float) -> float:
         """Return how many seconds the member may stay silent."""
-        usual = self.latency.overall.seconds
-        return self.health.timeout_multiplier * max(silence, LATENCY_MULTIPLE * usual)
+        usual = self.latency.overall.get(now)
+        return self.health.timeout_multiplier(now) * max(silence, LATENCY_MULTIPLE * usual)
 
     @property
     def has_responded(self) -> bool:
@@ -103,13 +104,14 @@ class Member:
         """Record a response of any kind."""
         self.waiting_since = now if self.in_flight else inf
 
-    def on_quorum_response(self, confirmed_at: float, now: float) -> None:
-        """Record the success of a request that needs a quorum."""
-        self.confirmed_at, self.quorum_response_at = confirmed_at, now
+    def on_quorum_response(self, sent_at: float, now: float) -> None:
+        """Record the success of a small request that needs a quorum."""
+        if sent_at >= self.confirmed_at:
+            self.confirmed_at, self.quorum_response_at = sent_at, now
 
     def on_no_response(self, now: float, silence: float) -> None:
         """Record a call that ended without a response. A call that ended early proves nothing."""
-        if not self.in_flight and now - self.waiting_since < self.silence_limit(silence):
+        if not self.in_flight and now - self.waiting_since < self.silence_limit(silence, now):
             self.waiting_since = inf
 
     def on_broken(self) -> None:
@@ -151,8 +153,8 @@ class Members:
         """The pool of last resort. Invariant: all of its members are connected."""
         self.version = 0
         """The number of times that the pools were rebuilt."""
-        self.latest = Estimate(inf)
-        """The latency of the latest response from any member."""
+        self.latest = Estimate(PATIENCE_MEMORY_SECONDS)
+        """The latency of the latest small request to any member."""
 
     def __iter__(self) -> Iterator[Member]:
         return iter(self.by_endpoint.values())
@@ -186,6 +188,10 @@ class Members:
     def silence(self, now: float) -> float:
         """Return the base silence limit in seconds."""
         return self.stretched(self._options.silence, now)
+
+    def patience(self, now: float) -> float:
+        """Return the silence limit for a search, which has to leave time for the waiting calls."""
+        return max(self._options.silence, min(self.silence(now), self._options.probe_timeout))
 
     def are_slow(self, now: float) -> bool:
         """Return whether the latest response suggests an overload."""

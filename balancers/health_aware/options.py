@@ -9,42 +9,81 @@ from typing import Any, Final, get_args
 
 from ..api import MonotonicReads
 
-EWMA_WEIGHT: Final = 0.2
-"""Weight of a new sample in the moving average of the latency."""
-MIN_LATENCY_SECONDS: Final = 0.001
-"""Latencies below this floor are noise and must not make one member preferable to another."""
+# Latency
+
 LATENCY_MULTIPLE: Final = 4
-"""A member counts as silent only after this multiple of its usual latency."""
-FAILURE_WEIGHT: Final = 4
-"""Each unresolved failure costs as much as this many in-flight calls."""
-MAX_TIMEOUT_MULTIPLIER: Final = 4.0
-"""Upper bound of ``MemberHealth.timeout_multiplier``."""
+"""A response is unusually slow after this multiple of the typical latency."""
+SLOWDOWN_MULTIPLE: Final = 2
+"""The same for a latency that already reflects a slowdown. More would delay failover."""
 MIN_LATE_SECONDS: Final = 0.03
 """A member counts as late after this long without a response, or longer if it is usually slow.
 Lateness only diverts the next requests, so a false alarm costs little."""
 RISE_WEIGHT: Final = 0.1
 FALL_WEIGHT: Final = 0.3
-"""The latency of a request kind rises slowly and falls quickly, so that one slow response does not
-send the following requests to a distant member."""
+"""An average rises slowly and falls quickly, so that one slow response does not send the following
+requests to a distant member."""
+PATIENCE_MEMORY_SECONDS: Final = 8.0
+"""How long a slow response extends time limits. It outlasts a request with the default timeout."""
+BASELINE_MEMORY_SECONDS: Final = 120.0
+"""How long a fastest response counts. It spans several routine probes."""
+SAMPLE_SECONDS: Final = 0.01
+"""The minimum interval between latency samples of a member, which saves a busy client CPU time."""
 TRUSTED_SAMPLES: Final = 10
-"""Number of responses after which a member's fastest one counts as its distance."""
+"""The number of responses after which a member's fastest one counts as its distance."""
 FAR_SECONDS: Final = 0.015
 FAR_SAMPLES: Final = 3
 """Fewer responses suffice for a member that is farther away than start-up noise can explain."""
-SAMPLE_SECONDS: Final = 0.01
-"""The minimum interval between latency samples of a member, which saves a busy client CPU time."""
-CHECK_SECONDS: Final = 0.05
-"""Minimum interval between the checks for silent members that responses trigger."""
-REMOVED_TIMEOUT_FACTOR: Final = 10.0
-"""Multiplier for the probe timeout after a failed probe. No call waits for that probe, and a busy
+ROUNDING_SECONDS: Final = 1e-6
+"""The tolerance for a send time that is computed from a duration."""
+
+# Selection
+
+WINDOW_RATIO: Final = 1.1
+"""The window extends to this multiple of the fastest latency, plus ``latency_window``."""
+FAR_TRIAL_FACTOR: Final = 4
+"""Trials are this many times less frequent for a member that is both slower and farther away."""
+FAILURE_WEIGHT: Final = 4
+"""Each unresolved failure costs as much as this many requests in flight."""
+REVIEW_SECONDS: Final = 0.05
+"""The minimum interval between passes over all members, which saves a busy client CPU time."""
+
+# Probes
+
+MAX_TIMEOUT_MULTIPLIER: Final = 4.0
+"""The most by which false alarms extend a member's silence limit and probe timeout."""
+REPROBE_TIMEOUT_FACTOR: Final = 10.0
+"""The factor for the probe timeout after a failed probe. No call waits for that probe, and a busy
 member would still have to process a timed-out probe in addition to the next one."""
+MAX_SKIPPED_INTERVALS: Final = 6
+"""The number of consecutive routine probes that successful calls may replace. Only a probe detects
+a corrupt store."""
+PROBE_JITTER: Final = 0.4
+"""The fraction by which the delay of a probe varies, which spreads a fleet's probes."""
+
+# Quorum checks and candidate connections
+
+ELECTION_SECONDS: Final = 1.5
+"""The mean time until a new leader is elected, with etcd's defaults."""
 CHECK_TIMEOUT_FACTOR: Final = 3.0
 """A quorum check may take this multiple of ``probe_timeout``, which outlasts an election."""
-MAX_SKIPPED_INTERVALS: Final = 6
-"""Maximum number of consecutive routine probes that successful calls may replace. Only a probe
-detects a corrupt store."""
 RECHECK_SECONDS: Final = 0.05
-"""The delay after a rejected check. It grows with each check, up to the ``silence`` option."""
+"""The delay of a search after a failed check. It grows with each step, to avoid a busy loop."""
+JITTER: Final = 0.2
+"""The fraction by which the other delays vary. It is small, because failover waits for them."""
+GRACE_SECONDS: Final = 0.1
+"""The time that a silent member has to respond after another one. An election releases both."""
+MAX_MILD_BACKOFF: Final = 1.5
+"""The most by which stream checks slow down while the members are still usable."""
+QUICK_CANDIDATES: Final = 6
+"""The number of candidates before the backoff. If a load balancer chooses among three members at
+random, all of them land on the faulty one in 1 of 729 cases."""
+REDIAL_GROWTH: Final = 1.5
+"""The factor by which the delay of each further candidate grows."""
+MIN_MOVE_SECONDS: Final = 1.0
+"""The minimum interval between moves after GOAWAY. Proxies send one every so many requests."""
+
+# The leader
+
 LOOKUP_DELAY_SECONDS: Final = 0.25
 """The maximum random delay between a new term and the request for its leader."""
 MIN_SLOW_WRITE_SECONDS: Final = 0.02
@@ -53,22 +92,8 @@ MAX_USUAL_SECONDS: Final = 0.5
 """A slower write means an overload, wherever the members are."""
 SHARE_STEP: Final = 0.1
 """The share that the leader regains with each fast write."""
-ROUNDING_SECONDS: Final = 1e-6
-"""The tolerance for a send time that is computed from a duration."""
-WINDOW_RATIO: Final = 1.1
-"""The window extends to this multiple of the fastest latency, plus ``latency_window``."""
-FAR_TRIAL_FACTOR: Final = 4
-"""Trials are this many times less frequent for a member that is both slower and farther away."""
-REFRESH_SECONDS: Final = 0.05
-"""The lifetime of a list of preferred members."""
-JITTER: Final = 0.2
-"""The maximum fraction by which an interval is randomly lengthened."""
-GRACE_SECONDS: Final = 0.1
-"""The time that the host has to respond after the witness. An election releases both checks."""
-MIN_SLOW_SECONDS: Final = 0.1
-"""A check counts as slow after this long, or after several times as long as the fastest check."""
-RECOVERY_STEP: Final = 0.5
-"""The fraction of a doubling that a fast check undoes."""
+SPILL_SECONDS: Final = 20.0
+"""The time in which it regains its whole share anyway. A fleet must not return all at once."""
 
 _MAY_BE_ZERO: Final = ("hedge_ratio", "stream_check_interval")
 _FRACTIONS: Final = ("hedge_ratio", "max_ejected_share")

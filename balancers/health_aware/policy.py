@@ -9,7 +9,9 @@ from typing import Final
 
 from ..api import (
     Action,
+    CallOverdue,
     CallWaiting,
+    CandidateConnected,
     Connect,
     Connected,
     Disconnect,
@@ -21,10 +23,12 @@ from ..api import (
     Event,
     FailedOver,
     Failure,
+    GoingAway,
     Health,
     LeaderFound,
     PickInfo,
     Probed,
+    ProposalDropped,
     QuorumChecked,
     RequestAwareAction,
     RequestAwareEvent,
@@ -39,6 +43,8 @@ from .leader import LeaderTracker
 from .members import Member, Members
 from .options import SAMPLE_SECONDS, HealthAwareOptions
 from .probes import Prober
+from .quorum import QuorumSearch
+from .redial import Redialer
 from .selection import Selector
 from .stream_checks import StreamChecks
 
@@ -52,14 +58,15 @@ class Policy:
     """The implementation of :class:`.HealthAware`, which documents the methods."""
 
     def __init__(self, random: Random, options: HealthAwareOptions) -> None:
-        self._options = options
         self._is_leader_aware = options.leader_aware
         self.members = members = Members(options)
         self._prober = prober = Prober(random, options, members)
         self._detector = detector = FailureDetector(random, options, members, prober)
+        self._search = search = QuorumSearch(random, options, members)
+        self._redialer = Redialer(random, options, members, search)
         self._selector = Selector(random, options, members)
-        self._leader = LeaderTracker(random, options, members, prober)
-        self._stream_checks = StreamChecks(random, options, members, prober, detector)
+        self._leader = LeaderTracker(random, options, members, search)
+        self._stream_checks = StreamChecks(random, options, members, prober, search, detector)
         self._timer_at = inf
 
     # Events
@@ -72,19 +79,21 @@ class Policy:
             case EndpointsChanged(endpoints):
                 removed = self.members.replace(event)
                 self._prober.members_changed()
+                self._search.members_changed()
                 self._selector.members_changed()
                 actions += map(Connect, endpoints)
                 actions += (Disconnect(each, graceful=True) for each in removed)
             case Connected(endpoint, identity) if member := known.get(endpoint):
                 detector.connected(member, identity, now)
-                leader.check_soon(now)
+                self._search.connection_changed(member, now)
             case Disconnected(endpoint) if member := known.get(endpoint):
-                if member.health.is_connected and self._is_leader_aware:
-                    leader.connection_lost(member, now)
+                if member.health.is_connected:
+                    leader.disconnected(member, now)
                 detector.disconnected(member, now)
             case Probed(endpoint, report) if member := known.get(endpoint):
                 actions = detector.probed(member, report, now)
             case FailedOver(endpoint, failure) if member := known.get(endpoint):
+                leader.member_failed(member, now)
                 reason = f"failed over: {failure.name.lower()}"
                 actions = detector.suspect(member, Trigger.FAILED, reason, now)
             case TimerFired():
@@ -100,39 +109,56 @@ class Policy:
         """Handle any event. One of the original interface has passed through :meth:`update`."""
         known = self.members.by_endpoint
         actions: list[RequestAwareAction] = []
+        is_held = False
         match event:
+            case CallWaiting() if not self.members.fallback:  # the handshake may be hanging
+                actions = self._redialer.step(now)
             case CallWaiting(request):
-                if request.kind is not _WRITE:
-                    return ()
-                actions = self._leader.write_waiting(now)
+                is_held = request.kind is _WRITE and self._leader.holds_writes(now)
+            case CallOverdue(endpoint) if endpoint in known and self._redialer.is_needed:
+                actions = self._search.check(known[endpoint], now) + self._redialer.step(now)
+            case Connected(endpoint) if endpoint in known:
+                actions = self._redialer.confirm(now)
+            case GoingAway(endpoint) | Disconnected(endpoint) if member := known.get(endpoint):
+                # grpcio reports a GOAWAY as a lost connection
+                actions = self._stream_checks.going_away(member, now)
             case QuorumChecked(endpoint, report) if member := known.get(endpoint):
                 actions = self._quorum_checked(member, report, now)
+            case CandidateConnected(endpoint, identity) if member := known.get(endpoint):
+                self._redialer.candidate_connected(member, identity.member_id, now)
             case StreamsChanged(endpoint, streams) if member := known.get(endpoint):
                 member.set_streams(streams)
+            case ProposalDropped(endpoint) if member := known.get(endpoint):
+                self._leader.proposal_dropped(member, now)
+                member.health.clear_failures()
             case LeaderFound():
                 self._leader.leader_found(event)
-        return [*actions, *self._stream_checks.advance(now), *self._timer(now)]
+        actions += self._stream_checks.advance(now)
+        if is_held or self._stream_checks.needs_witness(now):
+            actions += self._search.step(self._leader.member, now) + self._redialer.step(now)
+        return [*actions, *self._timer(now)]
 
     def _quorum_checked(
         self, member: Member, report: Health, now: float
     ) -> list[RequestAwareAction]:
-        sent_at = self._prober.schedules[member].check_sent_at
-        actions: list[RequestAwareAction] = []
-        if self._prober.check_ended(member):
-            actions += self._detector.checked(member, report, sent_at, now)
-            if member.confirmed_at >= sent_at:
-                actions += self._leader.confirm(sent_at)
-        if report.answered or now - sent_at < self._options.silence:
-            self._leader.check_soon(now)
-        else:
-            self._leader.check_timed_out(sent_at, now)
+        sent_at = self._search.check_ended(member, report, now)
+        if sent_at is None or not member.health.is_connected:
+            return []
+        actions = self._detector.checked(member, report, sent_at, now)
+        return [*actions, *self._confirm(sent_at)] if member.confirmed_at >= sent_at else [*actions]
+
+    def _confirm(self, sent_at: float) -> list[RequestAwareAction]:
+        """Handle the proof that a member could reach a quorum at that time."""
+        actions = self._redialer.confirm(sent_at) if self._redialer.due_at < inf else []
+        if self._leader.confirm(sent_at) and self._search.due_at < inf:
+            actions += self._search.finish()
         return actions
 
     def _timer(self, now: float) -> list[Action]:
         """Return a SetBalancerTimer if something is due before the current timer expires."""
-        due = min(self._prober.due_at, self._stream_checks.due_at)
-        if now < self._leader.check_at:  # the event wakes the writes, if any still wait
-            due = min(due, self._leader.check_at)
+        # The event wakes the waiting calls, which then ask for the next step
+        steps = [each for each in (self._search.due_at, self._redialer.due_at) if each > now]
+        due = min(self._prober.due_at, self._stream_checks.due_at, *steps)
         if due >= self._timer_at:
             return []
         self._timer_at = due
@@ -190,23 +216,22 @@ class Policy:
                 return self._lost_to_hedge(member, kind, seconds, now)
             return self._failed(member, failure, seconds, now)
         member.on_response(now)
-        members.latest.set(seconds, now)
-        is_sampled = now - member.latency.by_kind[kind].measured_at >= SAMPLE_SECONDS
-        if is_sampled and member.latency.measure(request, seconds, now):
-            self._selector.reconsider(kind)
+        if now - member.latency.by_kind[kind].measured_at >= SAMPLE_SECONDS:
+            self._sample(member, outcome, now)
         if self._prober.budget.spent:
             self._prober.budget.earn()
         actions: list[RequestAwareAction] = []
         if kind is not _SERIALIZABLE:
-            member.on_quorum_response(
-                now - seconds if request.is_small else member.confirmed_at, now
-            )
-            member.health.clear_failures()
-            self._detector.reached_quorum(member, now)
+            health = member.health
+            if (health.failures or health.ejection_reason) and kind is not _STREAM:
+                health.clear_failures()
+                self._detector.reached_quorum(member, now)
             if request.is_small:
-                actions = leader.request_succeeded(now - seconds)
+                member.on_quorum_response(now - seconds, now)
+                actions = self._confirm(now - seconds)
                 if kind is _WRITE and header is not None and self._is_leader_aware:
-                    actions += leader.write_succeeded(member, header, seconds, now)
+                    member.on_write(header.revision)
+                    actions += leader.write_succeeded(member, header, now)
         elif (
             request.min_revision
             and header is not None
@@ -214,31 +239,44 @@ class Policy:
                 header.revision, request.min_revision, now, members.silence(now)
             )
         ):
-            actions = self._prober.check_quorum(member, now)  # a caching proxy passes it
+            actions = self._search.check(member, now)  # a caching proxy passes it
         if now >= self._detector.review_at:
             actions += self._detector.review(now)
         return [*actions, *self._timer(now)] if actions else ()
+
+    def _sample(self, member: Member, outcome: DoneInfo, now: float) -> None:
+        request, seconds = outcome.request, outcome.seconds
+        if outcome.header is not None:
+            member.identify(outcome.header.member_id)
+        if member.latency.measure(request, seconds, now):
+            self._selector.reconsider(request.kind)
+        if request.is_small:
+            self.members.latest.set(seconds, now)
+            if request.kind is _WRITE:
+                self._leader.measure_write(member, seconds, now)
 
     def _failed(
         self, member: Member, failure: Failure, seconds: float, now: float
     ) -> Sequence[RequestAwareAction]:
         actions: list[RequestAwareAction] = []
         actions += self._detector.call_failed(member, failure, seconds, now)
-        if failure in (Failure.BROKEN, Failure.NOT_SENT) and self._is_leader_aware:
-            self._leader.connection_lost(member, now)  # grpcio reports the loss later
+        if failure is Failure.TIMED_OUT or failure is Failure.UNAVAILABLE:
+            actions += self._redialer.step(now)
+        if failure is Failure.BROKEN or failure is Failure.NOT_SENT:
+            self._leader.member_failed(member, now)  # grpcio reports the loss later
         is_unanswered = failure is Failure.TIMED_OUT or failure is Failure.CANCELLED
-        if not (is_unanswered and seconds > member.latency.late_after):
-            actions += self._leader.request_ended(now - seconds)
+        is_late = is_unanswered and seconds > member.latency.late_after(now)
+        if not is_late and self._leader.request_ended(now - seconds):
+            actions += self._search.finish()
         return [*actions, *self._timer(now)] if actions else ()
 
     def _lost_to_hedge(
         self, member: Member, kind: RequestKind, seconds: float, now: float
     ) -> Sequence[RequestAwareAction]:
         member.latency.by_kind[kind].set(seconds, now)  # a lower bound
-        member.latency.update_late_threshold(now)
         self._selector.reconsider(kind)
         # The member counts as silent until it responds, and the aborted read never will
-        return self._prober.check_quorum(member, now, require_leader=True)
+        return self._search.check(member, now, require_leader=True)
 
     # Status
 

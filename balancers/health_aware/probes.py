@@ -1,4 +1,4 @@
-"""The schedule and the budget of probes, and the quorum checks in flight.
+"""The schedule and the budget of probes.
 
 An ejected member is probed about as often as it would receive calls.
 
@@ -14,20 +14,20 @@ from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ..api import Action, CheckQuorum, Connect, Disconnect, Health, Probe, RequestAwareAction
+from ..api import Action, Connect, Disconnect, Health, Probe
 from ..budget import Budget
 from .members import Member, Members
 from .options import (
-    CHECK_TIMEOUT_FACTOR,
     MAX_SKIPPED_INTERVALS,
-    REMOVED_TIMEOUT_FACTOR,
+    PROBE_JITTER,
+    REPROBE_TIMEOUT_FACTOR,
     HealthAwareOptions,
 )
 
 
 @dataclass(slots=True)
 class Schedule:
-    """The probes and checks of one member. Unset timestamps are infinite."""
+    """The probes of one member. Unset timestamps are infinite."""
 
     probe_at: float = inf
     """When the next probe is due."""
@@ -43,8 +43,6 @@ class Schedule:
     new_connection_works: bool = False
     """Whether the member responded on a new connection but not on the existing one."""
     is_postponed: bool = False
-    check_sent_at: float = -inf
-    check_lost_at: float = -inf
 
 
 class Prober:
@@ -82,14 +80,12 @@ class Prober:
         schedule, health = self.schedules[member], member.health
         first = now + self._options.probe_interval * (1.0 + self._random.random())
         schedule.probe_at = health.hold_until if health.ejection_reason else first
-        schedule.full_probe_at, schedule.check_lost_at = now, -inf
+        schedule.full_probe_at = now
 
     def disconnected(self, member: Member) -> None:
         """Drop the schedule, but still expect the result of a pending probe."""
         old = self.schedules[member]
-        self.schedules[member] = Schedule(
-            sent_at=old.sent_at, lost_at=old.lost_at, check_sent_at=old.check_sent_at
-        )
+        self.schedules[member] = Schedule(sent_at=old.sent_at, lost_at=old.lost_at)
 
     # Sending probes
 
@@ -105,13 +101,15 @@ class Prober:
             return []
         if not charged and self.budget.exhausted and not self._claim_free_probe(member, now):
             return []
-        timeout = health.timeout_multiplier * self._options.probe_timeout
+        timeout = health.timeout_multiplier(now) * self._options.probe_timeout
         timeout = self._members.stretched(timeout, now)
-        is_silent = now - member.waiting_since > member.silence_limit(self._members.silence(now))
+        is_silent = now - member.waiting_since > member.silence_limit(
+            self._members.silence(now), now
+        )
         linearizable = bool(health.ejection_reason) or is_silent or health.open_failures > 0
         brief = linearizable and health.read_proves_recovery
         if health.ejection_reason and schedule.failed_probes:
-            timeout *= REMOVED_TIMEOUT_FACTOR
+            timeout *= REPROBE_TIMEOUT_FACTOR
         schedule.pending = Probe(member.endpoint, timeout, fresh, linearizable, brief)
         schedule.sent_at, schedule.lost_at = now, now + 4 * timeout
         schedule.probe_at, schedule.probe_from = schedule.lost_at, inf
@@ -226,28 +224,4 @@ class Prober:
         schedule.probe_at = now + jitter * min(delay, options.probe_interval)
 
     def _jittered(self, seconds: float) -> float:
-        """Return the delay with jitter of up to 40% in either direction."""
-        return seconds * self._random.uniform(0.6, 1.4)
-
-    # Quorum checks
-
-    def check_timeout(self, now: float) -> float:
-        """Return the timeout of a quorum check in seconds."""
-        return self._members.stretched(CHECK_TIMEOUT_FACTOR * self._options.probe_timeout, now)
-
-    def check_quorum(
-        self, member: Member, now: float, *, require_leader: bool = False
-    ) -> list[RequestAwareAction]:
-        """Send a member one linearizable read, unless one is pending."""
-        schedule, timeout = self.schedules[member], self.check_timeout(now)
-        if now < schedule.check_lost_at:
-            return []
-        schedule.check_sent_at, schedule.check_lost_at = now, now + 2 * timeout
-        member.on_check(now)
-        return [CheckQuorum(member.endpoint, timeout, require_leader)]
-
-    def check_ended(self, member: Member) -> bool:
-        """Return whether a check was pending. It is not if its connection was lost meanwhile."""
-        schedule = self.schedules[member]
-        lost_at, schedule.check_lost_at = schedule.check_lost_at, -inf
-        return lost_at > -inf
+        return seconds * self._random.uniform(1.0 - PROBE_JITTER, 1.0 + PROBE_JITTER)

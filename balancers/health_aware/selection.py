@@ -1,4 +1,4 @@
-"""The choice among healthy members for the ``health_aware`` policy: by zone, latency and load.
+"""The choice among healthy members: by zone, latency and load.
 
 Rule 1: zone. If a member in the client's zone is available, the other zones get no requests.
 
@@ -22,9 +22,10 @@ from random import Random
 from ..api import Endpoint, PickInfo, RequestKind
 from .members import Member, Members
 from .options import (
+    BASELINE_MEMORY_SECONDS,
     FAILURE_WEIGHT,
     FAR_TRIAL_FACTOR,
-    REFRESH_SECONDS,
+    REVIEW_SECONDS,
     WINDOW_RATIO,
     HealthAwareOptions,
 )
@@ -66,14 +67,14 @@ class Selector:
         if not pool:
             return None
         member = pool[0] if len(pool) == 1 else self._less_loaded(pool, now)
-        if now - member.waiting_since > member.latency.late_after:
+        if member.is_late(now):
             return None
         if (trials := self._awaiting_trial[kind]) and member in trials and request.is_small:
             self._trial_at[member][kind], self._refresh_at[kind] = now, -inf
         return member
 
     def _refresh(self, kind: RequestKind, now: float) -> None:
-        pool, remembered = self._fastest(self._pool(kind), kind, now), now - self._memory
+        pool, remembered = _fastest(self._pool(kind), kind, self._options, now), now - self._memory
         unmeasured = [each for each in pool if each.latency.by_kind[kind].measured_at <= remembered]
         if len(unmeasured) == len(pool):
             unmeasured = []
@@ -83,7 +84,7 @@ class Selector:
             if each.in_flight and self._trial_at[each][kind] > remembered
         ]
         self._preferred[kind] = [each for each in pool if each not in on_trial]
-        self._awaiting_trial[kind], self._refresh_at[kind] = unmeasured, now + REFRESH_SECONDS
+        self._awaiting_trial[kind], self._refresh_at[kind] = unmeasured, now + REVIEW_SECONDS
         self._versions[kind] = self._members.version
 
     def choose_again(
@@ -104,7 +105,7 @@ class Selector:
             ]
             if others:
                 pool, fallback = [each for each in pool if each is not avoided], others
-        candidates = _untried(pool, fallback, tried)
+        candidates = _untried(pool, fallback, tried, now)
         if not candidates:
             return None
         responsive = [each for each in candidates if not each.is_late(now)]
@@ -114,7 +115,7 @@ class Selector:
             responsive = [
                 each for each in fallback if each.confirmed_at > since and not each.is_late(now)
             ]
-        return self._less_loaded(self._fastest(responsive or candidates, kind, now), now)
+        return self._less_loaded(_fastest(responsive or candidates, kind, self._options, now), now)
 
     def choose_extra(
         self, request: PickInfo, now: float, tried: Sequence[Endpoint]
@@ -129,7 +130,7 @@ class Selector:
             ]
             candidates = candidates or leaderless or untried
         # A near member is usually a moment behind, so it is tried before a far one that is current
-        near = self._fastest(candidates, kind, now)
+        near = _fastest(candidates, kind, self._options, now)
         current = [each for each in near if each.revision >= wanted]
         return self._less_loaded(current or near, now) if near else None
 
@@ -144,52 +145,6 @@ class Selector:
     def _pool(self, kind: RequestKind) -> list[Member]:
         is_local = kind is RequestKind.SERIALIZABLE_READ
         return self._members.readable if is_local else self._members.rotation
-
-    def _fastest(self, members: list[Member], kind: RequestKind, now: float) -> list[Member]:
-        """Return the members in the client's zone, if any, that are within the latency window."""
-        members = [each for each in members if each.is_local] or members
-        if len(members) < 2:
-            return members
-        remembered = now - self._memory
-        estimates: list[float] = []
-        best_latency = best_distance = inf
-        for member in members:
-            is_measured = member.latency.by_kind[kind].measured_at > remembered
-            is_trusted = member.latency.has_known_distance
-            distance = member.latency.round_trip if is_trusted else 0.0
-            estimates.append(member.latency.by_kind[kind].seconds if is_measured else distance)
-            if (
-                now < member.health.warm_at
-            ):  # during its slow start, it must not displace the others
-                continue
-            if is_measured:
-                best_latency = min(best_latency, estimates[-1])
-            elif is_trusted:
-                best_distance = min(best_distance, distance)
-        best = best_latency
-        if best == inf:  # the last latency includes queueing, which is no reason to exclude anyone
-            latest = max(members, key=lambda member: member.latency.by_kind[kind].measured_at)
-            best = (
-                latest.latency.by_kind[kind].seconds
-                if latest.latency.by_kind[kind].measured_at > -inf
-                else best_distance
-            )
-        limit = best * WINDOW_RATIO + self._options.latency_window
-        within = [
-            each for each, seconds in zip(members, estimates, strict=True) if seconds <= limit
-        ]
-        near = (
-            min((each.latency.round_trip for each in within), default=inf)
-            + self._options.latency_window
-        )
-        recently = now - FAR_TRIAL_FACTOR * self._memory
-        return [
-            each
-            for each in within
-            if each.latency.round_trip <= near
-            or each.latency.by_kind[kind].measured_at <= recently
-            or each.latency.by_kind[kind].seconds <= limit
-        ] or members
 
     def _less_loaded(self, pool: list[Member], now: float) -> Member:
         """Return the less loaded of two random members."""
@@ -219,11 +174,50 @@ def _may_respond(member: Member, tried: Sequence[Endpoint], now: float) -> bool:
     return member.health.report is None or member.health.report.answered
 
 
-def _untried(pool: list[Member], fallback: list[Member], tried: Sequence[Endpoint]) -> list[Member]:
+def _untried(
+    pool: list[Member], fallback: list[Member], tried: Sequence[Endpoint], now: float
+) -> list[Member]:
     """Return the members on which the call has not failed yet, or else the next best ones."""
-    fresh = [member for member in pool if member.endpoint not in tried]
-    if fresh:
+    if fresh := [each for each in pool if each.endpoint not in tried]:
         return fresh
-    if len(pool) > 1:  # the call has failed everywhere, so avoid only the latest endpoint
-        return [member for member in pool if member.endpoint != tried[-1]]
-    return [member for member in fallback if member.endpoint not in tried] or pool or fallback
+    earlier = [each for each in pool if each.endpoint != tried[-1]]
+    return (
+        [each for each in earlier if not (each.is_late(now) or each.health.open_failures)]
+        or [each for each in fallback if each.endpoint not in tried]
+        or earlier
+        or pool
+        or fallback
+    )
+
+
+def _fastest(
+    members: list[Member], kind: RequestKind, options: HealthAwareOptions, now: float
+) -> list[Member]:
+    """Return the members in the client's zone, if any, that are within the latency window."""
+    members = [each for each in members if each.is_local] or members
+    if len(members) < 2:
+        return members
+    latency = {each: each.latency.by_kind[kind] for each in members}
+    limit = _best_latency(members, kind, now) * WINDOW_RATIO + options.latency_window
+    within = [m for m in members if latency[m].get(now, m.latency.distance(now)) <= limit]
+    nearest = min((each.latency.round_trip.get(now, inf) for each in within), default=inf)
+    recently = now - FAR_TRIAL_FACTOR * options.latency_memory
+    return [
+        each
+        for each in within
+        if each.latency.round_trip.get(now) <= nearest + options.latency_window
+        or latency[each].measured_at <= recently
+        or latency[each].seconds <= limit
+    ] or members
+
+
+def _best_latency(members: list[Member], kind: RequestKind, now: float) -> float:
+    """Return the lowest latency. A member in its slow start must not displace the others."""
+    warm = [each.latency for each in members if now >= each.health.warm_at]
+    if (best := min((each.by_kind[kind].get(now, inf) for each in warm), default=inf)) < inf:
+        return best
+    # Unlike a distance, the last latency includes queueing, which is no reason to exclude anyone
+    last = max((each.latency.by_kind[kind] for each in members), key=lambda e: e.measured_at)
+    if now - last.measured_at < BASELINE_MEMORY_SECONDS:
+        return last.seconds
+    return min((each.distance(now) or inf for each in warm), default=inf)

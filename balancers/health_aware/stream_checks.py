@@ -1,18 +1,17 @@
-"""Checks of the members that serve a client's streams, for the ``health_aware`` policy.
+"""Checks of the members that serve a client's streams.
 
-A watch on a hung, partitioned or lagging member looks like a watch without events. A linearizable
-read tells them apart, because a member serves it only after it has caught up with the leader.
+A watch on a hung, partitioned or lagging member looks like a watch without events. A quorum check
+tells them apart.
 
 Rule 1: cost. A client checks one member (the *host*) per interval. A successful request that needs
 a quorum replaces the check.
 
-Rule 2: moving. If the host is silent, a second member (the *witness*) gets a check. The streams
-move only if the witness responds and the host still does not. During an election or an overload,
-both are slow, and nothing moves. If no other member in the rotation is responsive, all members take
-turns as the witness, so an ejected member that has recovered returns before its next probe.
+Rule 2: moving. While the host is silent, the client searches for another member that passes a check
+(a *witness*). The streams move only if there is one and the host still does not respond. During an
+election or an overload, all members are slow, and nothing moves.
 
-Rule 3: backoff. Slow checks lengthen the interval, up to ``probe_interval``, and fast checks
-gradually shorten it again.
+Rule 3: backoff. The interval and the patience follow from the faster of the last two checks. One
+slow check therefore changes nothing, and one fast check ends the backoff.
 """
 
 from __future__ import annotations
@@ -22,16 +21,19 @@ from random import Random
 
 from ..api import Drain, RequestAwareAction
 from .detector import FailureDetector
+from .latency import Estimate
 from .members import Member, Members
 from .options import (
     GRACE_SECONDS,
     JITTER,
     LATENCY_MULTIPLE,
-    MIN_SLOW_SECONDS,
-    RECOVERY_STEP,
+    MAX_MILD_BACKOFF,
+    MIN_MOVE_SECONDS,
+    SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
 from .probes import Prober
+from .quorum import QuorumSearch
 
 
 class StreamChecks:
@@ -43,116 +45,85 @@ class StreamChecks:
         options: HealthAwareOptions,
         members: Members,
         prober: Prober,
+        search: QuorumSearch,
         detector: FailureDetector,
     ) -> None:
         self._random = random
         self._options = options
         self._members = members
         self._prober = prober
+        self._search = search
         self._detector = detector
         self.due_at = inf
         """When :meth:`advance` must run next, unless an event comes first."""
-        self._was_due_at = -inf
-        """When the next check was due at the time that the last stream ended."""
+        self._check_at = -inf
+        self._last_goaway = "", -inf
         self._host: Member | None = None
         """The member that is being checked."""
-        self._started_at = -inf
-        self._has_witness = False
-        self._move_at = inf
-        self._slowness = 0.0
-        """The number of recent slow checks. Each but the first doubles the interval."""
-        self._fastest = inf
+        self._started_at = self._suspect_at = self._move_at = inf
+        self._latency = Estimate(2 * options.probe_interval)  # outlasts the longest interval
+
+    def going_away(self, member: Member, now: float) -> list[RequestAwareAction]:
+        """Move the streams off a draining connection, since a member waits for them to stop."""
+        endpoint, moved_at = self._last_goaway
+        is_repeated = endpoint == member.endpoint and now < moved_at + MIN_MOVE_SECONDS
+        if not member.streams or is_repeated:
+            return []
+        self._last_goaway = member.endpoint, now
+        return [Drain(member.endpoint)]
+
+    def needs_witness(self, now: float) -> bool:
+        """Return whether the host is silent, and no other member has passed a check yet."""
+        return self._host is not None and now >= self._suspect_at and self._move_at == inf
 
     def advance(self, now: float) -> list[RequestAwareAction]:
         """Take the next step after a timer or any other event."""
-        host = self._host
-        if host is None:
-            return self._start_when_due(now)
-        if host.confirmed_at >= self._started_at:
-            self._finish(now - self._started_at, now)
-        elif not (host.streams and host in self._members.fallback):
-            self._finish(None, now)
-        else:
-            return self._await_host(host, now)
-        return []
+        if (host := self._host) is not None:
+            if host.confirmed_at >= self._started_at:
+                self._latency.sustain(host.quorum_response_at - host.confirmed_at, now)
+                self._members.latest.set(self._latency.seconds, now)
+                self._check_at = max(host.confirmed_at + self._interval(now), now)
+            elif host.streams and host in self._members.fallback:
+                return self._await_host(host, now)
+            self._host = None
+        return self._start_when_due(now)
 
     def _start_when_due(self, now: float) -> list[RequestAwareAction]:
-        pool = self._members.fallback
-        hosts = [member for member in pool if member.streams]
-        if not hosts or len(pool) < 2 or not self._options.stream_check_interval:
-            if self.due_at < inf:
-                self._was_due_at, self.due_at = self.due_at, inf
+        interval = self._options.stream_check_interval
+        hosts = [each for each in self._members.fallback if each.streams]
+        if not hosts or not interval:
+            self.due_at = inf
             return []
-        if self.due_at == inf:
-            # A silent keep-alive stream can be reopened more often than once per interval
-            is_reopened = now < self._was_due_at + self._options.stream_check_interval
-            self.due_at = self._was_due_at if is_reopened else now + self._interval()
-        if now < self.due_at:
+        # A silent keep-alive stream can be reopened more often than once per interval
+        if self.due_at == inf and now > self._check_at + interval:
+            self._check_at = now + self._interval(now)
+        host = min(hosts, key=lambda each: each.confirmed_at)
+        if self._check_at <= now < host.confirmed_at + interval:
+            self._check_at = host.confirmed_at + self._interval(now)
+        if now < self._check_at:
+            self.due_at = self._check_at
             return []
-        host = min(
-            hosts,
-            key=lambda member: max(
-                member.confirmed_at, self._prober.schedules[member].check_sent_at
-            ),
-        )
-        if now - host.confirmed_at < self._options.stream_check_interval:
-            self.due_at = host.confirmed_at + self._interval()
-            return []
-        actions = self._prober.check_quorum(host, now)
-        self._host, self._started_at = host, self._prober.schedules[host].check_sent_at
-        self._has_witness, self._move_at = False, inf
+        actions = self._search.check(host, now)
+        self._host, self._started_at = host, self._search.pending_since(host, now)
+        patience = max(self._options.silence, SLOWDOWN_MULTIPLE * self._latency.get(now))
+        self._suspect_at, self._move_at = self._started_at + patience, inf
         return [*actions, *self._await_host(host, now)]
 
     def _await_host(self, host: Member, now: float) -> list[RequestAwareAction]:
-        """Wait for the host's response, then involve a witness, and finally move the streams."""
-        usual = self._fastest if self._fastest < inf else 0.0
-        suspect_at = self._started_at + max(self._members.silence(now), LATENCY_MULTIPLE * usual)
-        if now < suspect_at:
-            self.due_at = suspect_at
+        """Wait for the host's response, and move the streams soon after a witness has responded."""
+        self._check_at = now
+        if any(each.confirmed_at >= self._suspect_at for each in self._members.fallback):
+            self._move_at = min(self._move_at, now + GRACE_SECONDS)
+        self.due_at = self._suspect_at if now < self._suspect_at else self._move_at
+        if now < self._move_at:
             return []
-        others = [member for member in self._members.fallback if member is not host]
-        if any(
-            member.confirmed_at >= suspect_at and member.health.in_rotation for member in others
-        ):
-            self.due_at = self._move_at = min(self._move_at, now + GRACE_SECONDS)
-            return self._move(host, now) if now >= self._move_at else []
-        self.due_at = suspect_at + self._prober.check_timeout(now)
-        if now >= self.due_at or not others:
-            self._finish(inf, now)
-        elif not self._has_witness:
-            self._has_witness = True
-            return self._prober.check_quorum(self._choose_witness(others, now), now)
-        return []
-
-    def _choose_witness(self, others: list[Member], now: float) -> Member:
-        """Prefer a responsive member. Without one, an ejected member may have recovered."""
-        self._random.shuffle(others)
-        responsive = (each for each in others if each.health.in_rotation and not each.is_late(now))
-        return next(responsive, None) or min(
-            others, key=lambda each: self._prober.schedules[each].check_sent_at
-        )
-
-    def _move(self, host: Member, now: float) -> list[RequestAwareAction]:
-        self._host, self.due_at = None, now + 2 * self._interval()  # the round had two checks
+        self._host = None
+        self.due_at = self._check_at = now + self._interval(now)
         actions = self._detector.eject(host, "no response to a stream check", now)
         return [*(actions or [Drain(host.endpoint)]), *self._prober.probe(host, now)]
 
-    def _finish(self, seconds: float | None, now: float) -> None:
-        """End a round and schedule the next. ``seconds`` is the host's latency, if it matters."""
-        if seconds is not None:
-            self._fastest = min(self._fastest, seconds)
-            if seconds >= max(MIN_SLOW_SECONDS, LATENCY_MULTIPLE * self._fastest):
-                is_at_limit = self._backed_off() >= self._options.probe_interval
-                self._slowness += 0.0 if is_at_limit else 1.0
-            else:
-                self._slowness = max(self._slowness - RECOVERY_STEP, 0.0)
-        checks = 2 if self._has_witness else 1
-        self._host, self.due_at = None, max(self._started_at + checks * self._interval(), now)
-
-    def _backed_off(self) -> float:
-        base = self._options.stream_check_interval
-        longer: float = base * 2.0 ** max(self._slowness - 1.0, 0.0)
-        return max(base, min(longer, self._options.probe_interval))
-
-    def _interval(self) -> float:
-        return self._backed_off() * self._random.uniform(1.0, 1.0 + JITTER)
+    def _interval(self, now: float) -> float:
+        base, latency = self._options.stream_check_interval, self._latency.get(now)
+        mild = min(base + LATENCY_MULTIPLE * latency, MAX_MILD_BACKOFF * base)
+        severe = min(SLOWDOWN_MULTIPLE * latency, self._options.probe_interval)
+        return max(mild, severe) * self._random.uniform(1.0, 1.0 + JITTER)

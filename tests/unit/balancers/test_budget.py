@@ -93,7 +93,8 @@ def test_a_routine_probe_is_postponed_once_while_answers_are_slow(
     first_asked = []
     for latest in (0.002, 0.8):
         stage = make_stage(*FIVE[:3], options=HealthAwareOptions())
-        stage.call(seconds=latest)
+        stage.now = stage.wake_at - latest
+        stage.call(seconds=latest, need=Consistency.ANY_MEMBER)
         began = stage.now
         while not stage.probes():
             stage.now = stage.wake_at

@@ -252,7 +252,7 @@ def test_only_a_false_alarm_skips_the_slow_start(stage: Any, probe_error: str | 
     assert stage.reason(A) == ""
     record = stage.members.by_endpoint[A]
     in_slow_start = record.health.warm_at > stage.now
-    assert (record.health.timeout_multiplier, in_slow_start) == (
+    assert (record.health.timeout_multiplier(stage.now), in_slow_start) == (
         (1.0, True) if probe_error else (2.0, False)
     )
 

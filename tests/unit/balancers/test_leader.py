@@ -149,7 +149,9 @@ def test_checks_back_off_while_nothing_responds_and_stop_without_waiting_writes(
     client = warm()
     client.cluster.silent |= {A, B, C}
     client.load(WRITE, seconds=60)
-    assert len(client.times_of(CheckQuorum)) < 12
+    checks = [each for _, each in client.actions if isinstance(each, CheckQuorum)]
+    for member in (A, B, C):
+        assert [e.timeout_seconds for e in checks if e.endpoint == member] == [3, 6, 12, 20, 20]
     client.give_up()
     client.actions.clear()
     client.run(60)
@@ -171,12 +173,9 @@ def test_a_member_that_reports_no_leader_is_checked_again_at_once():
     client = warm(B)
     client.cluster.leader = None
     client.load(WRITE, seconds=0.2)
-    while len(client.times_of(CheckQuorum)) < 2:  # the first one times out
-        client.run(0.1)
     client.report(QuorumChecked(B, Health(serving=True, has_leader=False)))
-    client.run(0.3)
-    checks = [action for _, action in client.actions if isinstance(action, CheckQuorum)]
-    assert [each.require_leader for each in checks] == [False, True, False]
+    client.run(0.1)
+    assert len(client.times_of(CheckQuorum)) == 2
 
 
 def test_writes_spill_from_an_overloaded_leader_and_return():

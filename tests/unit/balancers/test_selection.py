@@ -154,7 +154,7 @@ def read_at(client, endpoint, revision, wanted):
         == endpoint
     )
     client.loop.now += 0.1
-    outcome = DoneInfo(request, None, 0.001, SimpleNamespace(revision=revision))
+    outcome = DoneInfo(request, None, 0.001, SimpleNamespace(revision=revision, member_id=0))
     return client.balancer.done_for(endpoint, outcome, client.now)
 
 

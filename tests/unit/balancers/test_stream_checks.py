@@ -30,9 +30,8 @@ def test_a_client_sends_at_most_one_check_per_interval(hosts, interval):
     }
 
 
-@pytest.mark.parametrize("arguments", [{"stream_check_interval": 0}, {"endpoints": (B,)}])
-def test_there_are_no_checks_if_they_are_off_or_streams_cannot_move(arguments):
-    client = watching(**arguments)
+def test_checks_can_be_turned_off():
+    client = watching(stream_check_interval=0)
     client.run(30)
     assert not client.times_of(CheckQuorum)
 
@@ -80,15 +79,16 @@ def test_an_election_moves_only_the_streams_of_the_old_leader(host):
     assert client.drained == ([A] if host == A else [])
 
 
-def test_checks_back_off_under_overload_and_recover():
+@pytest.mark.parametrize(("latency", "interval"), [(0.2, 1.5), (2.0, 4.0)])
+def test_checks_back_off_under_overload_until_one_is_fast(latency, interval):
     client = watching()
     client.run(5)
-    client.cluster.round_trips = dict.fromkeys((A, B, C), 0.2)
+    client.cluster.round_trips = dict.fromkeys((A, B, C), latency)
     client.run(120)
-    assert gaps(client)[-1] >= 20
+    assert all(interval <= gap < 1.25 * interval for gap in gaps(client)[-10:])
     assert not client.drained
     client.cluster.round_trips = dict.fromkeys((A, B, C), 0.001)
-    client.run(240)
+    client.run(1.25 * (interval + 1))
     assert gaps(client)[-1] < 1.25
 
 

@@ -1,0 +1,83 @@
+"""Failover behind a load balancer, where only a new connection can reach another member.
+
+Rule 1: candidates. If all endpoints lead to one member, and that member is silent or rejects
+requests, the client opens *candidate* connections. The driver switches to the first that passes a
+quorum check. If the existing connection reaches a quorum first, the candidates are closed.
+
+Rule 2: pace. A candidate may land on the same member, so the first few follow each other quickly.
+Later ones are rarer and wait longer. A candidate that has reached another member gets the time for
+an election before the next one, so that an election does not cause a reconnect storm.
+"""
+
+from __future__ import annotations
+
+from math import inf
+from random import Random
+
+from ..api import CloseCandidates, OpenCandidate, RequestAwareAction
+from .members import Member, Members
+from .options import (
+    ELECTION_SECONDS,
+    JITTER,
+    QUICK_CANDIDATES,
+    REDIAL_GROWTH,
+    ROUNDING_SECONDS,
+    HealthAwareOptions,
+)
+from .quorum import QuorumSearch
+
+
+class Redialer:
+    """The decision when to open a candidate connection."""
+
+    def __init__(
+        self, random: Random, options: HealthAwareOptions, members: Members, search: QuorumSearch
+    ) -> None:
+        self._random = random
+        self._options = options
+        self._members = members
+        self._search = search
+        self.due_at = inf
+        """When the next candidate is allowed, or ``inf`` if the member is not under suspicion."""
+        self._started_at = inf
+        self._opened = 0
+        self._reached: set[int] = set()
+        """The IDs of the members that the candidates have reached."""
+
+    @property
+    def is_needed(self) -> bool:
+        """Whether all endpoints lead to one member."""
+        return len({each.member_id or each.endpoint for each in self._members}) == 1
+
+    def step(self, now: float) -> list[RequestAwareAction]:
+        """Open a candidate if one is due. Call this while a request or stream is not served."""
+        members = self._members
+        if not self.is_needed:
+            return []
+        pool, timeout = members.fallback or list(members), self._search.timeout(now)
+        if self.due_at == inf or now > self.due_at + timeout:  # the last suspicion has lapsed
+            self._started_at = min(now, *(self._search.pending_since(each, now) for each in pool))
+            self.due_at, self._opened = self._started_at + members.patience(now), 0
+            self._reached.clear()
+        if now < self.due_at:
+            return []
+        self._opened += 1
+        growth = REDIAL_GROWTH ** min(max(self._opened - QUICK_CANDIDATES, 0), 30)
+        longer = min(self._options.silence * growth, self._options.probe_interval)
+        delay = max(members.patience(now), longer)
+        self.due_at = now + delay * self._random.uniform(1.0 - JITTER, 1.0)
+        endpoint = pool[self._opened % len(pool)].endpoint
+        return [OpenCandidate(endpoint, max(timeout, QUICK_CANDIDATES * delay))]
+
+    def candidate_connected(self, member: Member, member_id: int, now: float) -> None:
+        """Give a candidate time if it is the first to reach another member."""
+        if member_id != member.member_id and member_id not in self._reached:
+            self._reached.add(member_id)
+            self.due_at = max(self.due_at, now + ELECTION_SECONDS)
+
+    def confirm(self, sent_at: float) -> list[RequestAwareAction]:
+        """End the suspicion, if a request that was sent since its start has reached a quorum."""
+        if sent_at + ROUNDING_SECONDS < self._started_at:
+            return []
+        self.due_at = self._started_at = inf
+        return [CloseCandidates(each.endpoint) for each in self._members if self._opened]
