@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
 
 from ...balancers.api import (
+    CallOverdue,
     CallWaiting,
     Connect,
     Disconnected,
@@ -21,6 +22,7 @@ from ...balancers.api import (
     FailedOver,
     Failure,
     PickInfo,
+    ProposalDropped,
     RequestKind,
     ResponseHeader,
 )
@@ -28,7 +30,8 @@ from ..endpoints import Endpoint, find_url
 from ..errors import ClientClosed, ClientForked
 from ..runtime import events, forks
 from ..runtime.flow import AwaitChange, Flow
-from .driver import BalancerDriver, streams_on
+from .candidates import CandidateDriver
+from .driver import streams_on
 from .endpoint_view import ConnectivityState as ConnectivityState
 from .endpoint_view import EndpointView as EndpointView
 from .endpoint_view import HeldWrites
@@ -45,7 +48,7 @@ LOOK_SECONDS: Final = 1.0
 """The polling interval of a waiting call when no timer could be set."""
 
 
-class Channel(BalancerDriver):
+class Channel(CandidateDriver):
     """A balancer and its subchannels. The balancer decides which exist and which serves a call."""
 
     _endpoints: Sequence[Endpoint] = ()
@@ -263,6 +266,17 @@ class Channel(BalancerDriver):
         """Report to the balancer that the error handler wants a failover."""
         if self.has_endpoint(subchannel.url):
             self._handle(FailedOver(subchannel.url, failure))
+
+    def call_overdue(self, subchannel: Subchannel) -> None:
+        """Report to the balancer that an attempt makes no progress. This wakes no call."""
+        with self._lock:
+            if not subchannel.retired:
+                self._report(CallOverdue(subchannel.url))
+        self._execute_pending()
+
+    def proposal_dropped(self, subchannel: Subchannel) -> None:
+        """Report to the balancer that a leader has rejected a write, probably in a transfer."""
+        self._handle(ProposalDropped(subchannel.url))
 
     def when_changed(self, seen_version: int, wake: Callable[[], None]) -> None:
         """Call ``wake`` once: at the next change, or now if there was one since that version."""

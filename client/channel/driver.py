@@ -31,6 +31,7 @@ from ...balancers.api import (
     Disconnected,
     Drain,
     FindLeader,
+    GoingAway,
     Health,
     Identity,
     Probe,
@@ -245,6 +246,8 @@ class BalancerDriver:
             if is_draining:
                 subchannel.is_identifying = must_identify = False
                 subchannel.attempts.renew(self._clock())
+                if any(each.can_move for each in subchannel.registrations):
+                    self._report(GoingAway(subchannel.url))
             elif must_identify:
                 subchannel.is_identifying, subchannel.attempts.deadline = True, math.inf
                 if subchannel.state is ConnectivityState.CONNECTING:
@@ -385,6 +388,8 @@ class BalancerDriver:
             self._pending.execute_all(self._lock, self._execute, self._due)
 
     def _due(self) -> Iterable[Task]:
+        if self._closed is not None:  # the calls that closing aborts must not set a timer
+            return ()
         return self._scheduler.tasks(self._subchannels.values(), self._clock())
 
     def _execute(self, action: Pending) -> None:
@@ -486,17 +491,21 @@ class BalancerDriver:
             return
         match action:
             case Probe():
-                self.queries.check_health(subchannel, action, partial(self._probed, url))
+                self.queries.check_health(subchannel, action, partial(self._probed, subchannel))
             case CheckQuorum(_, seconds, require_leader):
-                then = partial(self._quorum_checked, url)
+                then = partial(self._quorum_checked, subchannel)
                 self.queries.check_quorum(subchannel, seconds, require_leader, then)
             case FindLeader(_, seconds):
                 self.queries.find_leader(subchannel, seconds, self._handle)
 
-    def _quorum_checked(self, url: str, health: Health) -> None:
-        self._handle(QuorumChecked(url, health))
+    def _quorum_checked(self, subchannel: Subchannel, health: Health) -> None:
+        if not subchannel.gone:  # or else the endpoint leads to another member by now
+            self._handle(QuorumChecked(subchannel.url, health))
 
-    def _probed(self, url: str, health: Health) -> None:
+    def _probed(self, probed: Subchannel, health: Health) -> None:
+        if probed.gone:
+            return
+        url = probed.url
         with self._lock:
             is_change = False
             if subchannel := self._subchannels.get(url):

@@ -214,6 +214,12 @@ def stream_moved(rpc: str, endpoint: str, reason: str) -> None:
     _emit("info", "stream_moved", key, rpc=rpc, endpoint=endpoint, reason=reason)
 
 
+def connection_replaced(endpoint: str, member_id: int) -> None:
+    """Log that a candidate connection has replaced one that did not reach a quorum."""
+    key = (endpoint, "replaced")
+    _emit("info", "connection_replaced", key, endpoint=endpoint, member_id=f"{member_id:x}")
+
+
 def endpoints_changed(before: Sequence[str], after: Sequence[str], why: str) -> None:
     """Log that the client's endpoints changed."""
     added = [url for url in after if url not in before]

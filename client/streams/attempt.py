@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from ...balancers.api import DoneInfo, Failure
+from ...balancers.api import DoneInfo, Failure, ResponseHeader
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..channel.credentials import Token
@@ -107,13 +107,14 @@ class StreamAttempt:
         subchannel, channel = self._subchannel, self._caller.channel
         if subchannel is None:
             return
+        header = None
         if response is not None and channel.reads_headers:
             header = response.header
             channel.accepts(subchannel, header.cluster_id)  # or else the stream is drained
             if header.revision > channel.guard.revision:
                 channel.saw(header)
         if self._owes_report:
-            self._report(subchannel, None)
+            self._report(subchannel, None, header)
 
     def finish(self, failed: AttemptFailed | None) -> EtcdError | None:
         """End the registration, and return the error for the stream's users.
@@ -150,14 +151,17 @@ class StreamAttempt:
         """Return the reason to log for a stream that ended without a failure."""
         if not self.moved:
             return "ended by the server"
-        return "no longer an endpoint" if subchannel.gone else "moved by the balancer"
+        is_removed = subchannel.gone and not self._caller.channel.has_endpoint(subchannel.url)
+        return "no longer an endpoint" if is_removed else "moved by the balancer"
 
-    def _report(self, subchannel: Subchannel, failure: Failure | None) -> None:
+    def _report(
+        self, subchannel: Subchannel, failure: Failure | None, header: ResponseHeader | None = None
+    ) -> None:
         self._owes_report = False
         now = self._clock()
         try:
             self._caller.channel.done(
-                subchannel, DoneInfo(STREAM, failure, now - self._started), now
+                subchannel, DoneInfo(STREAM, failure, now - self._started, header), now
             )
         except Exception as error:  # from a custom balancer, which must not end a shared stream
             events.background_error("balancer_failed", error)

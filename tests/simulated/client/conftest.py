@@ -1,4 +1,4 @@
-"""Clients of the simulated cluster. A test fails if they leave a task or a socket behind."""
+"""Clients of the simulated cluster. A test fails if they leak a task, a timer or a socket."""
 
 import asyncio
 
@@ -29,20 +29,16 @@ def connect(cluster, request):
     """Provide a factory for clients, by default of all members, which close with the test."""
     cleanup = request.getfixturevalue("_etcd_simulation").cleanup
 
-    def leftovers():
-        # test_closing.py covers timers
-        return [each for each in cluster.app.resources() if not each.startswith("timer")]
-
     async def check_for_leaks(error_type, *_):
         await asyncio.sleep(0.01)
-        assert error_type or leftovers() == before
+        assert error_type or cluster.app.resources() == before
 
     def new_client(endpoints=None, **settings):
         client = AsyncClient(endpoints or cluster.endpoints, **settings)
         cleanup.push_async_callback(client.close)
         return client
 
-    before = leftovers()
+    before = cluster.app.resources()
     cleanup.push_async_exit(check_for_leaks)
     return new_client
 
