@@ -115,9 +115,9 @@ class BalancingPolicy:
     retry_rule: Callable[[Backoff], RetryRule]
     """Builds the retry rule from the client's backoff settings."""
     first_attempt_share: float = _SHARE_OF_TABLE
-    """The largest share of a call's timeout that the first attempt of an idempotent call gets.
+    """The largest share of a call's timeout before a retry races an idempotent call's attempt.
 
-    With 1, every attempt may use all the remaining time. If it is omitted, the table decides: 0.4
+    With 1, only an attempt that has failed is retried. If it is omitted, the table decides: 0.4
     for ``HEALTH_AWARE_TABLE`` and 1 for the other built-in tables.
     """
     name: str = ""

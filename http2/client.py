@@ -27,6 +27,7 @@ from .header_blocks import Head, HeadDecoder, Malformed
 from .hpack_decoder import Header
 from .outbox import Outbox
 from .stream import Stream
+from .transfer import Transfer
 
 MAX_HEADER_LIST_BYTES: Final = 64 * 1024
 """The size limit of response headers. Servers send a few hundred bytes, or 1 KiB with an error."""
@@ -57,6 +58,8 @@ class ClientStream(Stream, Generic[Head]):
 
     id = 0
     """The stream ID, or 0 until the stream is open."""
+    transfer: Transfer | None = None
+    """The progress of a large request, and later that of a large response."""
 
     def on_head(self, head: Head, ended: bool) -> None:
         """Handle headers or trailers. ``ended`` means that they end the stream."""
@@ -98,6 +101,8 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         self._max_streams = 2**32
         self.waiting: dict[ClientStream[Head], None] = {}
         """Streams that wait to be opened, in FIFO order."""
+        self._uploads: dict[int, Transfer] = {}
+        """The large requests that the server has not acknowledged yet, by stream ID."""
         self._pings = 0
         self._completed_at_pong = 0
         self.goaway: GoAway | None = None
@@ -181,6 +186,43 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
             stream = next(iter(self.waiting))
             del self.waiting[stream]
             self._open(stream)
+
+    # Progress
+
+    def track_upload(self, stream: ClientStream[Head], size: int) -> None:
+        """Follow the progress of a request. Only window updates reveal it."""
+        if len(self._uploads) > 2 * len(self.streams):
+            self._uploads = {
+                key: each for key, each in self._uploads.items() if key in self.streams
+            }
+        stream.transfer = self._uploads[stream.id] = Transfer(size, self._clock())
+
+    def track_download(
+        self, stream: ClientStream[Head], missing_bytes: int, *, is_new: bool
+    ) -> None:
+        """Record how much of a response has yet to arrive."""
+        if is_new or stream.transfer is None:
+            stream.transfer = Transfer(missing_bytes, self._clock())
+        else:
+            stream.transfer.advance(stream.transfer.missing_bytes - missing_bytes, self._clock())
+
+    def _on_window_update(self, flags: int, stream_id: int, payload: bytes) -> None:
+        super()._on_window_update(flags, stream_id, payload)
+        if not self._uploads:
+            return
+        size, now = frames.uint31(payload), self._clock()
+        if stream_id:
+            # grpc-go opens a stream's window for the whole message at once, so the size is no guide
+            if upload := self._uploads.get(stream_id):
+                upload.advance(0, now)
+            return
+        self._uploads = {
+            key: each
+            for key, each in self._uploads.items()
+            if each.missing_bytes and key in self.streams
+        }
+        for upload in self._uploads.values():
+            upload.advance(size // len(self._uploads), now)
 
     # Frames
 

@@ -44,7 +44,6 @@ NOTHING_CHANGED: Final[Mapping[Refusal, str]] = {
             table.INVALID_CLIENT_API_VERSION,
             table.NOT_CAPABLE,
             table.NOT_SUPPORTED_FOR_LEARNER,
-            table.NO_LEADER,
             table.UNKNOWN_METHOD,
         ),
         _INTERCEPTED,
@@ -69,6 +68,11 @@ NOTHING_CHANGED: Final[Mapping[Refusal, str]] = {
             table.BAD_LEADER_TRANSFEREE,
         ),
         _MEMBERSHIP,
+    ),
+    table.NO_LEADER: (
+        "etcdserver/api/v3rpc/interceptor.go rejects a call with the hasleader metadata before its"
+        " handler runs. For unary calls in 3.4 to 3.7, the only other source is waitLeader in"
+        " v3_server.go, which LeaseTimeToLive (a read) and MemberPromote (see below) use"
     ),
     table.NOT_A_LEARNER: (
         "membership/cluster.go rejects it before applying it, as the member is already a voter."

@@ -1,6 +1,6 @@
 """A simulated client with the real balancer, error table, retry rule and hedging policy.
 
-It drives the balancer like client/channel/driver.py, and each call like the retry and pick
+It drives the balancer like client/channel/driver.py, and each call like the racing and pick
 interceptors.
 """
 
@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from math import inf
 from random import Random
 from typing import NamedTuple
 
@@ -53,12 +54,11 @@ from etcd_pinwheel.balancers.api import (
 from etcd_pinwheel.client.balancing import BalancingPolicy, RetryRule
 from etcd_pinwheel.client.channel.reconnect_backoff import ReconnectBackoff
 from etcd_pinwheel.client.config import Config
-from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts
+from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts, RaceInfo
 from etcd_pinwheel.client.error_handler.classification import Cause
 from etcd_pinwheel.client.error_handler.decision import Idempotency, RetryDecision
 from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
-from etcd_pinwheel.protos.etcdserverpb import RangeRequest
-from etcd_pinwheel.protos.rpcs import KV_RANGE
+from etcd_pinwheel.client.interceptors.race import RECHECK_SECONDS
 
 DEADLINE_SECONDS = 3.0
 SLOW_SECONDS = 0.25
@@ -67,8 +67,7 @@ MAX_RECONNECT_SECONDS = Config().reconnect_backoff_max
 WATCH_AFTER_SECONDS = 1.0
 TIMER_SECONDS = 0.001
 """The delay with which timers fire."""
-READ = RangeRequest(key=b"k")
-"""The request of an idempotent call."""
+READ = RaceInfo(DEADLINE_SECONDS)
 SMALL_READ = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True)
 HEDGE = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True, is_extra=True)
 WRITE = PickInfo(RequestKind.WRITE, is_small=True)
@@ -76,7 +75,6 @@ STREAM = PickInfo(RequestKind.STREAM)
 FAILURES = {
     Cause.BROKEN: Failure.BROKEN,
     Cause.DEADLINE_EXCEEDED: Failure.TIMED_OUT,
-    Cause.SERVER_CANCELLED: Failure.TIMED_OUT,
     Cause.NO_LEADER: Failure.UNAVAILABLE,
 }
 
@@ -113,7 +111,7 @@ class Connection:
     up: bool = False
     dial: int = 0
     """The number of the current connection attempt. Results of earlier ones are ignored."""
-    calls: dict[Call, None] = field(default_factory=dict)
+    calls: dict[Attempt, None] = field(default_factory=dict)
 
 
 @dataclass(slots=True, eq=False)
@@ -122,12 +120,21 @@ class Call:
 
     request: PickInfo
     started: float
-    sent: float = 0.0
-    attempts: int = 0
-    unanswered: int = 0
+    failures: int = 0
     has_waited: bool = False
+    raced_at: float = inf
     tried: list[str] = field(default_factory=list)
-    connection: Connection | None = None
+    running: list[Attempt] = field(default_factory=list)
+
+
+@dataclass(slots=True, eq=False)
+class Attempt:
+    """One attempt of a call. Those of a read can overlap."""
+
+    call: Call
+    request: PickInfo
+    connection: Connection
+    started: float
 
 
 class SimulatedClient:
@@ -224,6 +231,8 @@ class SimulatedClient:
         member = self._connections[probe.endpoint].member
         member.probes[int(now)] += 1
         taken, health = self._simulate_probe(member, probe)
+        if health.answered:
+            self._clock.at(now + taken, self._limits.checked, taken, now + taken)
         self._clock.at(now + taken, self._report, Probed(probe.endpoint, health))
 
     def _simulate_probe(self, member: Member, probe: Probe) -> tuple[float, Health]:
@@ -243,7 +252,11 @@ class SimulatedClient:
         return member.response_seconds(now, LOCAL_SECONDS + read), health
 
     def _check_quorum(self, member: Member, timeout: float) -> None:
+        sent = self._clock.now
+
         def ended(is_answered: bool) -> None:
+            if is_answered:
+                self._limits.checked(self._clock.now - sent, self._clock.now)
             health = Health(serving=is_answered, has_leader=is_answered, answered=is_answered)
             self._report(QuorumChecked(member.name, health))
 
@@ -300,7 +313,8 @@ class SimulatedClient:
             self._clock.at(now + taken, self._dialed, connection, dial, identity)
         elif member.is_responsive:
             connection.up = True
-            self._limits.latest = self._limits.latest or (identity.seconds if identity else 0.0)
+            if identity is not None:
+                self._limits.checked(identity.seconds, now)
             connection.attempts.succeed(self._clock.now)
             connection.member.connections += 1
             self._report(Connected(connection.member.name, identity))
@@ -326,8 +340,8 @@ class SimulatedClient:
             connection.up = False
             connection.member.connections -= 1
         calls, connection.calls = connection.calls, {}
-        for call in calls if not keep_calls else ():
-            self._failed(call, Cause.BROKEN)
+        for attempt in calls if not keep_calls else ():
+            self._failed(attempt, Cause.BROKEN)
 
     def broken(self, name: str) -> None:
         """Lose the connection to a member, if there is one."""
@@ -377,17 +391,30 @@ class SimulatedClient:
         if connection is None:
             self._wait(call)
             return
-        call.connection, call.sent = connection, now
-        connection.calls[call] = None
-        connection.member.picks[int(now)] += 1
-        is_read = call.request is SMALL_READ
-        if is_read and (call.unanswered or not call.has_waited) and len(self._connections) > 1:
-            left = self._limits.seconds(KV_RANGE, READ, left, call.unanswered)
-        if is_read and (delay := self._hedges.delays[call.request.kind]):
-            self._clock.at(now + delay, self._hedge, call, call.attempts, now + left)
-        self._send(
-            connection.member, is_read, now + left, partial(self._ended, call, call.attempts)
-        )
+        attempt = self._start(call, call.request, connection)
+        if call.request is SMALL_READ:
+            if delay := self._hedges.delays[call.request.kind]:
+                self._clock.at(now + delay, self._hedge, attempt)
+            if (delay := self._limits.delay(READ, now)) < left:
+                self._clock.at(now + delay, self._race, call)
+
+    def _start(self, call: Call, request: PickInfo, connection: Connection) -> Attempt:
+        now, member = self._clock.now, connection.member
+        attempt = Attempt(call, request, connection, now)
+        self._tally.retries[int(now)] += bool(call.running)
+        call.running.append(attempt)
+        connection.calls[attempt] = None
+        member.picks[int(now)] += 1
+        requires_leader = (
+            request is WRITE or self._limits.is_strained
+        ) and self._table.requires_leader
+        if requires_leader and member.is_responsive and not member.knows_a_leader(now):
+            taken = member.response_seconds(now, LOCAL_SECONDS)
+            self._clock.at(now + taken, self._failed, attempt, Cause.NO_LEADER)
+        else:
+            deadline = call.started + DEADLINE_SECONDS
+            self._send(member, request is not WRITE, deadline, partial(self._ended, attempt))
+        return attempt
 
     def _wait(self, call: Call) -> None:
         """Park a call until the next event. If its deadline passes first, it fails then."""
@@ -427,64 +454,80 @@ class SimulatedClient:
         else:
             self._clock.at(until, then, False)
 
-    def _ended(self, call: Call, attempt: int, is_answered: bool) -> None:
-        """Handle the response, or the timeout if there is none."""
-        connection, now = call.connection, self._clock.now
-        if connection is None or call.attempts != attempt:
-            return  # the attempt has already ended
-        if is_answered:
-            self._limits.answered(KV_RANGE, READ, now - call.sent)
-            self._hedges.succeeded(call.request.kind, now - call.sent, now)
-            self._succeeded(call, connection)
-            self._done(connection, call.request, None, call.sent)
-        else:
-            out_of_time = now >= call.started + DEADLINE_SECONDS - 1e-9
-            self._failed(call, Cause.DEADLINE_EXCEEDED if out_of_time else Cause.SERVER_CANCELLED)
-
-    def _succeeded(self, call: Call, connection: Connection) -> None:
-        connection.calls.pop(call, None)
-        call.connection = None
-        self._tally.slow += self._clock.now - call.started > SLOW_SECONDS
-
-    def _hedge(self, call: Call, attempt: int, until: float) -> None:
-        first, sent = call.connection, self._clock.now
-        if first is None or call.attempts != attempt or not self._hedges.spend():
-            return
-        connection = self._pick(HEDGE, [*call.tried, first.member.name])
-        if connection is None:
+    def _hedge(self, first: Attempt) -> None:
+        call = first.call
+        is_due = call.running == [first] and self._hedges.spend(HEDGE.kind, self._clock.now)
+        if is_due and not self._join(call, HEDGE):
             self._hedges.refund()
+
+    def _race(self, call: Call) -> None:
+        """Add a retry to a read whose attempts are overdue."""
+        now, size = self._clock.now, len(self._connections)
+        sent_at = [each.started for each in call.running]
+        if not sent_at or now + TIMER_SECONDS >= call.started + DEADLINE_SECONDS:
             return
+        if now >= self._limits.retry_at(READ, sent_at, size, size - len(sent_at), now):
+            call.raced_at = min(call.raced_at, now)
+            self._join(call, call.request)
+        self._clock.at(now + RECHECK_SECONDS, self._race, call)
 
-        def ended(is_answered: bool) -> None:
-            self._done(connection, HEDGE, None if is_answered else Failure.TIMED_OUT, sent)
-            if is_answered and call.connection is first and call.attempts == attempt:
-                self._hedges.won()
-                self._succeeded(call, first)
-                self._done(first, call.request, Failure.CANCELLED, call.sent, lost=True)
+    def _join(self, call: Call, request: PickInfo) -> bool:
+        """Start an attempt on a member that has none of this call, and return whether it did."""
+        used = [each.connection.member.name for each in call.running]
+        connection = self._pick(request, [*call.tried, *used])
+        if connection is None:
+            return False
+        if connection.member.name in used:
+            self._done(connection, request, Failure.CANCELLED, self._clock.now)
+            return False
+        self._start(call, request, connection)
+        return True
 
-        self._tally.retries[int(sent)] += 1
-        connection.member.picks[int(sent)] += 1
-        self._send(connection.member, True, until, ended)
+    def _end(self, attempt: Attempt, failure: Failure | None, *, lost: bool = False) -> None:
+        attempt.call.running.remove(attempt)
+        attempt.connection.calls.pop(attempt, None)
+        self._done(attempt.connection, attempt.request, failure, attempt.started, lost=lost)
 
-    def _failed(self, call: Call, cause: Cause) -> None:
-        now, connection = self._clock.now, call.connection
-        assert connection is not None
-        connection.calls.pop(call, None)
-        call.connection = None
-        call.attempts += 1
-        name = connection.member.name
+    def _ended(self, attempt: Attempt, is_answered: bool) -> None:
+        """Handle the response, or the timeout if there is none."""
+        call, now = attempt.call, self._clock.now
+        if attempt not in call.running:
+            return
+        if not is_answered:
+            self._failed(attempt, Cause.DEADLINE_EXCEEDED)
+            return
+        self._limits.responded(now - attempt.started, now)
+        self._hedges.succeeded(call.request.kind, now - attempt.started, now)
+        self._tally.slow += now - call.started > SLOW_SECONDS
+        self._end(attempt, None)
+        if attempt.started < call.raced_at < inf:
+            self._limits.race_was_futile(call.raced_at, now)
+        if attempt.request is HEDGE:
+            self._hedges.won()
+        for loser in list(call.running):
+            is_overtaken = loser.started < attempt.started
+            is_overdue = is_overtaken and attempt.request is not HEDGE
+            failure = Failure.TIMED_OUT if is_overdue else Failure.CANCELLED
+            self._end(loser, failure, lost=is_overtaken)
+
+    def _failed(self, attempt: Attempt, cause: Cause) -> None:
+        now, call, name = self._clock.now, attempt.call, attempt.connection.member.name
+        if attempt not in call.running:
+            return
+        call.failures += 1
         call.tried.append(name)
-        self._done(connection, call.request, FAILURES[cause], call.sent)
-        if FAILURES[cause] is Failure.TIMED_OUT:
-            self._limits.timed_out(call.sent, now)
-            call.unanswered += 1
+        self._end(attempt, FAILURES[cause])
         kind = Idempotency.IDEMPOTENT if call.request is SMALL_READ else Idempotency.NON_IDEMPOTENT
         decision = self._table.verdict(cause, kind)
         if decision in (RetryDecision.FAIL_OVER, RetryDecision.FAIL_OVER_AND_RAISE):
             self._report(FailedOver(name, FAILURES[cause]))
-        delay = self._retry_rule.seconds_before_retry(call.attempts, len(self._connections))
+        if call.running:
+            return
+        delay = self._retry_rule.seconds_before_retry(call.failures, len(self._connections))
         ends = decision in (RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE)
         if ends or now + delay >= call.started + DEADLINE_SECONDS:
+            if call.raced_at < inf:
+                self._limits.race_was_futile(call.raced_at, now)
             self._tally.failed += 1
             return
         self._tally.retries[int(now)] += 1

@@ -199,7 +199,8 @@ class Channel(CandidateDriver):
             actions = self._aware.done_for(subchannel.url, outcome, now)
             if failure is None and not actions and not subchannel.retired:
                 return  # the usual case
-            if failure is not None and not outcome.lost_to_hedge:
+            is_from_hedge = outcome.lost_to_hedge or outcome.request.is_extra
+            if failure is not None and not (is_from_hedge and failure is Failure.CANCELLED):
                 subchannel.tally.failures += 1
             self._pending.extend(actions)
             self._compare(f"a call on {subchannel.url} ended: {describe_outcome(failure)}")

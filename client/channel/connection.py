@@ -35,7 +35,7 @@ class Connection(Protocol):
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         """Return the callable for a unary RPC: ``call(request, timeout_seconds, metadata)``.
 
-        An optional fourth argument is the call's :class:`.Hedge`.
+        An optional fourth argument is the call's :data:`.Patience`.
         """
         ...
 

@@ -43,6 +43,8 @@ class Queries:
         self.auth = QueryAuth()
         self.metadata: Metadata = ()
         """The client's ``metadata`` setting, which every query carries."""
+        self.on_response: Callable[[float, float], None] = lambda _seconds, _now: None
+        """Gets the duration and end time of each probe or check that a member responded to."""
 
     def identify(
         self,
@@ -102,8 +104,16 @@ class Queries:
 
     def _spawn(self, flow: Flow[T], then: Then[T], failed: Callable[[str], T]) -> None:
         """Run a flow in the background. ``failed`` builds the result if it cannot start."""
+        started = self._clock()
+
+        def finish(result: T) -> None:
+            if isinstance(result, Identity) or (isinstance(result, Health) and result.answered):
+                now = self._clock()
+                self.on_response(now - started, now)
+            then(result)
+
         try:
-            self._runtime.spawn(with_metadata(flow, self.metadata), then)
+            self._runtime.spawn(with_metadata(flow, self.metadata), finish)
         except Exception as error:  # out of threads or memory
             then(failed(cause(error)))
 

@@ -1,119 +1,135 @@
-"""Per-attempt timeouts, after which a request is retried on another endpoint.
+"""When an attempt is overdue, so that a retry should race it. No I/O.
 
-Only requests that are safe to retry get a per-attempt timeout. Other requests spend their entire
-timeout on one attempt. The limits are mostly independent of the overall timeout, so raising that
-timeout does not delay failover.
+An overdue attempt keeps running, so a wrong guess costs an extra request but never the call.
+
+Rule 1: the first retry waits long enough for a healthy member to respond.
+Rule 2: the other endpoints are then tried within the same time again, as most may be silent.
+Rule 3: a member answers a waiting read when it can, but may have dropped a proposal. Only
+proposals are therefore sent again on a connection that already has an attempt.
+Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from math import inf
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
-from google.protobuf.message import Message
-
-from ...balancers.budget import Budget
+from ...balancers.health_aware.latency import Estimate
 from ...protos import rpcs
-from ...protos.etcdserverpb import RangeRequest
 from ...protos.rpc import Rpc
-from .decision import IDEMPOTENT_WRITES
+from .request_kinds import is_write, reads_only
 
 EARLY_SECONDS: Final = 1.0
-"""The timeout of the first two attempts. A follower forwards writes to its leader. If that leader
-has just died, the follower does not respond for seven seconds, although a new leader is elected
-after one or two."""
+"""The time after which a small request is overdue. A follower forwards writes to its leader. If
+that leader has just died, the follower does not respond for seven seconds, although a new leader
+is elected after one or two."""
+LATE_SECONDS: Final = 2.0
+LATE_SHARE: Final = 0.25
+"""An expensive request is overdue after this time or share of its timeout, whichever is more.
+So is a proposal on a slow cluster."""
 LOGIN_SECONDS: Final = 5.0
-"""The timeout of a login's first attempt. Password hashing is deliberately slow, so when many
-clients log in at once, extra attempts would delay all of them."""
+"""The limit of that time for a login, because other calls may be waiting for it."""
 LATENCY_FACTOR: Final = 4.0
-"""Every attempt gets at least this multiple of the latest response time."""
-RETRY_TOKENS: Final = 2.0
-"""The number of timeouts in a row that use up the retry budget. A hung member causes only one. A
-larger budget prolongs an overload (docs/benchmarks/fleet.md)."""
-_SMALL_READ: Final = RangeRequest()
+"""A request is overdue only after this multiple of the latest response time."""
+SLOW_SECONDS: Final = EARLY_SECONDS / LATENCY_FACTOR
+MEMORY_SECONDS: Final = 10.0
+"""The lifetime of a slow response as evidence."""
+REFILL_SECONDS: Final = 30.0
+"""The time in which the budget regains one of its two races. A prompt response refills it."""
 
 
-class AttemptTimeouts(Budget):
-    """The per-attempt timeouts of one client.
+class RaceInfo(NamedTuple):
+    """The properties of a call that determine when it is overdue."""
 
-    When members are merely slow, a retry adds to the load that slowed them down. Therefore:
+    timeout: float
+    is_expensive: bool = False
+    """Whether it is a login, or a read that may cover any number of keys."""
+    is_proposal: bool = False
+    """Whether it goes through the Raft log."""
 
-    - From the third attempt onward, the timeout doubles with each attempt that times out.
-    - Reads time out early only while other requests get responses, because each timeout drains
-      the retry budget. A member that lost its leader serves reads again once a new one is elected.
-    - Logins and potentially large reads time out early only once.
-    """
+    @classmethod
+    def of(cls, rpc: Rpc[Any, Any], request: Any, timeout: float) -> RaceInfo:
+        """Describe a call."""
+        if rpc is rpcs.AUTH_AUTHENTICATE:  # password hashing is deliberately slow
+            return cls(min(timeout, LOGIN_SECONDS / LATE_SHARE), True, True)
+        return cls(timeout, _may_be_large(rpc, request), is_write(rpc, request))
 
-    __slots__ = ("_first_share", "_spent_at", "latest")
+
+class AttemptTimeouts:
+    """The retry schedule and budget of one client. An update lost between threads is harmless."""
+
+    __slots__ = ("_latency", "_previous", "_refilled_at", "_spent_at", "first_share", "is_strained")
 
     def __init__(self, first_share: float) -> None:
-        """Limit first attempts to ``first_share`` of the timeout. 1 disables all limits."""
-        super().__init__(RETRY_TOKENS)
-        self._spent_at = -inf
-        self._first_share = first_share
-        self.latest = 0.0
-        """The latest response time in seconds."""
+        """Make attempts overdue after at most ``first_share`` of the timeout. 1 means never."""
+        self.first_share = first_share
+        self._latency = Estimate(MEMORY_SECONDS)
+        self._previous = inf
+        self._spent_at = self._refilled_at = -inf
+        self.is_strained = False
+        """Whether a prompt response would change anything. If not, it need not be recorded."""
 
-    def answered(self, rpc: Rpc[Any, Any], request: Message, seconds: float) -> None:
-        """Record a response time. Large reads are ignored because they are not representative."""
-        if not _may_be_large(rpc, request):
-            self.latest = seconds
-        if self.spent:
-            self.earn()
+    def responded(self, seconds: float, now: float) -> None:
+        """Record a response time. It takes two slow ones in a row to suggest an overload."""
+        self._latency.set(min(seconds, self._previous), now)
+        self._previous, self.is_strained = seconds, seconds > SLOW_SECONDS
+        if not self.is_strained:
+            self._refilled_at = -inf
 
-    def timed_out(self, sent_at: float, now: float) -> None:
-        """Record a timeout. Attempts that were in flight together count as one."""
-        if sent_at >= self._spent_at:
-            self._spent_at = now
-            self.spend()
+    def checked(self, seconds: float, now: float) -> None:
+        """Record the duration of a probe, a check or a rejection.
 
-    def first_small_read(self, left: float) -> float:
-        """Return what :meth:`seconds` would for the first attempt of a small read, but faster."""
-        if self.spent or self._first_share * left < EARLY_SECONDS:
-            return self.seconds(rpcs.KV_RANGE, _SMALL_READ, left)
-        if self._first_share == 1.0:
-            return left
-        patience = LATENCY_FACTOR * self.latest
-        return EARLY_SECONDS if patience < EARLY_SECONDS else min(left, patience)
+        A slow one may have outlasted an election, so it counts only as a client's first evidence.
+        """
+        if seconds <= SLOW_SECONDS or self._previous == inf:
+            self.responded(seconds, now)
 
-    def seconds(
-        self,
-        rpc: Rpc[Any, Any],
-        request: Message,
-        left: float,
-        unanswered: int = 0,
-        *,
-        asked: bool = False,
+    def race_was_futile(self, raced_at: float, now: float) -> None:
+        """Record a race that no retry won. Races that ran together count as one."""
+        if raced_at >= self._spent_at:
+            self._spent_at, self.is_strained = now, True
+            self._refilled_at = (
+                min(max(self._refilled_at, now), now + REFILL_SECONDS) + REFILL_SECONDS
+            )
+
+    def delay(self, call: RaceInfo, now: float) -> float:
+        """Return the seconds without progress after which an attempt is overdue."""
+        if self.first_share == 1.0:
+            return inf
+        late = min(self.first_share * call.timeout, max(LATE_SECONDS, LATE_SHARE * call.timeout))
+        usual = late if call.is_expensive else min(late, EARLY_SECONDS)
+        latency = self._latency.get(now)
+        delay = max(usual, LATENCY_FACTOR * latency)
+        return min(delay, late) if call.is_proposal else delay
+
+    def retry_at(
+        self, call: RaceInfo, sent_at: Sequence[float], endpoints: int, unused: int, now: float
     ) -> float:
-        """Return the timeout for the next attempt of a request that is safe to retry.
+        """Return when the next retry is due, or ``math.inf`` if none is.
 
         Args:
-            rpc: The request's RPC.
-            request: The request message.
-            left: Seconds until the request's deadline.
-            unanswered: Number of earlier attempts that timed out.
-            asked: Whether the request is retried only because the application opted in.
+            call: The description of the call.
+            sent_at: When each attempt in flight was sent, oldest first.
+            endpoints: The number of endpoints.
+            unused: The number of endpoints whose connection has none of these attempts.
+            now: Monotonic time in seconds.
         """
-        is_login = rpc is rpcs.AUTH_AUTHENTICATE
-        is_write = asked or rpc in IDEMPOTENT_WRITES
-        if self._first_share == 1.0 or (self.exhausted and not is_write and not is_login):
-            return left
-        first = left * self._first_share
-        if is_login:
-            limit = left if unanswered else min(LOGIN_SECONDS, first)
-        elif _may_be_large(rpc, request):
-            limit = left if unanswered else first
-        elif unanswered:
-            limit = EARLY_SECONDS * 2.0 ** min(unanswered - 1, 30)
+        if not (unused or call.is_proposal):
+            return inf
+        delay, first, last = self.delay(call, now), sent_at[0], sent_at[-1]
+        budget_at = self._refilled_at - REFILL_SECONDS
+        if not unused or now < self._refilled_at or self._latency.get(now) > SLOW_SECONDS:
+            due_at = last + max(delay, (last - first) / 2)
         else:
-            limit = min(EARLY_SECONDS, first)
-        return min(left, max(limit, LATENCY_FACTOR * self.latest))
+            due_at = max(first + delay, last + delay / max(endpoints - 1, 2))
+        # Without a retry, a dropped proposal fails even on a healthy cluster
+        return due_at if call.is_proposal and len(sent_at) == 1 else max(due_at, budget_at)
 
 
 def _may_be_large(rpc: Rpc[Any, Any], request: Any) -> bool:
-    """Return whether the request is a read that may cover any number of keys."""
     if rpc is rpcs.KV_RANGE:
         return bool(request.range_end) and not request.count_only
     if rpc is rpcs.KV_TXN:
-        return all(op.HasField("request_range") for op in (*request.success, *request.failure))
+        return reads_only(request)
     return rpc is rpcs.MAINTENANCE_HASH or rpc is rpcs.MAINTENANCE_HASH_KV

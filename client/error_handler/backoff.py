@@ -11,6 +11,9 @@ from tenacity.wait import wait_base
 
 MAX_ROUNDS: Final = 30
 """Delays stop growing after this many rounds, so that an unbounded one still fits in a timer."""
+MAX_LEADERLESS_ROUNDS: Final = 4
+"""While a call waits for a leader, its delay stops at 0.2 s by default. A rejection costs a member
+almost nothing, and the call must get past a leaderless minority within a second of an election."""
 
 
 class Backoff:
@@ -134,6 +137,12 @@ class NoBackoff(EndpointWait):
 
 class FailoverPace(EndpointWait):
     """The wait strategy of ``health_aware``: try each endpoint once, then back off."""
+
+    def __call__(self, retry_state: RetryCallState) -> float:
+        failures, endpoints = retry_state.attempt_number, getattr(retry_state, "endpoints", 1)
+        if getattr(retry_state, "awaits_leader", False):
+            failures = min(failures, endpoints - 1 + MAX_LEADERLESS_ROUNDS)
+        return self.seconds_before_retry(failures, endpoints)
 
     def seconds_before_retry(self, failures: int, endpoints: int) -> float:
         round_ = failures - endpoints + 1

@@ -77,6 +77,11 @@ class AttemptError:
         )
 
 
+OVERDUE: Final = AttemptError(
+    Cause.SERVER_CANCELLED, Failure.TIMED_OUT, Code.DEADLINE_EXCEEDED, DEADLINE_TEXT
+)
+"""An attempt that had no response when it was retried, or when its call ended."""
+
 _OUTCOME_UNKNOWN: Final = frozenset(
     {
         Cause.BROKEN,

@@ -124,6 +124,9 @@ class ErrorTable:
     """Whether a broken stream can trigger a failover."""
     first_attempt_share: float = field(default=1.0, compare=False)
     """The default of :attr:`.BalancingPolicy.first_attempt_share` for policies with this table."""
+    requires_leader: bool = field(default=False, compare=False)
+    """Whether writes and logins carry etcd's ``hasleader`` metadata. A member without a leader then
+    rejects them before it proposes them, so the table should retry ``NO_LEADER``."""
 
     def kind_of(self, rpc: Rpc[Any, Any], of_request: Idempotency | None = None) -> Idempotency:
         """Return the column that applies to a call.

@@ -10,7 +10,7 @@ from .classification import TOKEN_REJECTIONS, Cause
 from .decision import ErrorTable, RetryDecision
 
 FIRST_ATTEMPT_SHARE: Final = 0.4
-"""The largest share of a call's timeout that its first attempt gets; see attempt_timeouts.py."""
+"""The largest share of a call's timeout before a retry races its first attempt."""
 
 _RAISE, _RETRY, _ELSEWHERE = RetryDecision.RAISE, RetryDecision.RETRY, RetryDecision.RETRY_ELSEWHERE
 _FAIL_OVER, _REFRESH = RetryDecision.FAIL_OVER, RetryDecision.REFRESH_TOKEN
@@ -36,6 +36,7 @@ HEALTH_AWARE_TABLE: Final = ErrorTable(
         **dict.fromkeys(TOKEN_REJECTIONS, (_REFRESH, _REFRESH)),
     },
     first_attempt_share=FIRST_ATTEMPT_SHARE,
+    requires_leader=True,
 )
 """A call that was certainly not applied is retried elsewhere, even a write. A call that may have
 been applied is retried only if it is idempotent."""

@@ -5,12 +5,15 @@ from __future__ import annotations
 from typing import Final
 
 from ...balancers.api import RequestKind
+from ...balancers.health_aware.latency import Estimate
+from .attempt_timeouts import EARLY_SECONDS
 
 MIN_DELAY_SECONDS: Final = 0.01
 """Shorter delays are within the scheduling noise of a busy machine."""
 LATENCY_MULTIPLE: Final = 3.0
 """A read is hedged after this multiple of the recent latency of its kind."""
-LATENCY_WEIGHT: Final = 0.1
+MEMORY_SECONDS: Final = 30.0
+"""The lifetime of that latency. Without a current one, a read is not hedged."""
 SAMPLE_SECONDS: Final = 0.01
 """The minimum interval between latency samples, which saves a busy client CPU time."""
 MAX_TOKENS: Final = 10.0
@@ -32,7 +35,7 @@ class HedgePolicy:
         self.tokens = 0.0
         self.delays = [0.0] * len(RequestKind)
         """The seconds after which to hedge, by request kind. 0 means not to hedge."""
-        self._latencies = [0.0] * len(RequestKind)
+        self._latencies = [Estimate(MEMORY_SECONDS) for _ in RequestKind]
         self._sample_at = [0.0] * len(RequestKind)
 
     def succeeded(self, kind: RequestKind, seconds: float, now: float) -> None:
@@ -43,15 +46,14 @@ class HedgePolicy:
         if now - seconds < self._sample_at[kind] or kind is _WRITE:
             return
         self._sample_at[kind] = now + SAMPLE_SECONDS
-        usual = self._latencies[kind] or seconds
-        sample = min(seconds, LATENCY_MULTIPLE * usual)  # a stall must not postpone the next hedge
-        self._latencies[kind] = usual = usual + LATENCY_WEIGHT * (sample - usual)
-        delay = max(MIN_DELAY_SECONDS, LATENCY_MULTIPLE * usual)
-        self.delays[kind] = delay if self.tokens >= 1.0 else 0.0
+        latency = self._latencies[kind]
+        latency.average(seconds, now)
+        delay = max(MIN_DELAY_SECONDS, LATENCY_MULTIPLE * latency.seconds)
+        self.delays[kind] = delay if self.tokens >= 1.0 and delay < EARLY_SECONDS else 0.0
 
-    def spend(self) -> bool:
-        """Pay for a hedge. Return False if the budget is exhausted."""
-        if self.tokens < 1.0:
+    def spend(self, kind: RequestKind, now: float) -> bool:
+        """Pay for a hedge. Return False if the budget is exhausted or the delay is unknown."""
+        if self.tokens < 1.0 or not (self.delays[kind] and self._latencies[kind].get(now)):
             return False
         self.tokens -= 1.0
         return True

@@ -91,6 +91,8 @@ class RetryState(RetryCallState):
     """tenacity's view of one call. Its times are on the client's clock."""
 
     endpoints = 1
+    awaits_leader = False
+    """Whether a retry is likely to succeed as soon as a member with a leader is available."""
 
     def __init__(
         self, rpc: Rpc[Any, Any], policy: RetryPolicy, wait: Wait, started: float, deadline: float

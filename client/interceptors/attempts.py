@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import Any, Final, NoReturn
 
 from ...protos.errors import LEASE_NOT_FOUND, Code
@@ -11,6 +12,7 @@ from ..channel.credentials import TokenRejections
 from ..channel.subchannel import Subchannel
 from ..error_handler.classification import (
     MAY_HAVE_BEEN_APPLIED,
+    OVERDUE,
     AttemptError,
     Cause,
     advice,
@@ -34,10 +36,6 @@ class CallState:
         self.started = started
         self.deadline = deadline
         self.attempts = 0
-        self.timeouts = 0
-        """The number of attempts that timed out."""
-        self.has_waited = False
-        """Whether the call had to wait for an available endpoint."""
         self.is_held = False
         """Whether its time ran out while the balancer was holding it back."""
         self.tried: list[str] = []
@@ -51,6 +49,8 @@ class CallState:
         """Whether the call is a write that is retried even if it may have been applied."""
         self.only_reads = False
         """Whether the request is read-only although its RPC can write."""
+        self.learner_since = inf
+        """When the client's only endpoint first rejected the call as a learner."""
         self.token_rejections = TokenRejections()
 
     def add(self, subchannel: Subchannel, failure: AttemptError) -> None:
@@ -60,6 +60,11 @@ class CallState:
         self.last, self.last_endpoint = failure, subchannel.url
         if failure.may_have_been_applied:
             self.ambiguous_failures.append(failure)
+
+    def add_overdue(self, subchannels: list[Subchannel]) -> None:
+        """Record that attempts are overdue, so that a retry avoids their endpoints."""
+        self.tried += [each.url for each in subchannels]
+        self.last, self.last_endpoint = OVERDUE, subchannels[-1].url
 
     def log_move(self, subchannel: Subchannel) -> None:
         """Log an event if the next attempt goes to another endpoint."""

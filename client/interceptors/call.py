@@ -15,6 +15,7 @@ from ..error_handler.retry_modes import Retry
 from ..errors import NotSent
 from ..metadata import MetadataValue, merge_metadata
 from ..runtime.flow import CallBlocking, Flow, Sleep
+from ..runtime.in_flight import Patience
 from .options import CallOptions
 
 if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
@@ -51,6 +52,8 @@ class Call:
     """The request's idempotency, where it differs from its RPC's. :meta private:"""
     retry: Retry = "safe"
     """Any mode but ``safe`` retries the call as if it were idempotent. :meta private:"""
+    is_guarded: bool = False
+    """Whether the exactly-once protocol makes duplicates harmless. :meta private:"""
     target: str | None = None
     """The only endpoint to use, bypassing the balancer. :meta private:"""
     ambiguous_failures: list[AttemptError] | None = None
@@ -66,8 +69,8 @@ class Call:
     """If set, the attempt neither waits for an endpoint nor uses one of these. :meta private:"""
     subchannel: Subchannel
     """:meta private:"""
-    hedge_winner: tuple[int, Subchannel, Any] | None = None
-    """The hedged attempt's number, and the hedge's subchannel and response. :meta private:"""
+    patience: Patience | None = None
+    """When the transport hands a late attempt back to the racing link. :meta private:"""
     attempt_timeout: float | None
     """:meta private:"""
     sent_at: float | None

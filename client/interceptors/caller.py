@@ -24,6 +24,7 @@ from ..endpoints import Endpoint
 from ..error_handler.attempt_timeouts import AttemptTimeouts
 from ..error_handler.classification import TOKEN_REJECTIONS, AttemptError, classify
 from ..error_handler.decision import ErrorTable, Idempotency, RetryDecision
+from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import STREAM
 from ..error_handler.retry_limiter import RetryLimiter
 from ..error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry
@@ -44,6 +45,7 @@ from .monotonic import MonotonicReadInterceptor
 from .namespace import NamespaceInterceptor
 from .options import CallOptions, to_timeout
 from .pick import PickInterceptor, send
+from .racing import RacingInterceptor
 from .retry import RetryInterceptor
 from .tracker import AttemptTracker
 
@@ -93,16 +95,20 @@ class Caller:
         self._marker_prefix = self._keys.prefix
         self._tracker = AttemptTracker(channel, table, uses_tokens=credentials is not None)
         limiter = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
-        self._retry = RetryInterceptor(self._tracker, as_wait_strategy(retry_rule), limiter)
+        retry = RetryInterceptor(self._tracker, as_wait_strategy(retry_rule), limiter)
+        timeouts = AttemptTimeouts(first_attempt_share)
+        channel.queries.on_response = timeouts.checked
+        hedges = HedgePolicy(channel.safeguards.hedge_ratio)
+        self._retry: Interceptor = retry
+        if first_attempt_share < 1.0 or hedges.ratio:
+            self._retry = RacingInterceptor(self._tracker, retry, timeouts, hedges, self.observer)
         self._auth: AuthInterceptor | None = None
         if credentials is not None:
             login = Login(credentials, channel, self._authenticate, clock)
             self._auth = AuthInterceptor(self._tracker, credentials, login)
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
-        self._pick = PickInterceptor(
-            self._tracker, AttemptTimeouts(first_attempt_share), self.observer
-        )
+        self._pick = PickInterceptor(self._tracker, timeouts, hedges)
         self._build_chains()
 
     def _build_chains(self) -> None:

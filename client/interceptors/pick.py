@@ -8,18 +8,16 @@ from typing import Any, Final
 from ...balancers.api import Consistency, DoneInfo, Failure, PickInfo, RequestKind
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
-from ...protos.rpcs import KV_RANGE, KV_TXN
+from ...protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE, KV_TXN
 from ..channel.subchannel import Subchannel
-from ..error_handler.attempt_timeouts import AttemptTimeouts
-from ..error_handler.decision import Idempotency
+from ..error_handler.attempt_timeouts import SLOW_SECONDS, AttemptTimeouts
 from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import consistency_of, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ..runtime.flow import AttemptFailed, AwaitChange, Flow, Send
-from ..telemetry.observer import Observer
+from ..metadata import override
+from ..runtime.flow import REQUIRE_LEADER, AttemptCancelled, AttemptFailed, AwaitChange, Flow, Send
 from .api import Interceptor, Proceed
 from .call import Call
-from .hedge import HedgedAttempt, Hedging
 from .target import send_to_target
 from .tracker import AttemptTracker, raise_for_write
 
@@ -35,7 +33,11 @@ class NoOtherEndpoint(Exception):
 def send(call: Call) -> Flow[Any]:
     """Send one attempt. The runtime passes the :class:`.Send` step to the transport."""
     metadata = call.headers or None
-    return (yield Send(call.subchannel, call.rpc, call.request, call.attempt_timeout, metadata))
+    return (
+        yield Send(
+            call.subchannel, call.rpc, call.request, call.attempt_timeout, metadata, call.patience
+        )
+    )
 
 
 class PickInterceptor(Interceptor):
@@ -44,14 +46,13 @@ class PickInterceptor(Interceptor):
     per_attempt = True
 
     def __init__(
-        self, tracker: AttemptTracker, timeouts: AttemptTimeouts, observer: Observer
+        self, tracker: AttemptTracker, timeouts: AttemptTimeouts, hedges: HedgePolicy
     ) -> None:
         self._tracker = tracker
         self._channel = channel = tracker.channel
         self._timeouts = timeouts
-        self._retried_rpcs = tracker.table.repeatable
-        self._hedge_policy = policy = HedgePolicy(channel.safeguards.hedge_ratio)
-        self._hedging = Hedging(channel, policy, observer)
+        self._hedges = hedges
+        self._requires_leader = tracker.table.requires_leader
         self._is_monotonic = channel.safeguards.monotonic_reads != "off"
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
@@ -69,48 +70,43 @@ class PickInterceptor(Interceptor):
         if subchannel is None:
             subchannel = yield from self.wait_for_endpoint(call, request)
             now = clock()
-        call.subchannel, call.endpoint, call.sent_at = subchannel, subchannel.url, now
+        call.subchannel, call.endpoint, call.sent_at = subchannel, subchannel.endpoint.url, now
         call.attempt += 1
         header = None
         try:
             if state is not None:
                 state.log_move(subchannel)
-            timeout = self._attempt_timeout(call, is_small, call.deadline - now)
-            call.attempt_timeout = timeout
-            # Most clients have no further link, and skipping its generator saves CPU time. A hedge
-            # would bypass that link, so only these clients hedge.
-            if proceed is send:
-                hedge, delay = None, self._hedge_policy.delays[kind]
-                if delay and is_small and channel.size > 1 and call.excluded is None:
-                    hedge = _new(HedgedAttempt, (self._hedging, call, request, delay))
-                step = subchannel, rpc, call.request, timeout, call.headers or None, hedge
+            timeout = None if call.deadline == math.inf else call.deadline - now
+            headers = call.headers
+            # A read is served the moment that a leader is elected, so it waits if it can be raced
+            if self._requires_leader and (
+                kind is _WRITE
+                or rpc is AUTH_AUTHENTICATE
+                or (self._timeouts.is_strained and kind is RequestKind.LINEARIZABLE_READ)
+            ):
+                headers = override(REQUIRE_LEADER, headers) if headers else REQUIRE_LEADER
+            if proceed is send:  # most clients have no further link, and skipping it saves CPU time
+                step = subchannel, rpc, call.request, timeout, headers or None, call.patience
                 response = yield _new(Send, step)
             else:
+                call.attempt_timeout, call.headers = timeout, headers
                 response = yield from proceed(call)
             if channel.reads_headers and call.sent_at is not None:
                 header = getattr(response, "header", None)
                 if header is not None and header.cluster_id != channel.guard.cluster_id:
                     self._check_cluster(subchannel, header.cluster_id)
-        except AttemptFailed as failed:
-            response = self._recover(call, request, failed)
-            if response is None:
-                raise
-            self._check_for_restore(call, response.header.revision, seen)
-            return response
-        except BaseException:
-            ended = clock()
-            channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, ended - now), ended)
+        except BaseException as error:
+            self._report_failure(call, request, error)
             raise
         ended, sent_at = clock(), call.sent_at
         if sent_at is None:  # an interceptor responded, which says nothing about the member
             channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, 0.0), ended)
             return response
-        seconds, timeouts = ended - sent_at, self._timeouts
-        if is_small and call.excluded is None:
-            timeouts.latest = seconds
-            self._hedge_policy.succeeded(kind, seconds, ended)
-        if (timeouts.spent or not is_small) and call.excluded is None:
-            timeouts.answered(rpc, call.request, seconds)
+        seconds = ended - sent_at
+        if is_small:
+            self._hedges.succeeded(kind, seconds, ended)
+        if is_small if seconds > SLOW_SECONDS else self._timeouts.is_strained:
+            self._timeouts.responded(seconds, ended)
         revision = seen if header is None else header.revision
         if header is not None and revision > seen:
             channel.saw(header)
@@ -150,32 +146,28 @@ class PickInterceptor(Interceptor):
                     if until - now < MIN_ATTEMPT_SECONDS:
                         raise self._tracker.error(state, now)
                     state.is_held = False
-                state.has_waited = True
                 yield AwaitChange(seen, channel.seconds_to_wait(until - now))
         finally:
             channel.hold_ended(state)
+
+    def _report_failure(self, call: Call, request: PickInfo, error: BaseException) -> None:
+        now, failure, was_overtaken = call.clock(), Failure.CANCELLED, False
+        if isinstance(error, AttemptFailed):
+            failure = self._tracker.record(call, error, now).failure
+        elif isinstance(error, AttemptCancelled):
+            was_overtaken = error.was_overtaken
+            if error.code is Code.DEADLINE_EXCEEDED:
+                failure = Failure.TIMED_OUT
+        seconds = 0.0 if call.sent_at is None else now - call.sent_at
+        if failure is Failure.UNAVAILABLE:
+            self._timeouts.checked(seconds, now)
+        outcome = DoneInfo(request, failure, seconds, lost_to_hedge=was_overtaken)
+        self._channel.done(call.subchannel, outcome, now)
 
     def _check_cluster(self, subchannel: Subchannel, cluster_id: int) -> None:
         if not self._channel.accepts(subchannel, cluster_id):
             text = f"the response came from another cluster, {cluster_id:x}"
             raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.UNKNOWN)
-
-    def _recover(self, call: Call, request: PickInfo, failed: AttemptFailed) -> Any:
-        """Report a failed attempt. Return another member's response if there is one, or None."""
-        now, subchannel = call.clock(), call.subchannel
-        sent_at = now if call.sent_at is None else call.sent_at
-        if (winner := call.hedge_winner) is not None and winner[0] == call.attempt:
-            self._hedge_policy.won()
-            outcome = DoneInfo(request, Failure.CANCELLED, now - sent_at, lost_to_hedge=True)
-            self._channel.done(subchannel, outcome, now)
-            _, call.subchannel, response = winner
-            call.endpoint, call.attempt = call.subchannel.url, call.attempt + 1
-            return response
-        failure = self._tracker.record(call, failed, now).failure
-        if failure is Failure.TIMED_OUT and call.excluded is None:
-            self._timeouts.timed_out(sent_at, now)
-        self._channel.done(subchannel, DoneInfo(request, failure, now - sent_at), now)
-        return None
 
     def _check_for_restore(self, call: Call, revision: int, seen: int) -> None:
         """Report a linearizable read below ``seen``, the client's revision when it was picked."""
@@ -184,24 +176,3 @@ class PickInterceptor(Interceptor):
         is_linearizable = consistency_of(call.rpc, call.request) is Consistency.QUORUM
         if is_linearizable and self._channel.has_endpoint(call.subchannel.url):
             self._channel.rewind(revision, seen)
-
-    def _attempt_timeout(self, call: Call, is_small: bool, left: float) -> float | None:
-        """Return the timeout of the next attempt in seconds, or None for no limit.
-
-        A read that had to wait for an endpoint gets all of its time for the first attempt. Many
-        other calls have waited as well, and are sent at the same moment.
-        """
-        if self._channel.size > 1 and call.excluded is None:
-            rpc, state, limits = call.rpc, call.state, self._timeouts
-            opted_in, is_retried = call.retry != "safe", rpc in self._retried_rpcs
-            if not limits.latest and call.subchannel.identity is not None:
-                limits.latest = call.subchannel.identity.seconds  # it may start in an overload
-            if rpc is KV_RANGE and is_retried and is_small and state is None and not opted_in:
-                left = limits.first_small_read(left)
-            elif opted_in or is_retried or call.idempotency is not None:
-                timeouts = state.timeouts if state else 0
-                may_cut_short = timeouts or not (state and state.has_waited)
-                kind = self._tracker.table.kind_of(rpc, call.idempotency)
-                if opted_in or (may_cut_short and kind is Idempotency.IDEMPOTENT):
-                    left = limits.seconds(rpc, call.request, left, timeouts, asked=opted_in)
-        return None if left == math.inf else left

@@ -6,12 +6,13 @@ the delay and may stop early. The runtime does the sleeping.
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
 from ...http2.delivery import Delivery
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..channel.channel import MIN_POLL_SECONDS
 from ..error_handler.advice import advice_on
+from ..error_handler.classification import OVERDUE, Cause
 from ..error_handler.decision import RetryDecision
 from ..error_handler.retry_limiter import RetryLimiter
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS, RetryPolicy, RetryState, Wait
@@ -29,6 +30,11 @@ _FINAL: Final = frozenset(
 )
 """REFRESH_TOKEN gets here only when the auth interceptor is absent or has given up."""
 _DEFAULT_POLICY: Final = RetryPolicy()
+_AWAITS_LEADER: Final = frozenset({Cause.NO_LEADER, Cause.LEARNER})
+
+LONE_LEARNER_SECONDS: Final = 3.0
+"""How long a call is retried on a learner that is the only endpoint. The endpoint may be a load
+balancer, behind which the channel needs this time to find a voting member."""
 
 
 class RetryInterceptor(Interceptor):
@@ -53,62 +59,91 @@ class RetryInterceptor(Interceptor):
             raise
         if failure is None:
             return response
-        final = self._tracker.error(self._tracker.state_of(call), call.clock())
-        if isinstance(final, Refused):
-            final.advice = final.advice or advice_on(call.request, final)
-        raise final from (final.__cause__ or failure.__cause__ or failure)
+        self.give_up(call, failure)
 
     def _retry(
         self, call: Call, proceed: Proceed, failed: AttemptFailed
     ) -> Flow[tuple[Any, AttemptFailed | None]]:
         """Retry until an attempt succeeds or the call ends; return the response or last failure."""
-        state = self._tracker.state_of(call)
-        policy = call.options.retry_policy or _DEFAULT_POLICY
-        retry_state = RetryState(call.rpc, policy, self._wait, call.started, call.deadline)
-        # Calls that hold a permit may be waiting for this login, so it must not need one
-        is_limited = call.rpc is not AUTH_AUTHENTICATE
-        while (delay := self._next_delay(call, state, retry_state, failed)) is not None:
+        state, retry_state = self._tracker.state_of(call), self.new_state(call)
+        while True:
+            delay = None
+            if call.target is None:
+                if self.handle_failure(call, state):
+                    delay = self.next_delay(state, retry_state, call.clock())
+            elif failed.delivery is Delivery.NOT_PROCESSED and state.attempts == 1:
+                # The server is closing the connection. The delay lets the channel open a new one.
+                delay = MIN_POLL_SECONDS
             if delay:
                 yield Sleep(delay)
-            if is_limited and not (yield from self._acquire_permit(call)):
-                break
+            if delay is None or not (yield from self.acquire_permit(call)):
+                return None, failed
             try:
                 return (yield from proceed(call)), None
             except AttemptFailed as error:
                 failed = error
             finally:
-                if is_limited:
-                    self._limiter.release()
-        return None, failed
+                self.release_permit(call)
 
-    def _next_delay(
-        self, call: Call, state: CallState, retry_state: RetryState, failed: AttemptFailed
-    ) -> float | None:
-        """Act on the error handler's decision. Return the delay in seconds, or None to give up."""
-        if call.target is not None:
-            # The server is closing the connection. The delay lets the channel open a new one.
-            is_unread = failed.delivery is Delivery.NOT_PROCESSED and state.attempts == 1
-            return MIN_POLL_SECONDS if is_unread else None
-        failure, decision, endpoints = state.last, state.decision, self._channel.size
+    # The steps that race.py shares
+
+    def new_state(self, call: Call) -> RetryState:
+        """Return the state that the call's retry policy works with."""
+        policy = call.options.retry_policy or _DEFAULT_POLICY
+        return RetryState(call.rpc, policy, self._wait, call.started, call.deadline)
+
+    def handle_failure(self, call: Call, state: CallState) -> bool:
+        """Act on the error handler's decision, and return whether it allows a retry."""
+        failure, decision = state.last, state.decision
         assert failure is not None
         if decision in _FAIL_OVER:
             self._channel.failed_over(call.subchannel, failure.failure)
-        if decision in _FINAL or (decision is RetryDecision.RETRY_ELSEWHERE and endpoints < 2):
-            return None
-        now = call.clock()
-        delay = retry_state.next_delay(state.error(now, {}), state.attempts, endpoints, now)
+        if decision is RetryDecision.RETRY_ELSEWHERE and self._channel.size < 2:
+            seeks_voter = failure.cause is Cause.LEARNER and self._tracker.table.requires_leader
+            state.learner_since = min(state.learner_since, call.clock())
+            return seeks_voter and call.clock() - state.learner_since < LONE_LEARNER_SECONDS
+        return decision not in _FINAL
+
+    def next_delay(
+        self, state: CallState, retry_state: RetryState, now: float, running: int = 0
+    ) -> float | None:
+        """Ask the retry policy for the delay in seconds. Return None to give up.
+
+        ``running`` is the number of attempts that have not ended.
+        """
+        failure, attempts = state.last, state.attempts + running
+        assert failure is not None
+        retry_state.awaits_leader = failure is OVERDUE or failure.cause in _AWAITS_LEADER
+        delay = retry_state.next_delay(state.error(now, {}), attempts, self._channel.size, now)
         if delay is not None:
-            url, cause = call.subchannel.url, failure.cause.label
-            events.call_retried(call.rpc.path, url, cause, failure.text, state.attempts)
+            url, cause = state.last_endpoint or "", failure.cause.label
+            events.call_retried(state.rpc.path, url, cause, failure.text, attempts)
         return delay
 
-    def _acquire_permit(self, call: Call) -> Flow[bool]:
-        """Wait until few enough calls are being retried. Return False if time runs out first."""
+    def give_up(self, call: Call, failed: AttemptFailed | None) -> NoReturn:
+        """Raise the error that sums up the call's attempts."""
+        final = self._tracker.error(self._tracker.state_of(call), call.clock())
+        if isinstance(final, Refused):
+            final.advice = final.advice or advice_on(call.request, final)
+        raise final from (final.__cause__ or (failed and failed.__cause__) or failed)
+
+    def try_permit(self, call: Call) -> bool:
+        """Take a permit to retry, unless too many calls are being retried."""
+        # Calls that hold a permit may be waiting for a login, so it must not need one
+        return call.rpc is AUTH_AUTHENTICATE or self._limiter.try_acquire()
+
+    def acquire_permit(self, call: Call) -> Flow[bool]:
+        """Wait for a permit. Return False if time runs out first."""
         polls = 0
-        while not self._limiter.try_acquire():
+        while not self.try_permit(call):
             polls += 1
             left = call.time_left - MIN_ATTEMPT_SECONDS
             if left <= 0:
                 return False
             yield Sleep(min(self._limiter.poll_delay(polls), left))
         return True
+
+    def release_permit(self, call: Call) -> None:
+        """Return the call's permit."""
+        if call.rpc is not AUTH_AUTHENTICATE:
+            self._limiter.release()

@@ -74,7 +74,7 @@ class SubRequests:
         call = Call(rpc, request, outer.options, outer.clock, self.time_left)
         call.headers, call.idempotency = outer.headers, kind
         call.retry = "at_least_once" if retry else "safe"
-        call.ambiguous_failures = ambiguous_failures
+        call.ambiguous_failures, call.is_guarded = ambiguous_failures, True
         try:
             response: Reply = yield from self._proceed(call)
         finally:

@@ -20,7 +20,7 @@ def send_to_target(tracker: AttemptTracker, call: Call, target: str, proceed: Pr
     channel = tracker.channel
     subchannel = yield from _connect(channel, target, call.deadline)
     registration = channel.register_stream(subchannel, lambda: None)  # keeps it open
-    call.subchannel, call.endpoint = subchannel, subchannel.url
+    call.subchannel, call.endpoint = subchannel, subchannel.endpoint.url
     call.attempt += 1
     call.attempt_timeout = None if call.deadline == math.inf else call.time_left
     try:

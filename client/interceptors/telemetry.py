@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from ..channel.credentials import Tokens
 from ..metadata import override
 from ..runtime.flow import Flow, Send, Sleep, Step
+from ..runtime.in_flight import InFlight
 from ..telemetry.observer import Observer
 from ..telemetry.record import CallRecord
 from .api import Interceptor, Proceed
@@ -52,7 +53,10 @@ class TelemetryInterceptor(Interceptor):
                     error.__traceback__ = None  # it would keep the connection alive
                     step = flow.throw(error)
                 else:
-                    record.add(url, reason, started, clock())
+                    if url and type(outcome) is InFlight:
+                        outcome.on_collected = record.begin(url, started, clock)
+                    else:
+                        record.add(url, reason, started, clock())
                     step = flow.send(outcome)
         except StopIteration as stop:
             self._report(record, span, None, clock())

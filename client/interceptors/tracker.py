@@ -5,11 +5,11 @@ from __future__ import annotations
 from copy import copy
 from typing import NoReturn
 
-from ...balancers.api import Failure, PickInfo
+from ...balancers.api import PickInfo
 from ...protos.errors import Code
 from ..channel.channel import Channel
 from ..channel.subchannel import Subchannel
-from ..error_handler.classification import AttemptError, classify
+from ..error_handler.classification import OVERDUE, AttemptError, classify
 from ..error_handler.decision import IDEMPOTENT_WRITES, ErrorTable, Idempotency
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import EtcdError, NotSent, WrongCluster
@@ -47,6 +47,22 @@ class AttemptTracker:
 
     def record(self, call: Call, failed: AttemptFailed, now: float) -> AttemptError:
         """Classify a failed attempt, and record it with the error handler's decision."""
+        state = self._described_state(call)
+        has_time = call.deadline - now > MIN_ATTEMPT_SECONDS
+        failure = classify(failed, time_left=has_time, rpc=call.rpc)
+        state.add(call.subchannel, failure)
+        state.decision = self.table.judge(
+            failure, call.rpc, state.kind, has_password=self._uses_tokens
+        )
+        return failure
+
+    def record_loser(self, call: Call) -> None:
+        """Record an attempt that was sent and then canceled, so it may still be applied."""
+        state = self._described_state(call)
+        state.attempts += 1
+        state.ambiguous_failures.append(OVERDUE)
+
+    def _described_state(self, call: Call) -> CallState:
         state = self.state_of(call)
         # Set for each attempt, because an interceptor may have turned a read into a write
         state.kind = self._idempotency(call)
@@ -54,14 +70,11 @@ class AttemptTracker:
         state.is_retried_write = call.rpc in IDEMPOTENT_WRITES or (
             call.retry != "safe" and not state.only_reads
         )
-        has_time = call.deadline - now > MIN_ATTEMPT_SECONDS
-        failure = classify(failed, time_left=has_time, rpc=call.rpc)
-        state.add(call.subchannel, failure)
-        state.timeouts += failure.failure is Failure.TIMED_OUT
-        state.decision = self.table.judge(
-            failure, call.rpc, state.kind, has_password=self._uses_tokens
-        )
-        return failure
+        return state
+
+    def is_idempotent(self, call: Call) -> bool:
+        """Return whether a call may be sent again although an attempt may have been applied."""
+        return self._idempotency(call) is Idempotency.IDEMPOTENT
 
     def _idempotency(self, call: Call) -> Idempotency:
         """Return the column of the error table that applies to a call."""

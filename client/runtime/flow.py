@@ -24,6 +24,7 @@ from ..endpoints import configured_url
 from ..errors import raise_as_misuse
 from ..metadata import Metadata as Metadata
 from ..metadata import override
+from .in_flight import InFlight, Patience
 
 T = TypeVar("T")
 
@@ -38,7 +39,6 @@ REQUIRE_LEADER: Final[Metadata] = (("hasleader", "true"),)
 """Makes a member without a leader reject a call or end a stream, instead of going silent."""
 
 CLOSED_BEFORE_SEND: Final = "the connection was closed before the call was sent"
-LOST_TO_HEDGE: Final = "another member responded first"
 CLOSED_UNDER_STREAM: Final = "the connection was closed under an open stream"
 
 _CHAIN_PACKAGE: Final = f"{__name__.rsplit('.', 2)[0]}.interceptors."
@@ -53,23 +53,6 @@ class Stub(Protocol):
     def callables(self) -> Mapping[Rpc[Any, Any], Callable[..., Any]]: ...
 
 
-class Hedge(Protocol):
-    """A second attempt that the transport starts if the first one is overdue."""
-
-    @property
-    def delay(self) -> float:
-        """The seconds after which the first attempt is overdue."""
-        ...
-
-    def start(self, abort: Callable[[], object]) -> None:
-        """Start the hedge, without blocking or raising.
-
-        ``abort`` makes the first attempt raise AttemptFailed. It may be called from any thread of a
-        blocking client, even after the attempt has ended.
-        """
-        ...
-
-
 class Send(NamedTuple):
     """A step that sends a unary request. It returns the response or raises AttemptFailed.
 
@@ -81,7 +64,8 @@ class Send(NamedTuple):
     request: Message
     timeout_seconds: float | None
     metadata: Metadata | None
-    hedge: Hedge | None = None
+    patience: Patience | None = None
+    """If set, the step returns an :class:`.InFlight` when the response takes longer."""
 
 
 class Sleep(NamedTuple):
@@ -95,6 +79,8 @@ class AwaitChange(NamedTuple):
 
     seen_version: int
     seconds: float | None
+    requests: tuple[InFlight, ...] = ()
+    """The wait also ends when one of these requests does."""
 
 
 class LookUp(NamedTuple):
@@ -148,6 +134,24 @@ class AttemptFailed(Exception):
 
     def __reduce__(self) -> tuple[type[AttemptFailed], tuple[Code, str, Delivery | None]]:
         return type(self), (self.code, self.text, self.delivery)
+
+
+class AttemptCancelled(BaseException):
+    """The end of an attempt that is no longer needed, because another attempt decided the call.
+
+    Per-attempt interceptors see it. Like a task's cancellation, it is not an ``Exception``.
+
+    Args:
+        code: ``DEADLINE_EXCEEDED`` if a retry overtook the attempt, or else ``CANCELLED``.
+        was_overtaken: Whether a later attempt got a response first.
+    """
+
+    text: Final = "another attempt ended the call"
+
+    def __init__(self, code: Code, was_overtaken: bool) -> None:
+        super().__init__(code, was_overtaken)
+        self.code = code
+        self.was_overtaken = was_overtaken
 
 
 CallFailed: TypeAlias = AttemptFailed

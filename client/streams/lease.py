@@ -17,6 +17,7 @@ from ..operations.lease import grant_lease, lease_not_found, time_to_live, to_ch
 from ..operations.until_known import until_known
 from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.flow import Flow, Send, Step, wrap_steps
+from ..runtime.in_flight import InFlight
 from .keep_alive import LossReason, Renewal
 
 # Pickles from earlier releases look for these two classes here
@@ -87,17 +88,21 @@ def _with_send_time(flow: Flow[_Result], rpc: Rpc[Any, Any]) -> Flow[tuple[_Resu
     would be lost at once. The start is the fallback for a response that an interceptor provides.
     """
     started_at = clock_that_counts_sleep()
-    send_times: dict[int, float] = {}
+    attempts: list[tuple[Any, float]] = []
 
     def execute(step: Step) -> Flow[Any]:
         sent_at = clock_that_counts_sleep()
         response = yield step
         if isinstance(step, Send) and step.rpc is rpc:
-            send_times.setdefault(response.ID, sent_at)
+            attempts.append((response, sent_at))
         return response
 
     result = yield from wrap_steps(flow, execute)
-    return result, send_times.get(result.id, started_at)
+    for outcome, sent_at in attempts:
+        response = outcome.outcome if isinstance(outcome, InFlight) else outcome
+        if isinstance(response, rpc.reply) and result.id == response.ID:
+            return result, sent_at
+    return result, started_at
 
 
 def renewed_ttl(renewal: Renewal) -> int:

@@ -10,6 +10,7 @@ from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..channel.endpoint_view import ConnectivityState, EndpointView
 from ..endpoints import configured_url
+from ..runtime.flow import AttemptCancelled
 from .observer import Observer
 from .record import AttemptRecord, CallRecord, code_of
 
@@ -185,7 +186,8 @@ class ClientMetrics(Observer):
                 self._count(RETRIES, rpc.name, failed.code.name)
                 if failed.endpoint != endpoint:
                     self._count(FAILOVERS, configured_url(failed.endpoint))
-            failed = None if code is Code.OK else step
+            was_dropped = step.text == AttemptCancelled.text and code is Code.CANCELLED
+            failed = None if code is Code.OK or was_dropped else step
 
     def ejected(self, endpoint: str) -> None:
         self._count(EJECTIONS, configured_url(endpoint))

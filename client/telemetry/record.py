@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..errors import CallError, ClientClosed, InvalidArgument
-from ..runtime.flow import AttemptFailed
+from ..runtime.flow import AttemptCancelled, AttemptFailed
 
 
 class AttemptRecord(NamedTuple):
@@ -32,12 +33,28 @@ class WaitRecord(NamedTuple):
 class CallRecord:
     """The steps of one call, in order. Times are in seconds on the call's clock."""
 
-    __slots__ = ("ended", "rpc", "started", "steps")
+    __slots__ = ("_running", "ended", "rpc", "started", "steps")
 
     def __init__(self, rpc: Rpc[Any, Any], started: float) -> None:
         self.rpc = rpc
         self.started = self.ended = started
         self.steps: list[AttemptRecord | WaitRecord] = []
+        self._running = 0
+
+    def begin(
+        self, endpoint: str, started: float, clock: Callable[[], float]
+    ) -> Callable[[BaseException | None], None]:
+        """Record an attempt that may overlap with others. Return the function that ends it."""
+        position = len(self.steps)
+        self.steps.append(AttemptRecord(started, 0.0, endpoint, Code.CANCELLED))
+        self._running += 1
+
+        def end(error: BaseException | None) -> None:
+            code, text = (Code.OK, "") if error is None else _status_of(error)
+            self.steps[position] = AttemptRecord(started, clock() - started, endpoint, code, text)
+            self._running -= 1
+
+        return end
 
     def add(
         self,
@@ -56,6 +73,8 @@ class CallRecord:
             code, text = (Code.OK, "") if error is None else _status_of(error)
             steps.append(AttemptRecord(started, ended - started, endpoint, code, text))
             return
+        if self._running:
+            return
         if steps and isinstance(last := steps[-1], WaitRecord) and last.reason == wait_reason:
             started = steps.pop().started
         steps.append(WaitRecord(started, ended - started, wait_reason))
@@ -68,7 +87,9 @@ class CallRecord:
 
 def _status_of(error: BaseException) -> tuple[Code, str]:
     """Return a failed attempt's code and message. Any other exception counts as a cancellation."""
-    return (error.code, error.text) if isinstance(error, AttemptFailed) else (Code.CANCELLED, "")
+    if isinstance(error, AttemptFailed | AttemptCancelled):
+        return error.code, error.text
+    return Code.CANCELLED, ""
 
 
 def code_of(error: BaseException | None) -> Code:

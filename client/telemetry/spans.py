@@ -101,7 +101,8 @@ class CallSpan:
         if span.is_recording():
             text = error.text if isinstance(error, CallError) else type(error).__name__
             attempts = record.attempts
-            endpoint = attempts[-1].endpoint if attempts else self._destination
+            served = [each for each in attempts if each.code is Code.OK] or attempts
+            endpoint = served[-1].endpoint if attempts else self._destination
             _set_outcome(span, endpoint, code_of(error), text)
             if len(record.steps) > 1:
                 span.set_attribute(ATTEMPTS, len(attempts))

@@ -110,8 +110,10 @@ class AsyncRuntime:
             while True:
                 try:
                     if type(step) is Send:
-                        subchannel, rpc, request, timeout, metadata, hedge = step
-                        outcome = await subchannel.callables[rpc](request, timeout, metadata, hedge)
+                        subchannel, rpc, request, timeout, metadata, patience = step
+                        outcome = await subchannel.callables[rpc](
+                            request, timeout, metadata, patience
+                        )
                     else:
                         outcome = await self._wait(step)
                 except BaseException as error:
@@ -133,13 +135,15 @@ class AsyncRuntime:
                 return await self._ask(asyncio.to_thread(function))
             case Sleep(seconds):
                 await asyncio.sleep(seconds)
-            case AwaitChange(seen_version, seconds):
+            case AwaitChange(seen_version, seconds, requests):
                 changed = get_running_loop().create_future()
 
                 def wake() -> None:
                     if not changed.done():
                         changed.set_result(None)
 
+                for request in requests:
+                    request.when_ended(wake)
                 self.channel.when_changed(seen_version, wake)
                 try:
                     await asyncio.wait((changed,), timeout=seconds)

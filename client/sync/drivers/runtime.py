@@ -106,8 +106,8 @@ class SyncRuntime:
             while True:
                 try:
                     if type(step) is Send:
-                        subchannel, rpc, request, timeout, metadata, hedge = step
-                        outcome = subchannel.callables[rpc](request, timeout, metadata, hedge)
+                        subchannel, rpc, request, timeout, metadata, patience = step
+                        outcome = subchannel.callables[rpc](request, timeout, metadata, patience)
                     else:
                         outcome = self._wait(step)
                 except BaseException as error:
@@ -131,8 +131,10 @@ class SyncRuntime:
                 return self._look_up(function)
             case Sleep(seconds):
                 sleep(seconds)
-            case AwaitChange(seen_version, seconds):
+            case AwaitChange(seen_version, seconds, requests):
                 changed = Event()
+                for request in requests:
+                    request.when_ended(changed.set)
                 self.channel.when_changed(seen_version, changed.set)
                 try:
                     changed.wait(math.inf if seconds is None else seconds)

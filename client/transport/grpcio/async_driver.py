@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import math
 import weakref
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -23,11 +24,10 @@ from ...channel.subchannel import Subchannel
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,
-    LOST_TO_HEDGE,
     AttemptFailed,
-    Hedge,
     Metadata,
 )
+from ...runtime.in_flight import InFlight, Patience
 from .channels import (
     DIAGNOSE_SECONDS,
     ChannelSetup,
@@ -70,7 +70,7 @@ class GrpcioTransport:
             channel = grpc.aio.insecure_channel(setup.target, setup.options)
         else:
             channel = grpc.aio.secure_channel(setup.target, setup.credentials, setup.options)
-        subchannel.handle = GrpcioConnection(channel, subchannel)
+        subchannel.handle = GrpcioConnection(channel, subchannel, self._in_background)
         subchannel.watcher = self._in_background(
             _watch(subchannel, channel, setup.server_name, changed)
         )
@@ -111,7 +111,13 @@ class GrpcioConnection:
     is_settled = True
     """Always true, because grpcio queues streams until the channel is connected."""
 
-    def __init__(self, channel: grpc.aio.Channel, subchannel: Subchannel) -> None:
+    def __init__(
+        self,
+        channel: grpc.aio.Channel,
+        subchannel: Subchannel,
+        in_background: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]],
+    ) -> None:
+        self._in_background = in_background
         self.channel: Final = channel
         self._subchannel = subchannel
 
@@ -127,14 +133,16 @@ class GrpcioConnection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            hedge: Hedge | None = None,
+            patience: Patience | None = None,
         ) -> Any:
             if self._is_lost:
                 await asyncio.sleep(0)  # lets the watcher run before the retry
                 raise not_connected()
             try:
                 pending = call(request, timeout=timeout, metadata=metadata)
-                reply = await (pending if hedge is None else _hedged(pending, hedge))
+                if patience is not None and not await _ends_within(pending, patience[0]):
+                    return self._detach(pending)
+                reply = await pending
             except BaseException as error:
                 pending = None  # the traceback must not keep the call alive
                 failed = _translated(error, CLOSED_BEFORE_SEND)
@@ -146,6 +154,24 @@ class GrpcioConnection:
             return reply
 
         return send
+
+    def _detach(self, call: Any) -> InFlight:
+        """Leave the wait for a call to another task."""
+        running = [call]  # emptied at the end, so that nothing keeps the call alive
+        in_flight = InFlight(lambda: running and running[0].cancel())
+
+        async def wait() -> None:
+            outcome: Any = AttemptFailed(Code.CANCELLED, "the connection was closed")
+            try:
+                outcome = await running[0] or AttemptFailed(Code.INTERNAL, UNREADABLE)
+            except Exception as error:
+                outcome = _translated(error, CLOSED_BEFORE_SEND) or error
+            finally:
+                running.clear()
+                in_flight.end(lambda: outcome)
+
+        self._in_background(wait())
+        return in_flight
 
     def stream(
         self,
@@ -160,22 +186,25 @@ class GrpcioConnection:
         return GrpcioStream(multi_callable(self.channel, rpc), metadata, timeout_seconds, only)
 
 
-async def _hedged(call: Any, hedge: Hedge) -> Any:
-    """Await a unary call, and start its hedge if it is overdue."""
-    is_aborted = False
+async def _ends_within(call: Any, seconds: float) -> bool:
+    """Wait for a unary call. Unlike a timeout, running out of time does not cancel it."""
+    if seconds == math.inf:
+        return True
+    loop = asyncio.get_running_loop()
+    woken = loop.create_future()
 
-    def abort() -> None:
-        nonlocal is_aborted
-        is_aborted = call is not None and call.cancel()
+    def wake(_: object = None) -> None:
+        if not woken.done():
+            woken.set_result(None)
 
-    task = asyncio.current_task()
-    cancellations = task.cancelling() if task else 0
-    timer = asyncio.get_running_loop().call_later(hedge.delay, hedge.start, abort)
+    timer = loop.call_later(seconds, wake)
     try:
-        return await call
+        # The proxy avoids a reference cycle, as in _cancel_writer_when_done
+        type(call).add_done_callback(weakref.proxy(call), wake)
+        await woken
+        return bool(call.done())
     except asyncio.CancelledError:
-        if is_aborted and (task is None or task.cancelling() == cancellations):
-            raise AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE) from None
+        call.cancel()
         raise
     finally:
         timer.cancel()

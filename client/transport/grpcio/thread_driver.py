@@ -27,13 +27,13 @@ from ...runtime.clock import monotonic
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,
-    LOST_TO_HEDGE,
+    AttemptCancelled,
     AttemptFailed,
-    Hedge,
     Metadata,
 )
 from ...runtime.green_threads import check_threads
 from ...runtime.helper_threads import here
+from ...runtime.in_flight import InFlight, Patience
 from ...runtime.interrupts import wait
 from .channels import (
     DIAGNOSE_SECONDS,
@@ -50,9 +50,9 @@ from .watched_channel import WatchedChannel, Watcher
 
 _READY: Final = grpc.ChannelConnectivity.READY.value[0]
 STALL_FACTOR: Final = 3.0
-"""A read that takes this multiple of its hedging delay counts as a stall."""
-HEDGING_SECONDS: Final = 30.0
-"""The period after a stall in which reads on that connection can be hedged."""
+"""A read that takes this multiple of its patience, or half of its cutoff, counts as a stall."""
+STALLED_SECONDS: Final = 30.0
+"""The period after a stall in which all reads on that connection can be hedged and raced."""
 
 
 class GrpcioTransport:
@@ -256,7 +256,7 @@ class GrpcioConnection:
     def __init__(self, channel: grpc.Channel, subchannel: Subchannel) -> None:
         self.channel: Final = channel
         self._subchannel = subchannel
-        self._hedges_until = -math.inf
+        self._stalled_until = -math.inf
         # grpcio's only public way to read the state is a callback on another thread
         core: Any = channel
         while hasattr(core, "_channel"):  # an instrumented channel wraps the real one
@@ -278,13 +278,18 @@ class GrpcioConnection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            hedge: Hedge | None = None,
+            patience: Patience | None = None,
         ) -> Any:
-            started = 0.0 if hedge is None else monotonic()
+            started = 0.0 if patience is None else monotonic()
             try:
                 self._check_connected()
-                if hedge is not None and started < self._hedges_until:
-                    return _hedged(call.future(request, timeout=timeout, metadata=metadata), hedge)
+                if patience is not None:
+                    seconds, cutoff = patience
+                    if seconds < math.inf and (cutoff is None or started < self._stalled_until):
+                        future = call.future(request, timeout=timeout, metadata=metadata)
+                        return _wait_or_detach(future, seconds)
+                    if cutoff is not None and cutoff < (math.inf if timeout is None else timeout):
+                        timeout = cutoff
                 job = here.job
                 if job is not None and (timeout is None or job.cancels_calls):
                     # A future can be interrupted, but is slower than a plain call
@@ -296,16 +301,16 @@ class GrpcioConnection:
             except ValueError as error:  # how grpcio reports a closed channel
                 raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
             finally:
-                if hedge is not None:
-                    self._note_stall(monotonic() - started, hedge)
+                if patience is not None and patience[1] is not None:
+                    self._note_stall(monotonic() - started, patience[0], patience[1])
 
         return send
 
-    def _note_stall(self, seconds: float, hedge: Hedge) -> None:
-        """Hedge for a while after a stall. Only futures allow it, and they cost more CPU time."""
+    def _note_stall(self, seconds: float, patience: float, cutoff: float) -> None:
+        """Use futures for a while after a stall. They cost more CPU time than plain calls."""
         now = monotonic()
-        if seconds > hedge.delay * (1 if now < self._hedges_until else STALL_FACTOR):
-            self._hedges_until = now + HEDGING_SECONDS
+        if seconds > min(patience * (1 if now < self._stalled_until else STALL_FACTOR), cutoff / 2):
+            self._stalled_until = now + STALLED_SECONDS
 
     def stream(
         self,
@@ -327,18 +332,26 @@ class GrpcioConnection:
         return GrpcioStream(call, metadata, timeout_seconds, only)
 
 
-def _hedged(future: Any, hedge: Hedge) -> Any:
-    """Wait for a unary call, and start its hedge if it is overdue."""
+def _wait_or_detach(future: Any, seconds: float) -> Any:
+    """Return the response of a unary call, or an InFlight if it takes longer."""
     try:
-        try:
-            return wait(future.cancel, future.result, hedge.delay)
-        except grpc.FutureTimeoutError:
-            hedge.start(future.cancel)
-        return wait(future.cancel, future.result)
-    except grpc.FutureCancelledError:
-        raise AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE) from None
-    finally:
+        return wait(future.cancel, _response, future, seconds)
+    except grpc.FutureTimeoutError:
+        in_flight = InFlight(future.cancel)
+        future.add_done_callback(lambda done: in_flight.end(partial(_response, done)))
+        return in_flight
+    except BaseException:
         future.cancel()  # after Ctrl-C
+        raise
+
+
+def _response(future: Any, seconds: float | None = None) -> Any:
+    try:
+        return future.result(seconds)
+    except grpc.RpcError as error:
+        raise call_failed(error) from error
+    except grpc.FutureCancelledError:
+        raise AttemptFailed(Code.CANCELLED, AttemptCancelled.text) from None
 
 
 class GrpcioStream:

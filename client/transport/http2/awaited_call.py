@@ -5,11 +5,14 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Generator
+from contextlib import suppress
 from contextvars import Context
+from functools import partial
 from typing import Any
 
 from ....protos.errors import Code
-from ...runtime.flow import LOST_TO_HEDGE, AttemptFailed, Hedge
+from ...runtime.flow import AttemptCancelled, AttemptFailed
+from ...runtime.in_flight import InFlight
 from .async_socket import Wire
 from .calls import UnaryCall, parsed
 
@@ -26,7 +29,8 @@ class AwaitedCall(UnaryCall):
     _is_cancelled = False
     _callback: Callable[..., Any] | None = None
     _context: Context
-    hedge: Hedge
+    _is_detached = False
+    _in_flight: InFlight | None = None
 
     def __init__(
         self,
@@ -41,25 +45,33 @@ class AwaitedCall(UnaryCall):
         self._parse = parse
 
     def __await__(self) -> Generator[Any, None, Any]:
-        if not self.ended:
+        if not (self.ended or self._is_detached):
             self._asyncio_future_blocking = True
             yield self
+        if not self.ended:
+            self._in_flight = InFlight(self._give_way, self.advanced_at)
+            return self._in_flight
         if self.failed is not None:
             raise self.failed
         return parsed(self._parse, self.message)
 
-    def start_hedge(self) -> None:
-        """Start the hedge, because ``hedge_at`` has passed."""
-        self.hedge_at = math.inf
-        if not self.ended:
-            self.hedge.start(self._give_way)
+    def detach(self) -> None:
+        """Resume the awaiting task with an :class:`.InFlight`, unless the call ends first."""
+        self.detach_at, self._is_detached = math.inf, True
+        if self._callback is not None:
+            self._wire.resume_soon(self)
 
     def _give_way(self) -> None:
-        self.abort(AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE))
-        self._wire.flush_soon()
+        with suppress(RuntimeError):  # the event loop is closed, which has ended the call too
+            self.abort(AttemptFailed(Code.CANCELLED, AttemptCancelled.text))
+            self._wire.flush_soon()
 
     def on_end(self) -> None:
-        self._wire.resume_soon(self)
+        if self._in_flight is None:
+            self._wire.resume_soon(self)
+        else:
+            in_flight, self._in_flight = self._in_flight, None
+            in_flight.end(partial(self.response, self._parse))
 
     def resume(self) -> None:
         """Resume the awaiting task. Must not be called from within another task."""

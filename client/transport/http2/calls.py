@@ -14,6 +14,7 @@ from google.protobuf.message import DecodeError
 
 from ....http2.client import ClientSide, ClientStream, StreamFailure
 from ....http2.delivery import Delivery
+from ....http2.frames import MAX_FRAME_BYTES
 from ....http2.grpc_wire import PREFIX_BYTES, MessageReader, frame, unpack_prefix
 from ....protos.errors import Code, Refused
 from ...runtime.flow import AttemptFailed
@@ -28,8 +29,8 @@ class GrpcCall(ClientStream[ResponseHead]):
 
     deadline = math.inf
     """The deadline on the monotonic clock."""
-    hedge_at = math.inf
-    """When an asyncio client starts the call's hedge, if it has one."""
+    detach_at = math.inf
+    """When an asyncio client stops waiting for the call, which keeps running."""
     ended = False
     failed: AttemptFailed | None = None
     _head: ResponseHead | None = None
@@ -139,7 +140,20 @@ class UnaryCall(GrpcCall):
 
     def on_open(self) -> None:
         self._http2.outbox.send_request(self, self._block, self._request)
+        if len(self._request) > MAX_FRAME_BYTES:
+            self._http2.track_upload(self, len(self._request))
         self._request = b""
+
+    def advanced_at(self, deadline: float) -> float:
+        """Return when the transfer last advanced; see :class:`.InFlight`."""
+        transfer = self.transfer
+        return transfer.advanced_at if transfer and transfer.ends_before(deadline) else -math.inf
+
+    def response(self, parse: Callable[[Any], Any]) -> Any:
+        """Return the response of a call that has ended, or raise its failure."""
+        if self.failed is not None:
+            raise self.failed
+        return parsed(parse, self.message)
 
     def on_answer(self, head: ResponseHead, data: bytes, trailers: ResponseHead) -> None:
         size = len(data) - PREFIX_BYTES
@@ -153,8 +167,11 @@ class UnaryCall(GrpcCall):
         super().on_answer(head, data, trailers)
 
     def on_data(self, data: bytes, ended: bool) -> None:
+        is_new = self._reader is None
         super().on_data(data, ended)
         self._http2.credit(self)
+        if self._reader is not None and (missing_bytes := self._reader.missing_bytes):
+            self._http2.track_download(self, missing_bytes, is_new=is_new)
 
     def on_message(self, message: bytes) -> None:
         if self.message is None:

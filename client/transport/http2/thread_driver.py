@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import weakref
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final, Self
 
@@ -21,12 +22,12 @@ from ...runtime.clock import real_monotonic
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,
-    LOST_TO_HEDGE,
+    AttemptCancelled,
     AttemptFailed,
-    Hedge,
     Metadata,
 )
 from ...runtime.green_threads import check_threads
+from ...runtime.in_flight import InFlight, Patience
 from ...runtime.threads import check_daemon_threads
 from ...runtime.waiting import Event
 from .calls import StreamCall, UnaryCall, parsed
@@ -63,7 +64,7 @@ class Http2Transport(Http2Subchannels):
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a subchannel; see :meth:`.Runtime.open`."""
         setup, report = self.prepare(subchannel, changed)
-        connection = Http2Connection(setup, self._look_up, report)
+        connection = Http2Connection(setup, self._look_up, report, self._in_background)
         subchannel.handle = connection
         try:
             self._in_background(connection.run)
@@ -99,7 +100,9 @@ class Http2Connection:
         setup: ConnectionSetup,
         look_up: Callable[..., Any],
         report: SubchannelReport,
+        in_background: Callable[[Callable[[], None]], None],
     ) -> None:
+        self._in_background = in_background
         self._setup: Final = setup
         self._look_up = look_up
         self._report = report
@@ -220,7 +223,7 @@ class Http2Connection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            hedge: Hedge | None = None,
+            patience: Patience | None = None,
         ) -> Any:
             deadline = math.inf if timeout is None else real_monotonic() + timeout
             shared = self._socket
@@ -231,10 +234,10 @@ class Http2Connection:
             call = _Unary(shared.http2, block, max_bytes, request.SerializeToString())
             shared.start(call)
             try:
-                hedge_at = math.inf if hedge is None else real_monotonic() + hedge.delay
-                if hedge and hedge_at < deadline and not shared.await_settled(call, hedge_at):
-                    failed = AttemptFailed(Code.CANCELLED, LOST_TO_HEDGE)
-                    hedge.start(partial(shared.end, call, partial(call.abort, failed)))
+                until = math.inf if patience is None else real_monotonic() + patience[0]
+                if until < deadline and not shared.await_settled(call, until):
+                    with suppress(RuntimeError, MemoryError):  # without a thread, keep waiting
+                        return self._detach(shared, call, deadline, parse)
                 if not call.ended and not shared.await_settled(call, deadline):
                     shared.send(call.expire)
             except BaseException:
@@ -245,6 +248,21 @@ class Http2Connection:
             return parsed(parse, call.message)
 
         return send
+
+    def _detach(
+        self, shared: SharedSocket, call: _Unary, deadline: float, parse: Callable[[Any], Any]
+    ) -> InFlight:
+        """Leave the wait for a call to another thread."""
+
+        def response() -> Any:
+            if not shared.await_settled(call, deadline):
+                shared.send(call.expire)
+            return call.response(parse)
+
+        abort = partial(call.abort, AttemptFailed(Code.CANCELLED, AttemptCancelled.text))
+        in_flight = InFlight(partial(shared.end, call, abort), call.advanced_at)
+        self._in_background(partial(in_flight.end, response))
+        return in_flight
 
     def stream(
         self,

@@ -28,6 +28,7 @@ from etcd_pinwheel.client.runtime.flow import (
     Step,
     wrap_steps,
 )
+from etcd_pinwheel.client.runtime.in_flight import InFlight
 from etcd_pinwheel.protos.rpcs import KV_PUT, KV_RANGE, KV_TXN
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
@@ -167,11 +168,29 @@ class Scene:
         first = len(self.sent) + 1
         return self.play(flow, lambda _: outcomes[min(len(self.sent) - first, len(outcomes) - 1)])
 
+    def time_out(self, send: Send, failure: AttemptFailed) -> Any:
+        """Return the outcome of a Send that fails only when its timeout expires."""
+        if send.patience is None or send.patience[0] >= send.timeout_seconds:
+            self.now += send.timeout_seconds
+            return failure
+        request = InFlight(lambda: None)
+        request.ends_at, request.result = self.now + send.timeout_seconds, lambda: copy(failure)
+        self.now += send.patience[0]
+        return request
+
+    def _await_requests(self, requests: Sequence[InFlight], seconds: float | None) -> None:
+        first = min(requests, key=lambda each: each.ends_at)
+        self.now = first.ends_at if seconds is None else min(first.ends_at, self.now + seconds)
+        if self.now == first.ends_at:
+            first.end(first.result)
+
     def _do(self, step: Step, answer: Callable[[Send], Any]) -> Any:
         match step:
             case Sleep(seconds):
                 self.pauses.append(seconds)
                 self.now += seconds
+            case AwaitChange(_, seconds, requests) if requests:
+                self._await_requests(requests, seconds)
             case AwaitChange(_, seconds) if self.connect_seconds is None:
                 self.now += seconds
             case AwaitChange():

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.flow import DEADLINE_TEXT, AttemptFailed, Send, Sleep
+from etcd_pinwheel.client.runtime.in_flight import InFlight
 from etcd_pinwheel.protos import errors, rpcs
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.scene import Scene, StubRuntime, play
@@ -100,21 +101,27 @@ class World(Scene, StubRuntime):
         return play(flow, lambda step: self._execute(step, log))
 
     def _execute(self, step, log):
+        if requests := getattr(step, "requests", ()):
+            return self._await_requests(requests, step.seconds)
         if not isinstance(step, Send):
             return self.wait(step.seconds if isinstance(step, Sleep) else min(step.seconds, 0.05))
         url = step.subchannel.url
         member, seconds = self.members[url], self.members[url].seconds
         log.append((url, step.request))
-        if step.hedge is not None and seconds > step.hedge.delay:
-            self.now += step.hedge.delay
-            aborted = []
-            step.hedge.start(lambda: aborted.append(True))
-            if aborted:
-                raise AttemptFailed(Code.CANCELLED, "aborted")
-        self.now += min(seconds, step.timeout_seconds)
-        if seconds > step.timeout_seconds:
-            raise AttemptFailed(Code.DEADLINE_EXCEEDED, DEADLINE_TEXT)
-        return self._respond(url, member, step)
+
+        def result():
+            if seconds > step.timeout_seconds:
+                raise AttemptFailed(Code.DEADLINE_EXCEEDED, DEADLINE_TEXT)
+            return self._respond(url, member, step)
+
+        ends_at = self.now + min(seconds, step.timeout_seconds)
+        if step.patience is None or ends_at <= self.now + step.patience[0]:
+            self.now = ends_at
+            return result()
+        self.now += step.patience[0]
+        request = InFlight(lambda: None)
+        request.ends_at, request.result = ends_at, result
+        return request
 
     def _respond(self, url, member, step):
         rpc, request, response = step.rpc, step.request, step.rpc.reply()

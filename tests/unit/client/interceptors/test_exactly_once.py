@@ -79,8 +79,7 @@ class Site:
             fate = fate()
         heard = self.store.serve(send, fate)
         if fate in (Fate.DONE_AND_LATE, Fate.LOST_AND_LATE):
-            assert send.timeout_seconds is not None
-            self.scene.now += send.timeout_seconds
+            return self.scene.time_out(send, heard)
         return heard
 
 
@@ -558,6 +557,6 @@ def test_a_write_whose_answer_is_late_is_soon_sent_again() -> None:
     site.fates = [Fate.LOST_AND_LATE]
     site.do(kv.put, "k", "v", timeout=10.0)
     first, second = site.scene.sent
-    assert [first.timeout_seconds, second.timeout_seconds] == [EARLY_SECONDS, EARLY_SECONDS]
+    assert first.patience == (EARLY_SECONDS, None)
     assert isinstance(second.request, TxnRequest)
     assert first.request == second.request

@@ -10,8 +10,6 @@ from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
 from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.operations.txn import get as get_op
 from etcd_pinwheel.client.operations.txn import put as put_op
-from etcd_pinwheel.client.runtime.flow import AttemptFailed
-from etcd_pinwheel.protos.errors import Code
 from tests.support.client.world import A, B, C, Member, World
 
 READ = RequestKind.LINEARIZABLE_READ
@@ -29,12 +27,13 @@ def warm(**arguments):
 def slowest(world, *operation, **arguments):
     """Return the longest duration of several calls, one of whose members stalls for 0.15 s."""
     world.members[A].seconds = 0.15
+    world.served.clear()
     durations = []
     for _ in range(20):
         began = world.now
         world.run(*operation, **arguments)
         durations.append(world.now - began)
-    assert A in dict(world.served[-20:])
+    assert A in dict(world.served)
     return max(durations)
 
 
@@ -59,9 +58,7 @@ class PerAttempt(Interceptor):
     per_attempt = True
 
 
-@pytest.mark.parametrize(
-    "arguments", [{"hedge_ratio": 0}, {"policy": "round_robin"}, {"interceptors": [PerAttempt()]}]
-)
+@pytest.mark.parametrize("arguments", [{"hedge_ratio": 0}, {"policy": "round_robin"}])
 def test_some_clients_never_hedge(arguments):
     assert slowest(warm(**arguments), kv.get, "k") == pytest.approx(0.15)
 
@@ -80,18 +77,15 @@ def test_a_failed_hedge_does_not_fail_the_call():
     assert [world.run(kv.range_, "k").header.member_id for _ in range(10)] == [1] * 10
 
 
-def test_a_hedge_that_outlives_its_attempt_is_not_taken_for_the_retry():
-    world, finished = warm(), []
-    world.spawn = lambda flow, then: finished.append((world._play(flow, []), then))
-    for member in world.members.values():
-        member.seconds = 0.02
-    flow = kv.get(world.call, "k")
-    next(flow).hedge.start(lambda: None)
-    retry = flow.throw(AttemptFailed(Code.UNKNOWN, "failed"))
-    response, finish = finished[0]
-    finish(response)
-    assert flow.throw(AttemptFailed(Code.UNKNOWN, "failed")).subchannel is not retry.subchannel
-    flow.close()
+def test_a_client_with_a_per_attempt_interceptor_hedges():
+    assert slowest(warm(interceptors=[PerAttempt()]), kv.get, "k") < 0.05
+
+
+def test_a_read_is_not_hedged_on_an_expired_latency():
+    policy = HedgePolicy(1.0)
+    policy.succeeded(READ, 0.001, 1)
+    assert not policy.spend(READ, 60)
+    assert policy.spend(READ, 2)
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -102,8 +96,8 @@ def test_hedges_and_their_checks_add_at_most_five_percent(seed):
         for member in world.members.values():
             member.seconds = 0.02 if random.random() < 0.3 else 0.001
         world.run(kv.get, "k")
-        assert len(world.background) <= 0.05 * number + 1
-    assert len(world.background) > 25
+        assert len(world.background) + len(world.served) - number <= 0.05 * number + 1
+    assert len(world.background) + len(world.served) - 1000 > 25
 
 
 @pytest.mark.parametrize(("latency", "delay"), [(0.0005, 0.01), (0.1, 0.3)])
@@ -113,7 +107,7 @@ def test_the_delay_follows_the_latency_but_not_one_stall(latency, delay):
     for now in range(30):
         policy.succeeded(READ, latency, now + 1)
     assert policy.delays[READ] == pytest.approx(delay)
-    policy.succeeded(READ, 10.0, 40)
+    policy.succeeded(READ, 10.0, 41)
     assert policy.delays[READ] <= 1.21 * delay
     assert not policy.delays[RequestKind.SERIALIZABLE_READ]
 

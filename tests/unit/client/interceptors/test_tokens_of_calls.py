@@ -90,7 +90,7 @@ class Stage(Scene):
         is_login = step.rpc is rpcs.AUTH_AUTHENTICATE
         if is_login:
             assert step.request == AuthenticateRequest(name="alice", password="secret")
-            assert step.metadata is None
+            assert "token" not in dict(step.metadata or ())
             self.tokens.append("login")
         else:
             self.tokens.append(dict(step.metadata or ()).get("token", ""))

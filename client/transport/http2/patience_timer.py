@@ -1,4 +1,4 @@
-"""The timer that starts the hedges of an asyncio client."""
+"""The timer that hands an asyncio client's late calls back to their flows."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from ...runtime.clock import monotonic
 from .async_socket import Wire
 
 
-class HedgeTimer:
+class PatienceTimer:
     """One timer for all connections. A timer per call or per connection costs too much CPU time.
 
-    It fires when the earliest hedge is due, even if that call has finished by then.
+    It fires when the earliest call is late, even if it has finished by then.
     """
 
     def __init__(self) -> None:
@@ -41,8 +41,8 @@ class HedgeTimer:
         for wire in list(self.wires):
             calls: list[Any] = [*wire.http2.streams.values(), *wire.http2.waiting]
             for call in calls:
-                if call.hedge_at <= now:
-                    call.start_hedge()
-                next_at = min(next_at, call.hedge_at)
+                if call.detach_at <= now:
+                    call.detach()
+                next_at = min(next_at, call.detach_at)
         if next_at < self.fires_at:
             self.fire_at(next_at)

@@ -1,0 +1,299 @@
+"""The overlapping attempts of one idempotent call.
+
+A *hedge* joins a small read within milliseconds, and its failure is ignored. A *retry* follows an
+attempt that has failed or is overdue, as the error handler and the retry policy allow.
+
+Rule 1: no attempt is abandoned before the call has its result. The first response is that result.
+Rule 2: a write that loses may still be applied, so it counts as an attempt with an unknown outcome.
+"""
+
+from __future__ import annotations
+
+from contextvars import copy_context
+from copy import copy
+from dataclasses import replace
+from functools import partial
+from math import inf
+from typing import Any, Final, NamedTuple
+
+from ...balancers.api import PickInfo
+from ...protos.errors import Code
+from ...protos.rpcs import LEASE_LEASE_GRANT
+from ..channel.subchannel import Subchannel
+from ..error_handler.attempt_timeouts import EARLY_SECONDS, AttemptTimeouts, RaceInfo
+from ..error_handler.classification import Cause
+from ..error_handler.hedge_policy import HedgePolicy
+from ..error_handler.request_kinds import is_write
+from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
+from ..errors import CallError
+from ..metadata import Metadata
+from ..runtime import events
+from ..runtime.flow import AttemptCancelled, AttemptFailed, AwaitChange, Flow, Sleep
+from ..telemetry.observer import Observer
+from .api import Proceed
+from .call import Call
+from .pick import NoOtherEndpoint
+from .racer import Racer
+from .retry import RetryInterceptor
+from .surplus_leases import revoke_surplus
+from .tracker import AttemptTracker, raise_for_write
+
+RECHECK_SECONDS: Final = 0.25
+"""The interval at which a postponed retry is reconsidered."""
+
+
+class RaceParts(NamedTuple):
+    """The parts that all races of a client share."""
+
+    tracker: AttemptTracker
+    retry: RetryInterceptor
+    timeouts: AttemptTimeouts
+    hedges: HedgePolicy
+    observer: Observer
+
+
+class Race:
+    """The rest of a call whose first attempt has failed or is late."""
+
+    def __init__(
+        self, parts: RaceParts, first: Racer, proceed: Proceed, headers: Metadata, request: PickInfo
+    ) -> None:
+        """``headers`` and ``request`` are the call's, before the later links changed them."""
+        self._tracker, self._retry, self._timeouts, self._hedges, self._observer = parts
+        self._channel = self._tracker.channel
+        self._proceed = proceed
+        self._call = call = first.call
+        self._state = self._tracker.state_of(call)
+        self._template = copy(call)
+        self._template.headers, self._template.pick_info = headers, request
+        self._info = RaceInfo.of(call.rpc, call.request, call.deadline - call.started)
+        self._retry_state = self._retry.new_state(call)
+        self._racers = [first]
+        """The attempts that have not ended, oldest first."""
+        self._hedge = replace(request, is_extra=True) if request.is_small else None
+        """The description of the call's hedge, until it is sent."""
+        self._failed: AttemptFailed | None = None
+        self._not_before = -inf
+        """The end of the backoff, or ``math.inf`` if there will be no further attempt."""
+        self._is_approved = False
+        """Whether the retry policy has agreed to the next attempt."""
+        self._give_up_at = inf
+        self._raced_at = inf
+        """When a retry first joined another attempt."""
+        self._has_permit = False
+
+    def run(self) -> Flow[Any]:
+        """Return the first response, or raise the call's error."""
+        try:
+            winner = yield from self._find_winner()
+            if winner is not None:
+                yield from self._await_duplicates(winner)
+        except BaseException as error:
+            self._finish(None, None if isinstance(error, Exception) else error)
+            if isinstance(error, Exception) and self._state.may_have_written:
+                raise_for_write(error, self._call)
+            raise
+        self._finish(winner)
+        if winner is None:
+            self._retry.give_up(self._call, self._failed)
+        return winner.outcome
+
+    def _find_winner(self) -> Flow[Racer | None]:
+        racers, clock = self._racers, self._call.clock
+        while True:
+            seen = self._channel.version
+            for racer in list(racers):
+                if racer.outcome is None and racer.is_ready(seen, clock()):
+                    yield from self._advance(racer)
+                self._adopt(racer.call)
+                if racer.outcome is not None:
+                    racers.remove(racer)
+                    if not isinstance(racer.outcome, Exception):
+                        return racer
+                    self._on_error(racer, racer.outcome)
+            now = clock()
+            if now >= self._give_up_at or self._channel.closed:
+                return None
+            if not racers:
+                if not (yield from self._back_off(now)):
+                    return None
+                self._start(copy(self._template))
+                continue
+            until = min(self._join(now), self._give_up_at, *(each.wake_at for each in racers))
+            if until > now:
+                awaited = tuple(request for each in racers for request in each.awaited)
+                yield AwaitChange(seen, None if until == inf else until - now, awaited)
+
+    def _advance(self, racer: Racer) -> Flow[None]:
+        was_unsent = racer.sent_at == inf
+        yield from racer.advance(is_alone=len(self._racers) == 1)
+        if racer.is_hedge and was_unsent and racer.sent_at < inf:
+            self._observer.hedged(self._racers[0].call.subchannel.url)
+
+    def _adopt(self, attempt: Call) -> None:
+        """Carry over to later attempts what the rest of the chain has found out."""
+        template = self._template
+        if attempt.attempt > template.attempt:
+            template.attempt, template.endpoint = attempt.attempt, attempt.endpoint
+        if not self._tracker.is_idempotent(attempt):  # an interceptor turned a read into a write
+            template.idempotency, template.retry = attempt.idempotency, attempt.retry
+
+    # Failures
+
+    def _on_error(self, racer: Racer, error: Exception) -> None:
+        now, was_sent = self._call.clock(), racer.sent_at < inf
+        if racer.is_hedge:
+            if not was_sent:
+                self._hedges.refund()
+            if not isinstance(error, AttemptFailed | NoOtherEndpoint):
+                events.unexpected_error(error)
+        elif isinstance(error, AttemptFailed):
+            self._on_failure(racer.call, error, now)
+        elif isinstance(error, NoOtherEndpoint) or (
+            isinstance(error, CallError) and not was_sent and (self._racers or self._is_over(now))
+        ):
+            self._not_before = max(self._not_before, now + RECHECK_SECONDS)
+            self._is_approved = True
+        else:
+            raise error
+
+    def _is_over(self, now: float) -> bool:
+        """Return whether a raced call has run out of time, which its sent attempts describe."""
+        return self._raced_at < inf and self._call.deadline - now < MIN_ATTEMPT_SECONDS
+
+    def _on_failure(self, attempt: Call, failed: AttemptFailed, now: float) -> None:
+        self._failed, last = failed, self._state.last
+        assert last is not None
+        if self._retry.handle_failure(attempt, self._state):
+            self._ask_policy(now)
+            return
+        self._not_before = inf
+        if last.cause is Cause.REFUSED:
+            # A write may be rejected because its duplicate was applied and is about to respond
+            is_open = is_write(attempt.rpc, attempt.request) and not attempt.is_guarded
+            self._give_up_at = min(
+                self._give_up_at, now + is_open * self._timeouts.delay(self._info, now)
+            )
+
+    def _ask_policy(self, now: float) -> None:
+        if self._not_before < inf:
+            running = sum(not each.is_hedge for each in self._racers)
+            delay = self._retry.next_delay(self._state, self._retry_state, now, running)
+            self._not_before, self._is_approved = inf if delay is None else now + delay, True
+
+    # Further attempts
+
+    def _back_off(self, now: float) -> Flow[bool]:
+        """Wait for the next retry while no attempt is running. Return False if there is none."""
+        self._release_permit()
+        if max(now, self._not_before) >= self._call.deadline:
+            return False
+        if now < self._not_before:
+            yield Sleep(self._not_before - now)
+        self._has_permit = yield from self._retry.acquire_permit(self._call)
+        return self._has_permit
+
+    def _join(self, now: float) -> float:
+        """Add a hedge or a retry to the running attempts if one is due. Return when to recheck."""
+        racers, call = self._racers, self._template
+        requests = [each.request for each in racers if each.request and each.sent_at < inf]
+        if (
+            len(requests) < len(racers)
+            or self._not_before == inf
+            or not self._tracker.is_idempotent(call)
+        ):
+            return inf
+        advanced_at = max(each.advanced_at(call.deadline) for each in requests)
+        used = [each.call.subchannel for each in racers]
+        if advanced_at == -inf and self._start_hedge(used, now):
+            return now
+        size, sent_at = self._channel.size, sorted(each.sent_at for each in racers)
+        unused = max(size - len({each for each in used if not each.retired}), 0)
+        due_at = self._timeouts.retry_at(self._info, sent_at, size, unused, now)
+        if advanced_at > -inf:
+            due_at = max(due_at, advanced_at + self._timeouts.delay(self._info, now))
+        if now >= due_at and not self._is_approved:
+            self._state.add_overdue(used)
+            self._ask_policy(now)
+        due_at = max(due_at, self._not_before)
+        if now < due_at:  # a prompt response to another call can bring it forward
+            return inf if due_at == inf else min(due_at, now + RECHECK_SECONDS)
+        self._has_permit = self._has_permit or self._retry.try_permit(call)
+        if not self._has_permit or call.deadline - now < MIN_ATTEMPT_SECONDS:
+            return now + RECHECK_SECONDS
+        attempt = copy(call)
+        attempt.excluded = None if self._info.is_proposal else used
+        self._raced_at = min(self._raced_at, now)
+        self._start(attempt)
+        return now
+
+    def _start_hedge(self, used: list[Subchannel], now: float) -> bool:
+        """Start the call's only hedge if the budget allows it, and return whether it did."""
+        hedge, self._hedge = self._hedge, None
+        if hedge is None or self._channel.size < 2 or not self._hedges.spend(hedge.kind, now):
+            return False
+        attempt = self._tracker.optional_attempt(self._template, hedge, used)
+        self._tracker.state_of(attempt).tried[:0] = self._state.tried
+        self._start(attempt, is_hedge=True)
+        return True
+
+    def _start(self, attempt: Call, *, is_hedge: bool = False) -> None:
+        context = copy_context() if self._racers else None
+        self._racers.append(Racer(attempt, self._proceed(attempt), context, is_hedge=is_hedge))
+        self._is_approved = False
+
+    def _release_permit(self) -> None:
+        if self._has_permit:
+            self._has_permit = False
+            self._retry.release_permit(self._call)
+
+    # The end
+
+    def _await_duplicates(self, winner: Racer) -> Flow[None]:
+        """Let later duplicates of an at-least-once write land before the caller's next write."""
+        call = self._call
+        if call.retry == "safe" or call.is_guarded or not self._info.is_proposal:
+            return
+        allowed = call.clock() - winner.sent_at + EARLY_SECONDS
+        for racer in self._racers:
+            until, request = min(racer.sent_at + allowed, call.deadline), racer.request
+            if request is None or not winner.sent_at < racer.sent_at < inf:
+                continue
+            while request.outcome is None and not self._channel.closed:
+                if (left := until - call.clock()) <= 0:
+                    break
+                yield AwaitChange(self._channel.version, left, (request,))
+
+    def _finish(self, winner: Racer | None, interruption: BaseException | None = None) -> None:
+        """Stop the remaining attempts, and settle the budgets."""
+        call, now = self._call, self._call.clock()
+        self._release_permit()
+        won_from = -inf if winner is None else winner.sent_at
+        if won_from < self._raced_at < inf:
+            self._timeouts.race_was_futile(self._raced_at, now)
+        overtaken = Code.DEADLINE_EXCEEDED
+        if winner is not None and winner.is_hedge:
+            self._hedges.won()
+            overtaken = Code.CANCELLED
+        while self._racers:
+            loser = self._racers.pop(0)
+            if loser.sent_at < inf:
+                self._tracker.record_loser(loser.call)
+            is_overtaken = loser.sent_at < won_from
+            reason = AttemptCancelled(overtaken if is_overtaken else Code.CANCELLED, is_overtaken)
+            loser.stop(interruption or reason, keep_request=self._clean_up_after(loser, winner))
+        call.attempt = self._template.attempt
+        call.endpoint = self._template.endpoint if winner is None else winner.call.endpoint
+
+    def _clean_up_after(self, loser: Racer, winner: Racer | None) -> bool:
+        """Pass a losing lease grant to a background flow. Return whether one has taken it."""
+        call, request = self._template, loser.request
+        if call.rpc is not LEASE_LEASE_GRANT or call.request.ID or not (winner and request):
+            return False
+        send = partial(self._retry.intercept, proceed=self._proceed)
+        flow = revoke_surplus(self._channel, call, winner.outcome, request, send)
+        try:
+            self._channel.spawn(flow, lambda _: None)
+        except (RuntimeError, MemoryError):  # no thread could be started
+            return False
+        return True

@@ -1,0 +1,88 @@
+"""The schedule and budget of retries that race an overdue attempt."""
+
+from math import inf
+
+import pytest
+
+from etcd_pinwheel import Txn, get, put
+from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts, RaceInfo
+from etcd_pinwheel.protos import rpcs
+from etcd_pinwheel.protos.etcdserverpb import RangeRequest
+
+KEY = rpcs.KV_RANGE, RangeRequest(key=b"k")
+COUNT = rpcs.KV_RANGE, RangeRequest(key=b"k", range_end=b"l", count_only=True)
+RANGE = rpcs.KV_RANGE, RangeRequest(key=b"k", range_end=b"l")
+READ_TXN = rpcs.KV_TXN, Txn().then(get("k", "l")).to_request()
+WRITE = rpcs.KV_TXN, Txn().then(put("k", "v")).to_request()
+LOGIN = rpcs.AUTH_AUTHENTICATE, None
+
+
+@pytest.fixture
+def timeouts():
+    timeouts = AttemptTimeouts(0.4)
+    timeouts.checked(0.001, -100)
+    return timeouts
+
+
+def retries(timeouts, call, timeout=5, endpoints=3, start=0):
+    """Return when a call without responses is retried, in seconds after its start."""
+    info, sent = RaceInfo.of(*call, timeout), [start]
+    while True:
+        due = timeouts.retry_at(info, sent, endpoints, max(endpoints - len(sent), 0), sent[-1])
+        if due >= start + min(timeout, 20):
+            return [round(each - start, 2) for each in sent[1:]]
+        sent.append(due)
+
+
+@pytest.mark.parametrize(
+    ("call", "timeout", "endpoints", "expected"),
+    [
+        (KEY, 5, 3, [1, 1.5]),
+        (COUNT, inf, 3, [1, 1.5]),
+        (KEY, 1, 3, [0.4, 0.6]),
+        (KEY, 3, 5, [1, 1.25, 1.5, 1.75]),
+        (KEY, 5, 1, []),
+        (RANGE, 5, 3, [2, 3]),
+        (READ_TXN, 8, 3, [2, 3]),
+        (RANGE, 40, 3, [10, 15]),
+        (WRITE, 8, 3, [1, 1.5, 2.5, 3.75, 5.62]),
+        (WRITE, 5, 1, [1, 2, 3, 4.5]),
+        (LOGIN, 5, 3, [2, 3]),
+        (LOGIN, inf, 1, [5, 10, 15]),
+    ],
+)
+def test_schedule(timeouts, call, timeout, endpoints, expected):
+    assert retries(timeouts, call, timeout, endpoints) == expected
+
+
+def test_a_share_of_one_disables_racing():
+    assert retries(AttemptTimeouts(1.0), WRITE) == []
+
+
+def test_two_slow_responses_delay_retries_until_they_expire(timeouts):
+    timeouts.responded(1, 0)
+    assert retries(timeouts, KEY) == [1, 1.5]
+    timeouts.responded(1, 0)
+    assert retries(timeouts, KEY) == [4]
+    assert retries(timeouts, WRITE) == [2, 4]
+    assert retries(timeouts, KEY, start=11) == [1, 1.5]
+
+
+def test_a_slow_check_counts_only_as_the_first_evidence(timeouts):
+    new = AttemptTimeouts(0.4)
+    for each in (new, timeouts, timeouts):
+        each.checked(2, 0)
+    assert retries(new, KEY) == []
+    assert retries(timeouts, KEY) == [1, 1.5]
+
+
+def test_futile_races_drain_the_budget_until_a_response_is_prompt(timeouts):
+    for _ in range(100):  # concurrent, so they count as one
+        timeouts.race_was_futile(-2, -1)
+    assert retries(timeouts, KEY) == [1, 2]
+    timeouts.race_was_futile(-1, 0)
+    assert retries(timeouts, KEY) == []
+    assert retries(timeouts, WRITE) == [1]
+    assert retries(timeouts, KEY, start=30) == [1, 2]
+    timeouts.checked(0.01, 0)
+    assert retries(timeouts, KEY) == [1, 1.5]
