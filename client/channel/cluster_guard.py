@@ -287,12 +287,20 @@ class ClusterGuard:
         elif self._trust is Trust.UNDECIDED:
             if is_incomplete and not has_waited and best not in self._lists:
                 self.elects_at = min(elects_at, now + GRACE_SECONDS)
-            elif is_tie:
+                return
+            # A blank suspect must not tie with the first real member that connects
+            tied = [each for each in votes if votes[each] == count]
+            best, *rivals = [each for each in tied if not self._is_blank(each)] or tied
+            if rivals:
                 self._trust = Trust.TIED
             else:
                 ours = [each for each in reports if reports[each] == best]
                 rest = [each for each in subchannels if each not in ours]
                 self._vet(best, ours, rest, is_half=2 * count == voters)
+
+    def _is_blank(self, cluster_id: int) -> bool:
+        members = self._lists.get(cluster_id)
+        return members is not None and members.is_blank
 
     def _vet(
         self, found: int, ours: list[Subchannel], rest: list[Subchannel], *, is_half: bool

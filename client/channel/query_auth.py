@@ -32,7 +32,7 @@ FIRST_BACKOFF_SECONDS: Final = 5.0
 MAX_BACKOFF_SECONDS: Final = 300.0
 """The bounds of the delay between unscheduled logins. Each costs a member a bcrypt comparison."""
 LOGIN_WAIT_SECONDS: Final = 0.5
-"""How long after the start of a login a probe waits for it."""
+"""How long probes wait for a login."""
 SETTLE_SECONDS: Final = 0.1
 """The time in which a new token reaches the members of a healthy cluster."""
 
@@ -97,11 +97,11 @@ class TokenQueryAuth(QueryAuth):
         self._spawn = spawn
         self._clock = clock
         self._lock = threading.Lock()
-        self._busy_since: float | None = None
-        """When the login or key search in progress began."""
+        self._is_busy = False
+        """Whether a login or a key search is in progress."""
         self._renewed_ahead: Token | None = None
         """The last token whose expiry has triggered a login."""
-        self._retry_at = self._search_at = -inf
+        self._retry_at = self._search_at = self._wait_until = -inf
         self._backoff_seconds = FIRST_BACKOFF_SECONDS
         self._refused_after: int | None = None
         """The number of the application's logins when the password was last found to be wrong."""
@@ -111,11 +111,14 @@ class TokenQueryAuth(QueryAuth):
         return None if token is subchannel.access.rejected_token else token
 
     def await_login(self) -> Flow[None]:
-        if self._valid_token() is None:
-            self._renew()
-        while self._valid_token() is None and (since := self._busy_since) is not None:
-            if self._clock() >= since + LOGIN_WAIT_SECONDS:
-                return
+        if self._valid_token() is not None:
+            return
+        self._renew()
+        if self._clock() > self._wait_until + FIRST_BACKOFF_SECONDS:  # logins may keep hanging
+            self._wait_until = self._clock() + LOGIN_WAIT_SECONDS
+        while (
+            self._is_busy or self._credentials.is_logging_in
+        ) and self._clock() < self._wait_until:
             yield Sleep(LOGIN_WAIT_SECONDS / 20)
 
     def await_replication(self, subchannel: Subchannel) -> Flow[None]:
@@ -162,9 +165,9 @@ class TokenQueryAuth(QueryAuth):
     def _start(self, work: Callable[[], Flow[None]]) -> bool:
         """Start background work unless there is some already, and return whether it started."""
         with self._lock:
-            if self._busy_since is not None or self._credentials.is_logging_in:
+            if self._is_busy or self._credentials.is_logging_in:
                 return False
-            self._busy_since = self._clock()
+            self._is_busy = True
         try:
             self._spawn(_ignoring_errors(work()), self._finished)
         except (RuntimeError, MemoryError):  # no thread is available
@@ -172,7 +175,7 @@ class TokenQueryAuth(QueryAuth):
         return True
 
     def _finished(self, _: None) -> None:
-        self._busy_since = None
+        self._is_busy = False
 
     def _log_in(self) -> Flow[None]:
         """Fetch a token. Calls keep using the old one meanwhile, and never wait for this login."""

@@ -1,16 +1,14 @@
 """Many watches that resume at once, some of which the server rejects."""
 
-import subprocess
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 
 import pytest
 
 from etcd_pinwheel import Client, PermissionDenied
 from etcd_pinwheel.client.streams.watch_creations import FIRST_ASSIGNED_ID, MAX_IN_FLIGHT
 from etcd_pinwheel.server_stub.local import FaultProxy
-from etcd_pinwheel.server_stub.local.ports import ReservedPorts
-from tests.support.real_etcds import ETCD
-from tests.support.secured.etcds import ALICE, ENVIRONMENT, secured
+from tests.support.client.grpc_proxy import grpc_proxy
+from tests.support.secured.etcds import ALICE, secured
 
 pytestmark = pytest.mark.process
 
@@ -60,24 +58,6 @@ def test_rejected_watches_end_and_the_others_resume_with_a_new_token(make, conne
             with pytest.raises(PermissionDenied):
                 watches.pop(key).next_event(SOON)
         assert_next_events(watches, "1")
-
-
-@contextmanager
-def grpc_proxy(endpoint, data_dir):
-    """Run etcd's own proxy in front of a member, and yield its endpoint."""
-    ports = ReservedPorts(1)
-    address = f"127.0.0.1:{ports.numbers[0]}"
-    flags = [f"--endpoints={endpoint}", f"--listen-addr={address}", f"--data-dir={data_dir}"]
-    flags.append(f"--advertise-client-url={address}")
-    command = [ETCD, "grpc-proxy", "start", *flags]
-    with subprocess.Popen(command, stderr=subprocess.DEVNULL, env=ENVIRONMENT) as process:
-        try:
-            with Client(address, timeout=SOON) as probe:
-                probe.get("ready")
-            yield address
-        finally:
-            process.kill()
-            ports.release()
 
 
 @pytest.mark.parametrize("make", ["etcd"])

@@ -1,0 +1,96 @@
+"""The cluster ID check against wiped members and restored clusters."""
+
+import asyncio
+
+import pytest
+
+from etcd_pinwheel import HistoryLost, LossReason, WrongCluster
+from tests.support.faults.simulated import PROMPT, RECONNECT, simulated, until, warm
+from tests.support.secured.simulated import ROOT, enable_auth
+
+pytestmark = [
+    simulated,
+    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
+]
+
+TTL = 600
+
+
+async def only_stray_reachable(cluster, *, resets):
+    """Turn a follower into a cluster of its own, and cut the test's host off from the rest."""
+    await cluster.move_leader(cluster[1])
+    cluster[0].wipe(standalone=True)
+    await cluster[0].start()
+    for member in (cluster[1], cluster[2]):
+        cluster._cut("cut", [(cluster.app, member), (member, cluster.app)], resets=resets)
+
+
+@pytest.mark.parametrize("login", [{}, ROOT], ids=["anonymous", "password"])
+async def test_a_blank_stray_serves_nothing_while_the_others_are_silent(cluster, connect, login):
+    if login:
+        await enable_auth(cluster)
+    await only_stray_reachable(cluster, resets=False)
+    etcd = connect(**login, timeout=8)
+    calls = etcd.put("k", "v"), etcd.get("k"), etcd.watch("k").open(), etcd.lock("l").open()
+    errors = await asyncio.gather(*calls, return_exceptions=True)
+    assert [type(each) for each in errors] == [WrongCluster] * 4
+    cluster.heal()
+    assert (await etcd.put("k", "v")).header.member_id in (cluster[1].id, cluster[2].id)
+
+
+async def test_a_single_member_with_data_serves_once_the_others_time_out(cluster, connect):
+    await only_stray_reachable(cluster, resets=False)
+    await connect(cluster[0].endpoint).put("k", "v")
+    etcd = connect()
+    with pytest.raises(WrongCluster):
+        await etcd.get("k", timeout=2)
+    await etcd.put("k", "w")
+
+
+async def test_a_real_member_serves_without_waiting_for_silent_ones(cluster, connect):
+    for member in (cluster[1], cluster[2]):
+        cluster.cut(cluster.app, member, two_way=True)
+    await connect().put("k", "v", timeout=1)
+
+
+async def test_a_majority_ends_what_a_stray_has_granted(cluster, connect):
+    await enable_auth(cluster)
+    real = cluster.add_host("real").call(lambda: connect(**ROOT))
+    await real.put("real", "")
+    await real.leases.grant(TTL, id=7)  # a renewal would not notice the change
+    await only_stray_reachable(cluster, resets=True)
+    etcd = connect(**ROOT, retry="exactly_once")
+    await etcd.put("stray", "")
+    lease, lock = await etcd.lease(TTL, id=7).open(), await etcd.lock("door", ttl=TTL).open()
+    async with etcd.watch("real") as watch, etcd.mirror("real") as cache:
+        cluster.heal()
+        await asyncio.sleep(RECONNECT)
+        assert lease.lost.reason is lock.lost.reason is LossReason.EXPIRED
+        with pytest.raises(HistoryLost):
+            await watch.next_event(RECONNECT)
+        await until(lambda: len(cache), RECONNECT)
+    await etcd.put("k", "v")
+    assert (await real.get("k")).version == 1
+
+
+@simulated(size=1)
+async def test_a_lone_endpoint_that_becomes_a_stray_ends_the_claims(cluster, etcd):
+    lock = await etcd.lock("door", ttl=TTL).open()
+    cluster[0].wipe(standalone=True)
+    await cluster[0].start()
+    await until(lock.lost.is_set, RECONNECT)
+
+
+@pytest.mark.parametrize("restored", [1, 2])
+async def test_a_dead_connection_does_not_vouch_for_the_old_cluster(cluster, etcd, restored):
+    await warm(etcd)
+    snapshot = await cluster.snapshot()
+    cluster.cut(cluster.app, cluster[2], two_way=True)
+    await cluster.restore(snapshot, list(cluster)[:restored], new_cluster_id=True)
+    if restored == 2:
+        await asyncio.sleep(RECONNECT + 0.5)
+        await etcd.put("k", "w", timeout=PROMPT)
+    else:
+        await asyncio.sleep(RECONNECT + 2)
+        with pytest.raises(WrongCluster, match="no reachable endpoint belongs to cluster"):
+            await etcd.get("k", timeout=1)

@@ -1,0 +1,114 @@
+"""The client's own requests, which a healthy cluster must not have to reject."""
+
+import asyncio
+from collections import Counter
+
+import pytest
+
+from etcd_pinwheel import AsyncClient
+from etcd_pinwheel.client.channel import queries
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, wrap_steps
+from etcd_pinwheel.protos.errors import INVALID_AUTH_TOKEN
+from etcd_pinwheel.testing import simulate
+from tests.support.faults.simulated import followers, simulated, streaming, until, view_of
+from tests.support.secured.simulated import ALICE, ROOT, enable_auth
+
+pytestmark = pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning")
+
+FAST_PROBES = {"balancer_options": {"probe_interval": 2}}
+
+
+@pytest.fixture
+def failures(monkeypatch):
+    """Count the failed queries by their error message."""
+    counts = Counter()
+
+    def execute(step):
+        try:
+            return (yield step)
+        except AttemptFailed as failed:
+            counts[failed.text] += 1
+            raise
+
+    monkeypatch.setattr(queries, "with_metadata", lambda flow, _: wrap_steps(flow, execute))
+    return counts
+
+
+@pytest.mark.parametrize("watches", [False, True], ids=["unused", "watching"])
+def test_an_idle_client_replaces_its_jwt_before_it_expires(tmp_path, failures, watches):
+    async def scenario(cluster):
+        await enable_auth(cluster)
+        async with AsyncClient(cluster.endpoints, **ALICE, **FAST_PROBES) as etcd:
+            if watches:
+                await etcd.watch("a").open()
+            await asyncio.sleep(25)
+            assert any(each.health for each in etcd.endpoints.values())
+            assert not failures
+
+    (key := tmp_path / "key").write_text("k" * 64)
+    simulate(scenario, seed=1, flags=[f"--auth-token=jwt,sign-method=HS256,priv-key={key},ttl=10s"])
+
+
+@simulated
+@pytest.mark.parametrize("password", [ALICE["password"], "another"])
+async def test_an_invalid_token_reaches_each_member_once(cluster, connect, failures, password):
+    await enable_auth(cluster)
+    etcd = connect(**ALICE, **FAST_PROBES)
+    async with etcd.watch("a"):
+        await asyncio.sleep(3)
+        await connect(**ROOT, balancer="round_robin").auth.set_password("alice", password)
+        await asyncio.sleep(10)
+        assert 1 <= failures[INVALID_AUTH_TOKEN.text] <= len(cluster)
+        assert all(each.standing.ejections == 0 for each in etcd.endpoints.values())
+        failures.clear()
+        await asyncio.sleep(5)
+        assert bool(failures) is (password == "another")
+
+
+@simulated
+async def test_a_rejected_token_does_not_pass_for_a_quorum(cluster, connect):
+    await enable_auth(cluster)
+    member = followers(cluster)[0]
+    etcd = connect(member.endpoint, **ALICE)
+    await etcd.get("a")
+    channel, results = etcd._caller.channel, asyncio.Queue()
+
+    async def has_quorum():
+        subchannel = channel.subchannel(member.client_url)
+        channel.queries.check_quorum(subchannel, 0.5, False, results.put_nowait)
+        return (await results.get()).has_leader
+
+    assert await has_quorum()
+    await connect(**ROOT).auth.set_password("alice", "another")
+    await asyncio.sleep(1)
+    cluster.isolate(member)
+    assert not await has_quorum()
+
+
+@simulated
+async def test_the_watch_of_a_restricted_user_leaves_a_partitioned_member(cluster, connect):
+    await enable_auth(cluster)
+    etcd = connect(**ALICE)
+    async with etcd.watch("a", require_leader=False):
+        (member,) = streaming(cluster, etcd)
+        await cluster.move_leader(next(each for each in cluster if each is not member))
+        await asyncio.sleep(3)
+        cluster.isolate(member)
+        await until(lambda: member not in streaming(cluster, etcd), 3)
+
+
+@simulated(size=1)
+@pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
+async def test_a_learner_gets_only_status_until_it_is_promoted(cluster, connect, failures, login):
+    learner = await cluster.add_learner()
+    if login:
+        await enable_auth(cluster)
+    etcd = connect(**login, **FAST_PROBES)
+    await etcd.put("a", "")
+    await asyncio.sleep(1)
+    cluster.reset_connections(cluster.app, learner)
+    failures.clear()
+    await asyncio.sleep(20)
+    assert not failures
+    await cluster.promote(learner)
+    await until(lambda: view_of(etcd, learner).standing.eligible, 20)
