@@ -49,7 +49,7 @@ def _check_routing(record, app):
     writers = [call.header.member_id for call in calls if call.is_write]
     leader = record.oracle.periods(app)[-1].leader
     # Only root may ask a member whether it leads
-    if len(writers) >= _MIN_CALLS and leader and plan.lists_members and plan.user != "app":
+    if len(writers) >= _MIN_CALLS and leader and not plan.has_load_balancer and plan.user != "app":
         direct = writers.count(leader[0])
         if 2 * direct < len(writers):
             text = f"sent {direct} of {len(writers)} writes to the leader"

@@ -7,6 +7,7 @@ from contextlib import ExitStack
 from unittest import mock
 
 from etcd_pinwheel import InsecurePasswordWarning, environment
+from etcd_pinwheel.client.interceptors.attempts import CallState
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
 from etcd_pinwheel.testing import simulate
 from tests.support.consistency.model import Put
@@ -35,7 +36,7 @@ def run(plan, *, faults_only=False):
     async def scenario(cluster):
         record.timeline = cluster.timeline
         world = World(cluster, record)
-        with _recording_commits(world):
+        with _recording_commits(world), _recording_addresses(world):
             await _run_phases(world, faults_only)
 
     with warnings.catch_warnings(), ExitStack() as cleanup:
@@ -64,6 +65,20 @@ def _recording_commits(world):
         publish(store, changes)
 
     return mock.patch.object(WatchableStore, "_publish", record_and_publish)
+
+
+def _recording_addresses(world):
+    """Make an error name the member behind a DNS name, so that it is judged like an endpoint."""
+    build = CallState.error
+
+    def build_and_rename(state, *args):
+        error = build(state, *args)
+        address = (state.last_endpoint or "").partition("#")[2].split(":")[0]
+        urls = {each.address: each.client_url for each in (*world.members, *world.cluster)}
+        error.endpoint = urls.get(address, error.endpoint)
+        return error
+
+    return mock.patch.object(CallState, "error", build_and_rename)
 
 
 async def _run_phases(world, faults_only):
@@ -100,8 +115,21 @@ async def _recover(world):
     record.finished_at = world.now + RECOVERY_SECONDS + OBSERVATION_SECONDS
     await asyncio.sleep(record.finished_at - world.now + HEALTHY_CALL_SECONDS)
     for app, client in world.clients.items():
-        views = client.endpoints.values()
-        record.apps[app].ejected = [each.url for each in views if not each.standing.eligible]
+        views = _member_views(world, client).items()
+        ejected = [host.name for host, view in views if not (view and view.standing.eligible)]
+        record.apps[app].ejected = ejected
+
+
+def _member_views(world, client):
+    """Return a client's view of each member or of the load balancer, or None if it has none."""
+    views = client.endpoints
+    if world.plan.lists_members:
+        return {member: views[member.client_url] for member in world.members}
+    (view,) = views.values()
+    if world.load_balancer or (world.plan.size == 1 and not view.addresses):
+        return {world.load_balancer or world.members[0]: view}
+    by_host = {address.split(":")[0]: each for address, each in view.addresses.items()}
+    return {member: by_host.get(member.address) for member in world.members}
 
 
 async def _write(world, prefix, request):
@@ -115,11 +143,11 @@ async def _write(world, prefix, request):
 async def _drill(world):
     """Cut each watching application off from the member with its streams, and time an event."""
     plan, waiting = world.plan, []
-    if plan.policy == "health_aware" and plan.lists_members and plan.size > 1:
+    if plan.policy == "health_aware" and not plan.has_load_balancer and plan.size > 1:
         for app, client in world.clients.items():
             if world.record.apps[app].watches:
-                url = max(client.endpoints.values(), key=lambda each: each.streams).url
-                member = next(each for each in world.members if each.client_url == url)
+                views = _member_views(world, client)
+                member = max(views, key=lambda each: views[each].streams if views[each] else 0)
                 world.cluster.cut(world.hosts[app.name], member, two_way=True)
                 waiting.append(world.record.apps[app])
     revision = await _write(world, SMALL, Put(SMALL + b"last", b"last"))
