@@ -1,0 +1,1 @@
+"""The availability targets of the default policy, measured on a real etcd."""

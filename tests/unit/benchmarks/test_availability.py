@@ -1,0 +1,31 @@
+"""The rules by which the availability benchmark judges requests."""
+
+import pytest
+
+from benchmarks.availability.application import Request
+from benchmarks.availability.scenarios import resume_seconds, was_in_flight
+from etcd_pinwheel import NotSent, TimedOut
+from etcd_pinwheel.protos.errors import Code
+
+
+@pytest.mark.parametrize(
+    ("spans", "seconds"),
+    [([(11, 11.1)], 0), ([(11, 11.1), (14, None)], 4), ([(10, 12), (11, None), (13, 13.1)], 2)],
+)
+def test_service_resumes_after_the_last_failed_or_late_request(spans, seconds):
+    assert resume_seconds(spans, fault_at=10) == seconds
+
+
+@pytest.mark.parametrize(
+    ("method", "start", "error_type", "attempts", "expected"),
+    [
+        ("put", 10, TimedOut, 1, True),
+        ("put", 12, TimedOut, 1, False),
+        ("put", 10, TimedOut, 2, False),
+        ("put", 10, NotSent, 1, False),
+        ("get", 10, TimedOut, 1, False),
+    ],
+)
+def test_only_a_write_in_flight_is_excused(method, start, error_type, attempts, expected):
+    error = error_type("failed", code=Code.UNAVAILABLE, rpc="rpc", attempts=attempts)
+    assert was_in_flight(Request(method, start, start + 5, error), [(10, 11)]) is expected
