@@ -88,6 +88,7 @@ nav:
       - load-balancing/index.md
       - Routing: load-balancing/health-aware.md
       - Health checks and failover: load-balancing/failover.md
+      - DNS names and load balancers: load-balancing/one-address.md
       - Consistency safeguards: load-balancing/safeguards.md
       - clientv3 balancers: load-balancing/clientv3.md
       - Custom balancers: load-balancing/custom.md
@@ -133,6 +134,7 @@ nav:
   - Benchmarks:
       - benchmarks/index.md
       - Failover: benchmarks/failover.md
+      - Availability: benchmarks/availability.md
       - Routing: benchmarks/routing.md
       - Client cost: benchmarks/client.md
       - Watches and leases: benchmarks/streams.md

@@ -48,6 +48,17 @@ class HealthAware:
         """The cluster ID check, hedged reads and monotonic reads, as the options set them."""
         return Safeguards(True, self._options.hedge_ratio, self._options.monotonic_reads)
 
+    @property
+    def balances_addresses(self) -> bool:
+        """Whether each address of a DNS name is an endpoint. A subclass may set this attribute.
+
+        By default it is false if a method is overridden, which may expect the configured URLs.
+        """
+        return all(
+            getattr(getattr(self, name), "__func__", None) is getattr(HealthAware, name)
+            for name in _INTERFACE
+        )
+
     def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[RequestAwareAction]:
         """Handle any event. Those of the original interface pass through :meth:`update`.
 
@@ -153,4 +164,5 @@ class HealthAware:
         return self.__bridge.done(endpoint, failure, seconds, now)
 
 
+_INTERFACE: Final = ("update", "pick", "done", "update_for", "pick_for", "done_for", "standings")
 _OWN_METHODS: Final = (HealthAware.pick, HealthAware.done)

@@ -75,6 +75,8 @@ class DnsName:
         """Why the latest lookup failed, or empty."""
         self._has_dialed = False
         """Whether a connection attempt has begun since the latest lookup started."""
+        self._is_suspect = False
+        """Whether that was a candidate connection, which means that no connection serves."""
         self._is_resolving = False
         """Whether a lookup is in flight. There is at most one, because it holds a thread."""
         self._looked_up_at = -inf
@@ -90,9 +92,10 @@ class DnsName:
         is_applied = self._looked_up_at > -inf and self.members.keys() <= subchannels.keys()
         return is_applied and not self.may_find_family(subchannels)
 
-    def dial(self, url: str) -> tuple[Address, ...]:
+    def dial(self, url: str, *, is_candidate: bool = False) -> tuple[Address, ...]:
         """Record a connection attempt to a member, and return the member's known addresses."""
         self._has_dialed = True
+        self._is_suspect |= is_candidate
         return self.members.get(url, ())
 
     # Lookups
@@ -102,7 +105,7 @@ class DnsName:
         if self._is_resolving:
             return inf
         wanted = [each for each in self._own(subchannels) if each.wanted]
-        working = sum(map(_works, wanted))
+        working = 0 if self._is_suspect else sum(map(_works, wanted))
         if working == len(wanted):
             seconds = HEALTHY_REFRESH_SECONDS
         elif working or not self._has_dialed:
@@ -113,7 +116,7 @@ class DnsName:
 
     def lookup_started(self) -> None:
         """Record that a lookup is in flight."""
-        self._is_resolving, self._has_dialed = True, False
+        self._is_resolving, self._has_dialed, self._is_suspect = True, False, False
 
     def lookup_failed(self, reason: str, now: float) -> None:
         """Record a lookup that found nothing. The known addresses stay."""

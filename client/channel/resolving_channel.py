@@ -61,9 +61,7 @@ class ResolvingChannel(Channel):
     # Lookups
 
     def _due(self) -> Iterable[Task]:
-        if self._closed is not None:
-            return ()
-        if not self._names:
+        if not self._names or self._closed is not None:
             self._scheduler.resolves_at = inf
             return super()._due()
         now, subchannels = self._scheduler.now(self._clock()), self._subchannels
@@ -126,7 +124,9 @@ class ResolvingChannel(Channel):
     def _open(self, subchannel: Subchannel) -> None:
         with self._lock:
             name = self._names.get(subchannel.endpoint.url)
-            subchannel.addresses = name.dial(subchannel.url) if name else ()
+            if name is not None:
+                is_candidate = subchannel in self._candidates
+                subchannel.addresses = name.dial(subchannel.url, is_candidate=is_candidate)
         if name is None or subchannel.addresses or subchannel.retired:
             super()._open(subchannel)
         elif name.error:

@@ -10,6 +10,7 @@ from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_REVOKE
 from ..channel.credentials import TokenRejections
 from ..channel.subchannel import Subchannel
+from ..endpoints import configured_url
 from ..error_handler.classification import (
     MAY_HAVE_BEEN_APPLIED,
     OVERDUE,
@@ -101,7 +102,7 @@ class CallState:
             text,
             code=code,
             rpc=self.rpc.path,
-            endpoint=self.last_endpoint,
+            endpoint=self.last_endpoint and configured_url(self.last_endpoint),
             attempts=self.attempts,
             elapsed_seconds=now - self.started,
             reasons=reasons,

@@ -20,7 +20,7 @@ from ..channel.channel import Channel
 from ..channel.credentials import Credentials, Token
 from ..channel.preissued_token import PreissuedToken
 from ..channel.subchannel import Subchannel
-from ..endpoints import Endpoint
+from ..endpoints import Endpoint, configured_url
 from ..error_handler.attempt_timeouts import AttemptTimeouts
 from ..error_handler.classification import TOKEN_REJECTIONS, AttemptError, classify
 from ..error_handler.decision import ErrorTable, Idempotency, RetryDecision
@@ -302,7 +302,7 @@ class Caller:
     def stream_metadata(self, rpc: Rpc[Any, Any], endpoint: str, own: Metadata) -> Metadata:
         """Run the ``on_stream`` hooks for a stream that is about to open; return its metadata."""
         call = self._new_call(rpc, None, math.inf)
-        call.endpoint, call.headers = endpoint, override(call.headers, own)
+        call.endpoint, call.headers = configured_url(endpoint), override(call.headers, own)
         for interceptor in self._user_interceptors:
             interceptor.on_stream(call)
         return call.headers

@@ -7,7 +7,6 @@ from typing import Any
 
 from ..channel.channel import Channel
 from ..channel.subchannel import Subchannel
-from ..endpoints import find_url
 from ..errors import ConfigError, InvalidArgument
 from ..runtime.flow import AttemptFailed, Flow
 from .api import Proceed
@@ -37,8 +36,7 @@ def send_to_target(tracker: AttemptTracker, call: Call, target: str, proceed: Pr
 
 def _connect(channel: Channel, endpoint: str, deadline: float) -> Flow[Subchannel]:
     try:
-        url = find_url(endpoint, channel.view())
-        return (yield from channel.reached(url, deadline))
+        return (yield from channel.reached(endpoint, deadline))
     except ConfigError as error:
         raise InvalidArgument(f"endpoint: {error.problem}") from error
     except KeyError:

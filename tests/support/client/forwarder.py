@@ -23,7 +23,7 @@ class Forwarder(TcpServer):
         *,
         listener: socket.socket | None = None,
     ) -> None:
-        self._target = target
+        self.target = target
         self._channel: list[socket.socket] = []
         self._forgotten: set[socket.socket] = set()
         self.accepted = 0
@@ -36,7 +36,7 @@ class Forwarder(TcpServer):
 
     def _serve(self, client: socket.socket) -> None:
         self.accepted += 1
-        server = self.connect(self._target)
+        server = self.connect(self.target)
         self._channel += client, server
         self.relay(client, server, self._forward)
 

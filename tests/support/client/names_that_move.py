@@ -44,12 +44,12 @@ def move(connect: Any, first: str, second: str) -> None:
 
 
 def share(connect: Any, first: str, second: str) -> None:
-    """Resolve one name to two members, like a headless service."""
+    """Resolve one name to two members, for a policy that keeps one connection per name."""
     point_to("127.0.0.1", "127.0.0.2")
     with Forwarder(first, "127.0.0.1") as one:
         port = int(one.endpoint.rpartition(":")[2])
         with Forwarder(second, "127.0.0.2", port) as other:
-            client = connect(f"{NAME}:{port}")
+            client = connect(f"{NAME}:{port}", balancer="round_robin")
             asked = {member_of(client, f"{NAME}:{port}") for _ in range(10)}
             client.put("k", "v")
             # A slow handshake makes the client try the second address, too (RFC 8305)
@@ -65,10 +65,12 @@ def main(face: str, first: str, second: str) -> None:
         thread = LoopThread()
         stack.callback(thread.close)
 
-        def connect(endpoint: str) -> Any:
+        def connect(endpoint: str, **settings: Any) -> Any:
             if face == "sync":
-                return stack.enter_context(Client(endpoint, timeout=SOON))
-            return stack.enter_context(Blocked(AsyncClient(endpoint, timeout=SOON), thread))
+                return stack.enter_context(Client(endpoint, timeout=SOON, **settings))
+            return stack.enter_context(
+                Blocked(AsyncClient(endpoint, timeout=SOON, **settings), thread)
+            )
 
         move(connect, first, second)
         share(connect, first, second)
