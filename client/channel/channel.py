@@ -268,6 +268,12 @@ class Channel(CandidateDriver):
         if self.has_endpoint(subchannel.url):
             self._handle(FailedOver(subchannel.url, failure))
 
+    def count_ready(self, besides: Sequence[Subchannel]) -> int:
+        """Return the number of other subchannels that can take a call."""
+        with self._lock:
+            others = (each for each in self._subchannels.values() if each not in besides)
+            return sum(each.state is ConnectivityState.READY for each in others)
+
     def call_overdue(self, subchannel: Subchannel) -> None:
         """Report to the balancer that an attempt makes no progress. This wakes no call."""
         with self._lock:

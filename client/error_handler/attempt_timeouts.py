@@ -24,6 +24,9 @@ EARLY_SECONDS: Final = 1.0
 """The time after which a small request is overdue. A follower forwards writes to its leader. If
 that leader has just died, the follower does not respond for seven seconds, although a new leader
 is elected after one or two."""
+STALL_SECONDS: Final = 0.5
+"""The time without progress after which the balancer hears of an attempt. Behind a load balancer,
+it has to find another member before a retry can go there."""
 LATE_SECONDS: Final = 2.0
 LATE_SHARE: Final = 0.25
 """An expensive request is overdue after this time or share of its timeout, whichever is more.
@@ -112,14 +115,15 @@ class AttemptTimeouts:
             call: The description of the call.
             sent_at: When each attempt in flight was sent, oldest first.
             endpoints: The number of endpoints.
-            unused: The number of endpoints whose connection has none of these attempts.
+            unused: The number of ready connections that have none of these attempts.
             now: Monotonic time in seconds.
         """
         if not (unused or call.is_proposal):
             return inf
         delay, first, last = self.delay(call, now), sent_at[0], sent_at[-1]
         budget_at = self._refilled_at - REFILL_SECONDS
-        if not unused or now < self._refilled_at or self._latency.get(now) > SLOW_SECONDS:
+        is_sweeping = unused and len(sent_at) < endpoints
+        if not is_sweeping or now < self._refilled_at or self._latency.get(now) > SLOW_SECONDS:
             due_at = last + max(delay, (last - first) / 2)
         else:
             due_at = max(first + delay, last + delay / max(endpoints - 1, 2))

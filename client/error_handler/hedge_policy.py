@@ -6,7 +6,7 @@ from typing import Final
 
 from ...balancers.api import RequestKind
 from ...balancers.health_aware.latency import Estimate
-from .attempt_timeouts import EARLY_SECONDS
+from .attempt_timeouts import STALL_SECONDS
 
 MIN_DELAY_SECONDS: Final = 0.01
 """Shorter delays are within the scheduling noise of a busy machine."""
@@ -49,7 +49,7 @@ class HedgePolicy:
         latency = self._latencies[kind]
         latency.average(seconds, now)
         delay = max(MIN_DELAY_SECONDS, LATENCY_MULTIPLE * latency.seconds)
-        self.delays[kind] = delay if self.tokens >= 1.0 and delay < EARLY_SECONDS else 0.0
+        self.delays[kind] = delay if self.tokens >= 1.0 and delay < STALL_SECONDS else 0.0
 
     def spend(self, kind: RequestKind, now: float) -> bool:
         """Pay for a hedge. Return False if the budget is exhausted or the delay is unknown."""

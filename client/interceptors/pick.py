@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from ...balancers.api import Consistency, DoneInfo, Failure, PickInfo, RequestKind
 from ...http2.delivery import Delivery
-from ...protos.errors import Code
-from ...protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE, KV_TXN
+from ...protos.errors import PROPOSAL_DROPPED, Code
+from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_RANGE, KV_TXN
 from ..channel.subchannel import Subchannel
 from ..error_handler.attempt_timeouts import SLOW_SECONDS, AttemptTimeouts
 from ..error_handler.hedge_policy import HedgePolicy
@@ -80,7 +80,7 @@ class PickInterceptor(Interceptor):
             headers = call.headers
             # A read is served the moment that a leader is elected, so it waits if it can be raced
             if self._requires_leader and (
-                kind is _WRITE
+                (kind is _WRITE and rpc is not CLUSTER_MEMBER_PROMOTE)  # its rejection is ambiguous
                 or rpc is AUTH_AUTHENTICATE
                 or (self._timeouts.is_strained and kind is RequestKind.LINEARIZABLE_READ)
             ):
@@ -163,6 +163,8 @@ class PickInterceptor(Interceptor):
             self._timeouts.checked(seconds, now)
         outcome = DoneInfo(request, failure, seconds, lost_to_hedge=was_overtaken)
         self._channel.done(call.subchannel, outcome, now)
+        if isinstance(error, AttemptFailed) and error.text == PROPOSAL_DROPPED.text:
+            self._channel.proposal_dropped(call.subchannel)
 
     def _check_cluster(self, subchannel: Subchannel, cluster_id: int) -> None:
         if not self._channel.accepts(subchannel, cluster_id):

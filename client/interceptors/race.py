@@ -20,7 +20,7 @@ from ...balancers.api import PickInfo
 from ...protos.errors import Code
 from ...protos.rpcs import LEASE_LEASE_GRANT
 from ..channel.subchannel import Subchannel
-from ..error_handler.attempt_timeouts import EARLY_SECONDS, AttemptTimeouts, RaceInfo
+from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts, RaceInfo
 from ..error_handler.classification import Cause
 from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import is_write
@@ -127,8 +127,12 @@ class Race:
     def _advance(self, racer: Racer) -> Flow[None]:
         was_unsent = racer.sent_at == inf
         yield from racer.advance(is_alone=len(self._racers) == 1)
-        if racer.is_hedge and was_unsent and racer.sent_at < inf:
+        if not was_unsent or racer.sent_at == inf or racer is self._racers[0]:
+            return
+        if racer.is_hedge:
             self._observer.hedged(self._racers[0].call.subchannel.url)
+        else:
+            self._raced_at = min(self._raced_at, racer.sent_at)
 
     def _adopt(self, attempt: Call) -> None:
         """Carry over to later attempts what the rest of the chain has found out."""
@@ -150,16 +154,13 @@ class Race:
         elif isinstance(error, AttemptFailed):
             self._on_failure(racer.call, error, now)
         elif isinstance(error, NoOtherEndpoint) or (
-            isinstance(error, CallError) and not was_sent and (self._racers or self._is_over(now))
+            isinstance(error, CallError) and not was_sent and racer.has_joined
         ):
+            # The retry got no endpoint or token, which must not end the attempts that it joined
             self._not_before = max(self._not_before, now + RECHECK_SECONDS)
             self._is_approved = True
         else:
             raise error
-
-    def _is_over(self, now: float) -> bool:
-        """Return whether a raced call has run out of time, which its sent attempts describe."""
-        return self._raced_at < inf and self._call.deadline - now < MIN_ATTEMPT_SECONDS
 
     def _on_failure(self, attempt: Call, failed: AttemptFailed, now: float) -> None:
         self._failed, last = failed, self._state.last
@@ -197,35 +198,42 @@ class Race:
         """Add a hedge or a retry to the running attempts if one is due. Return when to recheck."""
         racers, call = self._racers, self._template
         requests = [each.request for each in racers if each.request and each.sent_at < inf]
-        if (
-            len(requests) < len(racers)
-            or self._not_before == inf
-            or not self._tracker.is_idempotent(call)
-        ):
+        if len(requests) < len(racers) or not self._tracker.is_idempotent(call):
             return inf
         advanced_at = max(each.advanced_at(call.deadline) for each in requests)
         used = [each.call.subchannel for each in racers]
+        if now + MIN_ATTEMPT_SECONDS >= max(advanced_at, racers[-1].sent_at) + STALL_SECONDS:
+            self._channel.call_overdue(used[-1])
+        if self._not_before == inf:
+            return inf
         if advanced_at == -inf and self._start_hedge(used, now):
             return now
-        size, sent_at = self._channel.size, sorted(each.sent_at for each in racers)
-        unused = max(size - len({each for each in used if not each.retired}), 0)
-        due_at = self._timeouts.retry_at(self._info, sent_at, size, unused, now)
-        if advanced_at > -inf:
-            due_at = max(due_at, advanced_at + self._timeouts.delay(self._info, now))
+        due_at = self._retry_at(used, advanced_at, now)
         if now >= due_at and not self._is_approved:
             self._state.add_overdue(used)
             self._ask_policy(now)
         due_at = max(due_at, self._not_before)
         if now < due_at:  # a prompt response to another call can bring it forward
-            return inf if due_at == inf else min(due_at, now + RECHECK_SECONDS)
+            return min(due_at, now + RECHECK_SECONDS)
         self._has_permit = self._has_permit or self._retry.try_permit(call)
         if not self._has_permit or call.deadline - now < MIN_ATTEMPT_SECONDS:
             return now + RECHECK_SECONDS
         attempt = copy(call)
         attempt.excluded = None if self._info.is_proposal else used
-        self._raced_at = min(self._raced_at, now)
         self._start(attempt)
         return now
+
+    def _retry_at(self, used: list[Subchannel], advanced_at: float, now: float) -> float:
+        """Return when the running attempts are overdue, given when bytes last arrived."""
+        channel, delay = self._channel, self._timeouts.delay(self._info, now)
+        if delay == inf:
+            return inf
+        sent_at = sorted(each.sent_at for each in self._racers if not each.call.subchannel.gone)
+        due_at = now  # the channel has left these members, which is evidence enough
+        if sent_at:
+            unused = channel.count_ready(besides=used)
+            due_at = self._timeouts.retry_at(self._info, sent_at, channel.size, unused, now)
+        return max(due_at, advanced_at + delay)
 
     def _start_hedge(self, used: list[Subchannel], now: float) -> bool:
         """Start the call's only hedge if the budget allows it, and return whether it did."""

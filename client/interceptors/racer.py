@@ -25,6 +25,8 @@ class Racer:
         """``context`` keeps the context variables of interleaved interceptors apart."""
         self.call = call
         self.is_hedge = is_hedge
+        self.has_joined = context is not None
+        """Whether it started while another attempt was running."""
         self._flow = flow
         self._context = context
         self.sent_at = inf

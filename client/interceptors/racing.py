@@ -10,7 +10,7 @@ from math import inf
 from typing import Any
 
 from ...protos.rpcs import KV_RANGE
-from ..error_handler.attempt_timeouts import EARLY_SECONDS, AttemptTimeouts
+from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts
 from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import pick_info_of
 from ..runtime.flow import Flow
@@ -58,18 +58,13 @@ class RacingInterceptor(Interceptor):
         rpc, headers, share = call.rpc, call.headers, self._share
         call.pick_info = request = pick_info_of(rpc, call.request, call.consistency)
         # The earliest time at which anything may be due. The race computes the exact one.
-        seconds, cutoff = share * (call.deadline - call.started), None
-        if share == 1.0:
-            seconds = inf
-        elif seconds > EARLY_SECONDS:
-            seconds = EARLY_SECONDS
+        overdue = inf if share == 1.0 else share * (call.deadline - call.started)
+        seconds, cutoff = overdue if overdue < STALL_SECONDS else STALL_SECONDS, None
         if request.is_small:
             if rpc is KV_RANGE and call.options.retry_policy is None:
-                cutoff = seconds
-            if (
-                0.0 < (delay := self._hedge_delays[request.kind]) < seconds
-                and self._channel.size > 1
-            ):
+                cutoff = overdue if overdue < EARLY_SECONDS or share == 1.0 else EARLY_SECONDS
+            delay = self._hedge_delays[request.kind]
+            if 0.0 < delay < seconds and self._channel.size > 1:
                 seconds = delay
         call.patience = seconds, cutoff
         flow = proceed(call)

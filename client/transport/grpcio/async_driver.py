@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import math
 import weakref
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
@@ -188,8 +187,6 @@ class GrpcioConnection:
 
 async def _ends_within(call: Any, seconds: float) -> bool:
     """Wait for a unary call. Unlike a timeout, running out of time does not cancel it."""
-    if seconds == math.inf:
-        return True
     loop = asyncio.get_running_loop()
     woken = loop.create_future()
 

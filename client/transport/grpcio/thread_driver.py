@@ -285,10 +285,10 @@ class GrpcioConnection:
                 self._check_connected()
                 if patience is not None:
                     seconds, cutoff = patience
-                    if seconds < math.inf and (cutoff is None or started < self._stalled_until):
+                    if cutoff is None or started < self._stalled_until:
                         future = call.future(request, timeout=timeout, metadata=metadata)
                         return _wait_or_detach(future, seconds)
-                    if cutoff is not None and cutoff < (math.inf if timeout is None else timeout):
+                    if cutoff < (math.inf if timeout is None else timeout):
                         timeout = cutoff
                 job = here.job
                 if job is not None and (timeout is None or job.cancels_calls):

@@ -557,6 +557,6 @@ def test_a_write_whose_answer_is_late_is_soon_sent_again() -> None:
     site.fates = [Fate.LOST_AND_LATE]
     site.do(kv.put, "k", "v", timeout=10.0)
     first, second = site.scene.sent
-    assert first.patience == (EARLY_SECONDS, None)
+    assert first.timeout_seconds - second.timeout_seconds < 2 * EARLY_SECONDS
     assert isinstance(second.request, TxnRequest)
     assert first.request == second.request
