@@ -29,19 +29,19 @@ def hold(session: Session, entry: Held, work: Callable[[Held], int] | None = Non
     Returns the exit code. A signal is the normal way to release, so it counts as an error only
     while the command is still waiting to acquire.
     """
-    is_held = False
+    code = None
     try:
         with terminable(), entry:
-            is_held = True
-            if work is not None:
-                return work(entry)
-            show(session, entry.key)
-            entry.lost.wait()
-            raise Failure(f"{text_of(entry.key)} was lost: {entry.lost.reason}")
+            code = 0
+            if work is None:
+                show(session, entry.key)
+                entry.lost.wait()
+                raise Failure(f"{text_of(entry.key)} was lost: {entry.lost.reason}")
+            code = work(entry)  # a signal during the release must not hide it
     except KeyboardInterrupt:
-        if is_held:
-            return 0
-        raise
+        if code is None:
+            raise
+    return code
 
 
 def show(session: Session, key: bytes) -> None:
