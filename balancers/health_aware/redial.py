@@ -71,8 +71,9 @@ class Redialer:
 
     def candidate_connected(self, member: Member, member_id: int, now: float) -> None:
         """Give a candidate time if it is the first to reach another member."""
-        if member_id != member.member_id and member_id not in self._reached:
-            self._reached.add(member_id)
+        known = (self._reached | {member.member_id}) - {0}  # a new client knows no member
+        self._reached.add(member_id)
+        if known and member_id not in known:
             self.due_at = max(self.due_at, now + ELECTION_SECONDS)
 
     def confirm(self, sent_at: float) -> list[RequestAwareAction]:

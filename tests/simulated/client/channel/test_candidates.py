@@ -1,0 +1,119 @@
+"""Failover of the default policy behind one TCP load balancer."""
+
+import asyncio
+
+import pytest
+
+from etcd_pinwheel import CallError
+from tests.support.faults.simulated import PROMPT, Fault, followers, simulated, warm
+
+pytestmark = simulated
+faults = pytest.mark.parametrize("fault", [Fault.PAUSED, Fault.PARTITIONED])
+
+
+@pytest.fixture
+def member(cluster):
+    return followers(cluster)[0]
+
+
+@pytest.fixture
+def front(cluster, member):
+    """A load balancer that sends the first connections to ``member``."""
+    front = cluster.load_balancer()
+    front.backends = [member]
+    return front
+
+
+def count(cluster, name):
+    return sum(event.name == name for event in cluster.timeline)
+
+
+def sockets(cluster):
+    return len(cluster.app._process.sockets())
+
+
+@faults
+@pytest.mark.parametrize("call", ["get", "get_prefix", "put"])
+async def test_a_call_completes_on_a_new_connection(cluster, connect, member, front, fault, call):
+    client = await warm(connect(front.endpoint, retry="exactly_once"))
+    await fault.inject(cluster, member)
+    front.backends = list(cluster)
+    async with asyncio.timeout(3):
+        await getattr(client, call)("k")
+    assert list(client.endpoints) == [f"http://{front.endpoint}"]
+    assert count(cluster, "connection_replaced") == 1
+
+
+@faults
+async def test_streams_move_although_candidates_land_on_the_same_member(
+    cluster, connect, member, front, fault
+):
+    client, writer = connect(front.endpoint), await warm(connect(cluster.leader().endpoint))
+    async with client.watch("w") as watch, client.lease(10) as lease:
+        await asyncio.sleep(3)
+        before = sockets(cluster)
+        await fault.inject(cluster, member)
+        await writer.put("w", "v")
+        await asyncio.sleep(1.5)
+        assert count(cluster, "forwarded") > 1
+        front.backends = [cluster.leader()]
+        assert (await watch.next_event(1.5)).value == b"v"
+        await asyncio.sleep(12)
+        assert not lease.lost.is_set()
+        assert sockets(cluster) == before
+
+
+@faults
+async def test_a_new_client_leaves_the_member_that_it_reaches_first(
+    cluster, connect, member, front, fault
+):
+    await fault.inject(cluster, member)
+    await asyncio.sleep(3)
+    put = asyncio.create_task(connect(front.endpoint).put("k", "v", timeout=2))
+    await asyncio.sleep(PROMPT)
+    front.backends = list(cluster)
+    assert (await put).header.member_id != member.id
+
+
+async def test_a_candidate_in_another_cluster_is_rejected(cluster, connect, member, front):
+    client, stray = await warm(connect(front.endpoint)), followers(cluster)[1]
+    stray.wipe(standalone=True)
+    await stray.start()
+    front.backends = [stray]
+    member.pause()
+    with pytest.raises(CallError):
+        await client.get("k")
+    assert count(cluster, "forwarded") > 1
+    assert count(cluster, "connection_replaced") == 0
+
+
+async def test_a_healthy_member_needs_one_connection(cluster, connect, front):
+    client = await warm(connect(front.endpoint))
+    async with client.watch("w"):
+        await asyncio.sleep(10)
+    assert count(cluster, "forwarded") == 1
+
+
+async def test_candidates_back_off_in_an_outage_and_close_after_it(cluster, connect, member, front):
+    client = await warm(connect(front.endpoint))
+    async with client.watch("w"):
+        before = sockets(cluster)
+        cluster.isolate(member)
+        await asyncio.sleep(40)
+        assert 6 < count(cluster, "forwarded") < 20
+        cluster.heal()
+        await asyncio.sleep(3)
+        assert sockets(cluster) == before
+
+
+async def test_closing_the_client_closes_its_candidates(cluster, connect, member, front):
+    before = cluster.app.resources()
+    client = await warm(connect(front.endpoint))
+    await client.watch("w").open()
+    member.pause()
+    await asyncio.sleep(2)
+    assert count(cluster, "forwarded") > 1
+    async with asyncio.timeout(PROMPT):
+        await client.close()
+    await asyncio.sleep(0.01)
+    assert cluster.app.resources() == before
