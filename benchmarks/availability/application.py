@@ -70,7 +70,7 @@ class Application:
         """Start the watch and the lease's keep-alive."""
         watch = await self._call(self.client.watch(WATCHED_KEY).open)
         self._watching = asyncio.create_task(self._watch(watch))
-        lease = await self._call(self.client.lease, LEASE_SECONDS)
+        lease = self.client.lease(LEASE_SECONDS)
         self.lease = await self._call(lease.__aenter__ if self._is_async else lease.__enter__)
 
     async def _watch(self, watch: Any) -> None:
