@@ -9,6 +9,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
+from etcd_pinwheel.client.channel.cluster_guard import ClusterGuard
 from etcd_pinwheel.client.error_handler.classification import AttemptError
 from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.errors import LeaseNotFound
@@ -181,6 +182,7 @@ class StoreCall:
     def __init__(self) -> None:
         self.channel = self
         self.closed = None
+        self.guard = ClusterGuard(False, None, lambda report: None, lambda task: None)
         self.kinds: list[Idempotency | None] = []
         self.ambiguous_failures: list[AttemptError] | None = None
         """The list in which the latest call collects attempts that may have been applied."""
