@@ -216,7 +216,7 @@ class ClientCore(Generic[AnyPump]):
             text = "nothing was sent: no endpoint served the stream"
         if isinstance(machine.last_error, CallError):  # e.g. that the only endpoint is a learner
             text = f"{text}; last error: {machine.last_error.text}"
-        error = kind(
+        error: CallError = kind(
             text,
             code=code,
             rpc=rpc.path,
