@@ -69,6 +69,8 @@ class Call:
     """If set, the attempt neither waits for an endpoint nor uses one of these. :meta private:"""
     subchannel: Subchannel
     """:meta private:"""
+    hedge_winner: None = None
+    """Unused. It remains because a release had it. :meta private:"""
     patience: Patience | None = None
     """When the transport hands a late attempt back to the racing link. :meta private:"""
     attempt_timeout: float | None

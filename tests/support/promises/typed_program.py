@@ -31,6 +31,8 @@ UNKNOWN: Final = "errors.Code"
 """``client.errors`` imports this name but does not export it to type checkers."""
 NOT_EXPORTED: Final = ("errors.escape_line", "local.lazy_attributes")
 """Functions that a public module imports for its own use."""
+OPEN_UNIONS: Final = ("RequestAwareEvent", "RequestAwareAction")
+"""The balancer interface may gain events and their actions, so programs use these by name."""
 
 
 def typed_program(surface: Table) -> str:
@@ -57,7 +59,11 @@ def typed_program(surface: Table) -> str:
                 lines += [f"def _(it: {written}) -> {row[2:]}: return it"]
             else:
                 lines += _use(written, row, "")
-    return "\n".join(lines).replace(UNKNOWN, "Any")
+    program = "\n".join(lines).replace(UNKNOWN, "Any")
+    for name in OPEN_UNIONS:
+        if members := surface.get("etcd_pinwheel.balancers", {}).get(name):
+            program = program.replace(members.removeprefix("= "), f"balancers.{name}")
+    return program
 
 
 def _uses(expression: str, table: Table, kind: str) -> Iterator[str]:
