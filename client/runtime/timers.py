@@ -8,6 +8,7 @@ from collections.abc import Callable
 from .callbacks import call_back
 from .clock import clock_that_counts_sleep
 from .interrupts import wait
+from .reentrancy import work
 from .threads import ClientThread, wait_seconds
 
 
@@ -86,7 +87,7 @@ class Timers:
 
     def _run(self) -> None:
         while (wake := self._next()) is not None:
-            call_back(wake)
+            call_back(work, wake)  # a timer takes the client's locks, unlike other callbacks
 
     def _next(self) -> Callable[[], None] | None:
         """Wait until a timer is due and return its callback, or None if no timers remain."""

@@ -108,6 +108,22 @@ def test_background_threads_do_not_count_as_nesting(client: Client) -> None:
     assert stored.version == reentrancy.MAX_DEPTH + 1
 
 
+def test_a_call_works_while_a_timer_holds_the_channels_lock(client):
+    channel, finished = client._core.caller.channel, threading.Event()
+
+    def finalizer():
+        client.put("from", "timer")
+        finished.set()
+
+    def wake():
+        with channel._lock:
+            finalizer()
+
+    client._core.runtime._timers.set(wake, 0)
+    assert finished.wait(SOON)
+    assert client.get("from").text == "timer"
+
+
 def test_nested_calls_never_share_connections() -> None:
     depths: list[int] = []
 
