@@ -169,6 +169,8 @@ class Wire(asyncio.Protocol):
         Nearly all calls finish long before their deadline, so they have no individual timers. A
         single timer fires at the earliest deadline, even if that call has finished by then.
         """
+        if self._transport is None:  # the call fails at once, and nothing would cancel the timer
+            return
         if self._expiry is not None:
             self._expiry.cancel()
         self.expires_at = deadline
