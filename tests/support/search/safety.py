@@ -176,7 +176,7 @@ def _check_jobs(record):
                 continue
             runs = [each for each in taken if each.subject == payload]
             ends = [each.end for each in done if each.subject == payload]
-            if put.subject is None and not runs:
+            if put.subject is None and not (runs or ends):  # it may finish after `lost` was set
                 yield Violation("safety.job", app, put.start, f"job {payload} never ran")
             elif runs and isinstance(put.subject, NotSent | Refused):
                 yield Violation("safety.job", app, put.start, f"rejected job {payload} ran")
