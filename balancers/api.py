@@ -100,6 +100,8 @@ class PickInfo:
     is_extra: bool = False
     """Whether the call can do without this attempt, which is a hedge or a search for newer data.
     Return None rather than an endpoint that was already tried."""
+    is_bulky: bool = False
+    """Whether the request is a write with a payload that a slow link would take long to carry."""
     consistency: Consistency = field(init=False)
     """The consistency that follows from ``kind``."""
 
@@ -321,6 +323,12 @@ class LeaderFound(NamedTuple):
     denied: bool = False
 
 
+class HandshakeCompleted(NamedTuple):
+    """Event: an endpoint has accepted a connection, whose cluster ID check begins."""
+
+    endpoint: Endpoint
+
+
 class CallOverdue(NamedTuple):
     """Event: a call that is safe to retry is still waiting for this endpoint. It may repeat."""
 
@@ -340,7 +348,7 @@ class ProposalDropped(NamedTuple):
 
 
 class CandidateConnected(NamedTuple):
-    """Event: an :class:`OpenCandidate` has reached a voting member, whose quorum check begins."""
+    """Event: an :class:`OpenCandidate` has reached a voting member of the client's cluster."""
 
     endpoint: Endpoint
     identity: Identity
@@ -352,6 +360,7 @@ RequestAwareEvent: TypeAlias = (
     | StreamsChanged
     | QuorumChecked
     | LeaderFound
+    | HandshakeCompleted
     | CallOverdue
     | GoingAway
     | ProposalDropped

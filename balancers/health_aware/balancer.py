@@ -74,7 +74,7 @@ class HealthAware:
         # An event precedes every pick, so this also finds methods that were set on the instance
         methods = tuple(getattr(each, "__func__", None) for each in (self.pick, self.done))
         self.__route = self.__policy if methods == _OWN_METHODS else self.__bridge
-        return [*self.update(event, now), *self.__policy.update_for(event, now)]
+        return self.__policy.update_for(event, now, self.update(event, now))
 
     def pick_for(
         self, request: PickInfo, now: float, tried: Sequence[Endpoint] = ()

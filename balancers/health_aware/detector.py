@@ -158,8 +158,7 @@ class FailureDetector:
         if report.has_leader:
             member.on_quorum_response(sent_at, now)
             member.latency.on_round_trip(now - sent_at, now)
-            if now - sent_at < self._members.latest.get(now):  # a slow one may span an election
-                self._members.latest.set(now - sent_at, now)
+            self._members.latest.set(now - sent_at, now)
             member.health.clear_open_failures()
             self.reached_quorum(member, now)
         return []
@@ -193,6 +192,9 @@ class FailureDetector:
         if self._may_suspect(member):
             member.health.leave(trigger, reason, now)
             self._members.rebuild_pools()
+        if trigger is Trigger.SILENT and member.awaits_write:
+            self._prober.probe_later(member, now)
+            return []
         return self._prober.probe(member, now)
 
     def _may_suspect(self, member: Member) -> bool:

@@ -8,17 +8,20 @@ a request that needs a quorum is late and no other one succeeds. Neither sign re
 leader, so both work behind a load balancer, without Status, and if it is not an endpoint.
 
 Rule 2: holding. Writes wait while the leader is in doubt. The doubt ends when a request that needs
-a quorum succeeds, such as a check of the search in quorum.py.
+a quorum succeeds, such as a check of the search in quorum.py. Unless the leader is known, the held
+writes go to the member that served it.
 
 Rule 3: routing. Writes go to the leader if it is known and responsive. The client asks for the
 leader after a write whose response has a new term. A fleet's held writes therefore spread over
-the members instead of all arriving at the new leader.
+the members instead of all arriving at the new leader. The client does not ask while writes are
+so slow that it would not prefer the leader.
 
 Rule 4: transfer. A leader that is handing over rejects its own clients' writes safely. It gets all
 writes until one succeeds there.
 
 Rule 5: spilling. If writes stay slow at the leader, it may be overloaded with clients. Each slow
-write then cuts its preferred share by half or more. The share returns with time.
+write then cuts its preferred share by half or more. The share returns mostly with the client's
+own writes, so a fleet of quiet clients does not come back faster than it can notice the result.
 """
 
 from __future__ import annotations
@@ -34,8 +37,10 @@ from .members import Member, Members
 from .options import (
     BASELINE_MEMORY_SECONDS,
     ELECTION_SECONDS,
+    GRACE_SECONDS,
     LATENCY_MULTIPLE,
     LOOKUP_DELAY_SECONDS,
+    MAX_CREDITED_SECONDS,
     MAX_USUAL_SECONDS,
     MIN_SLOW_WRITE_SECONDS,
     PATIENCE_MEMORY_SECONDS,
@@ -82,6 +87,7 @@ class LeaderTracker:
         """When the request was sent that ``doubt_at`` belongs to."""
         self._failed_at = -inf
         """When a member last failed that may have been the leader."""
+        self._witness: tuple[Member | None, float] = None, -inf
         self._transfer_until = -inf
         self._last_write = Estimate(PATIENCE_MEMORY_SECONDS)
         self._recent_writes = Estimate(options.latency_memory)
@@ -130,12 +136,21 @@ class LeaderTracker:
         self.doubt_at = self._awaited_at = inf
         return True
 
+    def writes_released(self, member: Member, now: float) -> None:
+        """Record the member that ended the doubt. No other one is known to work yet."""
+        self._witness = member, now + GRACE_SECONDS
+
     # Routing writes
 
     def choose(self, now: float, tried: Sequence[Endpoint]) -> Member | None:
-        """Return the leader if the next write should go there."""
+        """Return the member for the next write, or None to choose by latency."""
         member = self.member
-        if member is None or now < self._transfer_until:
+        if member is None:
+            witness, until = self._witness
+            return (
+                witness if now < until and witness in self._members.rotation and not tried else None
+            )
+        if now < self._transfer_until:
             return member
         if member.health.ejection_reason or member.is_late(now) or member.endpoint in tried:
             return None
@@ -163,7 +178,7 @@ class LeaderTracker:
             self._term, self._leader_id, self._lookup_at = header.raft_term, 0, now + delay
             self._transfer_until = -inf
         self.resolve()
-        if now < self._lookup_at:
+        if now < self._lookup_at or self._last_write.get(now) > MAX_USUAL_SECONDS:
             return []
         timeout = self._search.timeout(now)
         self._lookup_at = now + 2 * timeout  # in case it fails
@@ -194,6 +209,7 @@ class LeaderTracker:
         """Adjust the leader's share to the latency of a write."""
         slow = max(MIN_SLOW_WRITE_SECONDS, LATENCY_MULTIPLE * self._fastest_write.get(now, inf))
         self._fastest_write.lower(seconds, now)
+        gap = now - self._last_write.measured_at
         self._last_write.set(seconds, now)
         share = self._share(now)
         if member is self.member:
@@ -205,6 +221,8 @@ class LeaderTracker:
             share *= min(0.5, slow / seconds)
         elif member is self.member or seconds > slow:  # a slow follower is no better
             share += SHARE_STEP
+        else:
+            share += SHARE_STEP * min(gap, MAX_CREDITED_SECONDS)
         self._spill_until = now + (1.0 - share) * SPILL_SECONDS
 
     def _share(self, now: float) -> float:

@@ -5,10 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from math import inf
 
-from ..api import Endpoint, EndpointsChanged
+from ..api import Endpoint, EndpointsChanged, RequestKind
 from .health import MemberHealth
 from .latency import Estimate, Latencies
-from .options import LATENCY_MULTIPLE, MIN_LATE_SECONDS, PATIENCE_MEMORY_SECONDS, HealthAwareOptions
+from .options import (
+    LATENCY_MULTIPLE,
+    MIN_LATE_SECONDS,
+    NARROW_SECONDS,
+    PATIENCE_MEMORY_SECONDS,
+    HealthAwareOptions,
+)
 
 
 class Member:
@@ -26,12 +32,15 @@ class Member:
         self.in_flight = 0
         """Picks without a ``done``. If the endpoint was removed and added again, ``done`` may also
         arrive for an older pick. Invariant: never negative."""
+        self._last_kind: RequestKind | None = None
         self.waiting_since = inf
         """The start of the current period with requests in flight but no responses."""
         self.confirmed_at = -inf
         """When the latest request was sent whose response proved contact with a quorum."""
         self.quorum_response_at = -inf
         """When that response arrived."""
+        self.narrow_until = -inf
+        """Until when bulky writes avoid the member. Probes are too small to measure its link."""
         self.revision = 0
         """The revision of the last write or serializable read."""
         self.missing_revision = 0
@@ -57,6 +66,11 @@ class Member:
     def awaits_first_response(self) -> bool:
         """Whether the connection's first call is in flight. Picks avoid adding a second one."""
         return self.in_flight > 0 and not self.has_responded
+
+    @property
+    def awaits_write(self) -> bool:
+        """Whether the latest request is a write, and may still be in flight."""
+        return self.in_flight > 0 and self._last_kind is RequestKind.WRITE
 
     @property
     def serves_locally(self) -> bool:
@@ -87,7 +101,8 @@ class Member:
     def set_streams(self, streams: int) -> None:
         self.streams = streams
 
-    def on_pick(self, now: float) -> None:
+    def on_pick(self, kind: RequestKind, now: float) -> None:
+        self._last_kind = kind
         self.in_flight += 1
         if self.waiting_since > now:
             self.waiting_since = now
@@ -113,6 +128,9 @@ class Member:
         """Record a call that ended without a response. A call that ended early proves nothing."""
         if not self.in_flight and now - self.waiting_since < self.silence_limit(silence, now):
             self.waiting_since = inf
+
+    def on_bulky_timeout(self, now: float) -> None:
+        self.narrow_until = now + NARROW_SECONDS
 
     def on_broken(self) -> None:
         """Record a call that failed with its connection."""

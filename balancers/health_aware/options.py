@@ -44,6 +44,8 @@ FAR_TRIAL_FACTOR: Final = 4
 """Trials are this many times less frequent for a member that is both slower and farther away."""
 FAILURE_WEIGHT: Final = 4
 """Each unresolved failure costs as much as this many requests in flight."""
+NARROW_SECONDS: Final = 30.0
+"""How long bulky writes avoid a member on which one has timed out."""
 REVIEW_SECONDS: Final = 0.05
 """The minimum interval between passes over all members, which saves a busy client CPU time."""
 
@@ -60,12 +62,22 @@ a corrupt store."""
 PROBE_JITTER: Final = 0.4
 """The fraction by which the delay of a probe varies, which spreads a fleet's probes."""
 
+# Start-up
+
+HANDSHAKE_SECONDS: Final = 1.0
+"""The time without any handshake after which the client connects to further endpoints."""
+POSTPONE_SECONDS: Final = 10.0
+"""The mean delay of the connections beyond a majority, if the cluster is busy at start-up."""
+
 # Quorum checks and candidate connections
 
 ELECTION_SECONDS: Final = 1.5
 """The mean time until a new leader is elected, with etcd's defaults."""
-CHECK_TIMEOUT_FACTOR: Final = 3.0
-"""A quorum check may take this multiple of ``probe_timeout``, which outlasts an election."""
+CHECK_SECONDS: Final = 20.0
+"""The timeout of a quorum check. An overloaded member also has to process the abandoned ones."""
+LOOKUP_TIMEOUT_FACTOR: Final = 3.0
+"""A leader lookup or a candidate may take this multiple of ``probe_timeout``, which outlasts an
+election."""
 RECHECK_SECONDS: Final = 0.05
 """The delay of a search after a failed check. It grows with each step, to avoid a busy loop."""
 JITTER: Final = 0.2
@@ -74,6 +86,8 @@ GRACE_SECONDS: Final = 0.1
 """The time that a silent member has to respond after another one. An election releases both."""
 MAX_MILD_BACKOFF: Final = 1.5
 """The most by which stream checks slow down while the members are still usable."""
+EASING_SECONDS: Final = 15.0
+"""The time after a slow stream check until the usual rate. A jump makes a fleet oscillate."""
 QUICK_CANDIDATES: Final = 6
 """The number of candidates before the backoff. If a load balancer chooses among three members at
 random, all of them land on the faulty one in 1 of 729 cases."""
@@ -91,8 +105,10 @@ MIN_SLOW_WRITE_SECONDS: Final = 0.02
 MAX_USUAL_SECONDS: Final = 0.5
 """A slower write means an overload, wherever the members are."""
 SHARE_STEP: Final = 0.1
-"""The share that the leader regains with each fast write."""
-SPILL_SECONDS: Final = 20.0
+"""The share that the leader regains with each fast write, and with each second of other writes."""
+MAX_CREDITED_SECONDS: Final = 0.3
+"""The most of that time that one write stands for."""
+SPILL_SECONDS: Final = 120.0
 """The time in which it regains its whole share anyway. A fleet must not return all at once."""
 
 _MAY_BE_ZERO: Final = ("hedge_ratio", "stream_check_interval")

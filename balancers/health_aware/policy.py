@@ -41,11 +41,12 @@ from .detector import FailureDetector
 from .health import Trigger
 from .leader import LeaderTracker
 from .members import Member, Members
-from .options import SAMPLE_SECONDS, HealthAwareOptions
+from .options import MAX_USUAL_SECONDS, SAMPLE_SECONDS, HealthAwareOptions
 from .probes import Prober
 from .quorum import QuorumSearch
 from .redial import Redialer
 from .selection import Selector
+from .startup import Startup
 from .stream_checks import StreamChecks
 
 # Cached because looking up an Enum member takes ten times as long on Python 3.11
@@ -60,6 +61,7 @@ class Policy:
     def __init__(self, random: Random, options: HealthAwareOptions) -> None:
         self._is_leader_aware = options.leader_aware
         self.members = members = Members(options)
+        self._startup = Startup(random, options, members)
         self._prober = prober = Prober(random, options, members)
         self._detector = detector = FailureDetector(random, options, members, prober)
         self._search = search = QuorumSearch(random, options, members)
@@ -105,8 +107,10 @@ class Policy:
         leader.resolve()
         return [*actions, *self._timer(now)]
 
-    def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[RequestAwareAction]:
-        """Handle any event. One of the original interface has passed through :meth:`update`."""
+    def update_for(
+        self, event: RequestAwareEvent, now: float, earlier: Sequence[Action] = ()
+    ) -> Sequence[RequestAwareAction]:
+        """Handle any event. ``earlier`` is the result of :meth:`update`, if that has handled it."""
         known = self.members.by_endpoint
         actions: list[RequestAwareAction] = []
         is_held = False
@@ -115,8 +119,9 @@ class Policy:
                 actions = self._redialer.step(now)
             case CallWaiting(request):
                 is_held = request.kind is _WRITE and self._leader.holds_writes(now)
-            case CallOverdue(endpoint) if endpoint in known and self._redialer.is_needed:
-                actions = self._search.check(known[endpoint], now) + self._redialer.step(now)
+            case CallOverdue(endpoint) if member := known.get(endpoint):
+                actions += self._startup.request_stalled(now)
+                actions += self._redialer.stalled(member, now)
             case Connected(endpoint) if endpoint in known:
                 actions = self._redialer.confirm(now)
             case GoingAway(endpoint) | Disconnected(endpoint) if member := known.get(endpoint):
@@ -135,8 +140,11 @@ class Policy:
                 self._leader.leader_found(event)
         actions += self._stream_checks.advance(now)
         if is_held or self._stream_checks.needs_witness(now):
-            actions += self._search.step(self._leader.member, now) + self._redialer.step(now)
-        return [*actions, *self._timer(now)]
+            # A fleet's witnesses must not all be the leader
+            actions += self._search.step(self._leader.member if is_held else None, now)
+            actions += self._redialer.step(now)
+            actions += self._startup.request_stalled(now)
+        return [*self._startup.pace(event, [*earlier, *actions], now), *self._timer(now)]
 
     def _quorum_checked(
         self, member: Member, report: Health, now: float
@@ -145,12 +153,15 @@ class Policy:
         if sent_at is None or not member.health.is_connected:
             return []
         actions = self._detector.checked(member, report, sent_at, now)
-        return [*actions, *self._confirm(sent_at)] if member.confirmed_at >= sent_at else [*actions]
+        if member.confirmed_at < sent_at:
+            return [*actions]
+        return [*actions, *self._confirm(member, sent_at, now)]
 
-    def _confirm(self, sent_at: float) -> list[RequestAwareAction]:
+    def _confirm(self, member: Member, sent_at: float, now: float) -> list[RequestAwareAction]:
         """Handle the proof that a member could reach a quorum at that time."""
         actions = self._redialer.confirm(sent_at) if self._redialer.due_at < inf else []
         if self._leader.confirm(sent_at) and self._search.due_at < inf:
+            self._leader.writes_released(member, now)
             actions += self._search.finish()
         return actions
 
@@ -158,7 +169,7 @@ class Policy:
         """Return a SetBalancerTimer if something is due before the current timer expires."""
         # The event wakes the waiting calls, which then ask for the next step
         steps = [each for each in (self._search.due_at, self._redialer.due_at) if each > now]
-        due = min(self._prober.due_at, self._stream_checks.due_at, *steps)
+        due = min(self._prober.due_at, self._stream_checks.due_at, self._startup.due_at, *steps)
         if due >= self._timer_at:
             return []
         self._timer_at = due
@@ -172,13 +183,15 @@ class Policy:
         if kind is _WRITE:
             if now >= leader.doubt_at and leader.holds_writes(now):
                 return None
+            if request.is_bulky:
+                tried = [*(e.endpoint for e in self.members if now < e.narrow_until), *tried]
             member = leader.choose(now, tried)
         if member is None:
             if not (tried or request.is_extra or kind is _STREAM):
                 member = self._selector.choose(request, now)
             if member is None and (member := self._choose_otherwise(request, now, tried)) is None:
                 return None
-        member.on_pick(now)
+        member.on_pick(kind, now)
         if (
             leader.doubt_at == inf
             and kind is not _SERIALIZABLE
@@ -214,6 +227,8 @@ class Policy:
         if failure is not None:
             if lost_to_hedge:
                 return self._lost_to_hedge(member, kind, seconds, now)
+            if failure is Failure.TIMED_OUT and kind is _WRITE and seconds > MAX_USUAL_SECONDS:
+                self._write_timed_out(member, outcome, now)
             return self._failed(member, failure, seconds, now)
         member.on_response(now)
         if now - member.latency.by_kind[kind].measured_at >= SAMPLE_SECONDS:
@@ -228,7 +243,7 @@ class Policy:
                 self._detector.reached_quorum(member, now)
             if request.is_small:
                 member.on_quorum_response(now - seconds, now)
-                actions = self._confirm(now - seconds)
+                actions = self._confirm(member, now - seconds, now)
                 if kind is _WRITE and header is not None and self._is_leader_aware:
                     member.on_write(header.revision)
                     actions += leader.write_succeeded(member, header, now)
@@ -241,7 +256,7 @@ class Policy:
         ):
             actions = self._search.check(member, now)  # a caching proxy passes it
         if now >= self._detector.review_at:
-            actions += self._detector.review(now)
+            actions += self._detector.review(now) + self._timer(now)
         return [*actions, *self._timer(now)] if actions else ()
 
     def _sample(self, member: Member, outcome: DoneInfo, now: float) -> None:
@@ -254,6 +269,12 @@ class Policy:
             self.members.latest.set(seconds, now)
             if request.kind is _WRITE:
                 self._leader.measure_write(member, seconds, now)
+
+    def _write_timed_out(self, member: Member, outcome: DoneInfo, now: float) -> None:
+        if outcome.request.is_bulky:
+            member.on_bulky_timeout(now)
+        if member is self._leader.member:
+            self._leader.measure_write(member, outcome.seconds, now)
 
     def _failed(
         self, member: Member, failure: Failure, seconds: float, now: float

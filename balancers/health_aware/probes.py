@@ -115,6 +115,11 @@ class Prober:
         schedule.probe_at, schedule.probe_from = schedule.lost_at, inf
         return [schedule.pending]
 
+    def probe_later(self, member: Member, now: float) -> None:
+        """Let a write in flight stand in for the first probe, which would burden a busy leader."""
+        schedule = self.schedules[member]
+        schedule.probe_at = min(schedule.probe_at, now + self._options.probe_timeout)
+
     def _claim_free_probe(self, member: Member, now: float) -> bool:
         """Claim the one probe per interval that needs no budget, or else postpone the probe."""
         schedule = self.schedules[member]

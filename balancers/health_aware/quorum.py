@@ -8,8 +8,11 @@ Rule 1: demand. The search takes a step only when asked to, so an idle client se
 
 Rule 2: widening. Each step checks one more member, and leaves the earlier checks in flight.
 
-Rule 3: backoff. A check that timed out is repeated with a longer timeout, instead of after a delay.
-That limits the load just as well, and the member responds as soon as it recovers.
+Rule 3: waiting. A check has a long timeout instead of a backoff. That limits the load just as well,
+and the member responds as soon as it recovers.
+
+Rule 4: overload. A late response shows that the members are slow rather than silent. Until a fast
+one arrives, the search widens only after that much time.
 """
 
 from __future__ import annotations
@@ -19,8 +22,17 @@ from math import inf
 from random import Random
 
 from ..api import CheckQuorum, Health, RequestAwareAction, WakeCalls
+from .latency import Estimate
 from .members import Member, Members
-from .options import CHECK_TIMEOUT_FACTOR, JITTER, RECHECK_SECONDS, HealthAwareOptions
+from .options import (
+    CHECK_SECONDS,
+    JITTER,
+    LOOKUP_TIMEOUT_FACTOR,
+    PATIENCE_MEMORY_SECONDS,
+    RECHECK_SECONDS,
+    SLOWDOWN_MULTIPLE,
+    HealthAwareOptions,
+)
 
 
 @dataclass(slots=True)
@@ -30,8 +42,6 @@ class _Check:
     sent_at: float = -inf
     lost_at: float = -inf
     """When the pending check counts as lost, or ``-inf`` if none is pending."""
-    timeouts: int = 0
-    """The number of consecutive checks without a response."""
 
 
 class QuorumSearch:
@@ -46,6 +56,7 @@ class QuorumSearch:
         """When the next step is allowed, or ``inf`` if no search is in progress."""
         self._started_at = inf
         self._steps = 0
+        self._latency = Estimate(PATIENCE_MEMORY_SECONDS)
 
     def members_changed(self) -> None:
         self._checks = {each: self._checks.get(each) or _Check() for each in self._members}
@@ -58,8 +69,8 @@ class QuorumSearch:
     # Single checks
 
     def timeout(self, now: float) -> float:
-        """Return the timeout of a first check in seconds."""
-        return self._members.stretched(CHECK_TIMEOUT_FACTOR * self._options.probe_timeout, now)
+        """Return the seconds that a leader lookup or a candidate connection may take."""
+        return self._members.stretched(LOOKUP_TIMEOUT_FACTOR * self._options.probe_timeout, now)
 
     def pending_since(self, member: Member, now: float) -> float:
         """Return when a member's pending check was sent, or ``inf``."""
@@ -70,11 +81,9 @@ class QuorumSearch:
         self, member: Member, now: float, *, require_leader: bool = False
     ) -> list[RequestAwareAction]:
         """Send a member a check, unless one is pending."""
-        check, first = self._checks[member], self.timeout(now)
+        check, timeout = self._checks[member], max(self.timeout(now), CHECK_SECONDS)
         if now < check.lost_at:
             return []
-        longer = min(first * 2.0 ** min(check.timeouts, 30), self._options.probe_interval)
-        timeout = max(first, longer)
         check.sent_at, check.lost_at = now, now + 2 * timeout
         member.on_check(now)
         return [CheckQuorum(member.endpoint, timeout, require_leader)]
@@ -84,7 +93,9 @@ class QuorumSearch:
         check = self._checks[member]
         if check.lost_at == -inf:
             return None
-        check.lost_at, check.timeouts = -inf, 0 if report.answered else check.timeouts + 1
+        check.lost_at = -inf
+        if report.has_leader and report.answered:
+            self._latency.set(now - check.sent_at, now)
         self._hurry(now)
         return check.sent_at
 
@@ -96,7 +107,8 @@ class QuorumSearch:
             return []
         self._started_at = min(self._started_at, now)
         self._steps += 1
-        delay = max(2 * self._options.silence, self._members.patience(now))
+        slowdown = SLOWDOWN_MULTIPLE * min(self._latency.get(now), self._members.latest.get(now))
+        delay = max(2 * self._options.silence, self._members.patience(now), slowdown)
         self.due_at = now + self._jittered(delay)
         idle = [each for each in self._members.fallback if self._checks[each].lost_at <= now]
         if not idle:

@@ -5,8 +5,9 @@ requests, the client opens *candidate* connections. The driver switches to the f
 quorum check. If the existing connection reaches a quorum first, the candidates are closed.
 
 Rule 2: pace. A candidate may land on the same member, so the first few follow each other quickly.
-Later ones are rarer and wait longer. A candidate that has reached another member gets the time for
-an election before the next one, so that an election does not cause a reconnect storm.
+Later ones are rarer and wait longer, especially while members accept them. A candidate that has
+reached another member gets the time for an election before the next one, so that an election does
+not cause a reconnect storm.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ class Redialer:
         self.due_at = inf
         """When the next candidate is allowed, or ``inf`` if the member is not under suspicion."""
         self._started_at = inf
-        self._opened = 0
+        self._opened = self._accepted = 0
         self._reached: set[int] = set()
         """The IDs of the members that the candidates have reached."""
 
@@ -48,6 +49,12 @@ class Redialer:
     def is_needed(self) -> bool:
         """Whether all endpoints lead to one member."""
         return len({each.member_id or each.endpoint for each in self._members}) == 1
+
+    def stalled(self, member: Member, now: float) -> list[RequestAwareAction]:
+        """Check the member of an overdue call, unless it has just reached a quorum."""
+        if not self.is_needed or now < member.quorum_response_at + self._options.probe_timeout:
+            return []
+        return self._search.check(member, now) + self.step(now)
 
     def step(self, now: float) -> list[RequestAwareAction]:
         """Open a candidate if one is due. Call this while a request or stream is not served."""
@@ -57,22 +64,30 @@ class Redialer:
         pool, timeout = members.fallback or list(members), self._search.timeout(now)
         if self.due_at == inf or now > self.due_at + timeout:  # the last suspicion has lapsed
             self._started_at = min(now, *(self._search.pending_since(each, now) for each in pool))
-            self.due_at, self._opened = self._started_at + members.patience(now), 0
+            self.due_at = self._started_at + members.patience(now)
+            self._opened = self._accepted = 0
             self._reached.clear()
         if now < self.due_at:
             return []
         self._opened += 1
-        growth = REDIAL_GROWTH ** min(max(self._opened - QUICK_CANDIDATES, 0), 30)
-        longer = min(self._options.silence * growth, self._options.probe_interval)
-        delay = max(members.patience(now), longer)
+        delay = max(
+            members.patience(now),
+            self._backoff(self._opened, self._options.probe_timeout),
+            self._backoff(self._accepted, self._options.probe_interval),
+        )
         self.due_at = now + delay * self._random.uniform(1.0 - JITTER, 1.0)
         endpoint = pool[self._opened % len(pool)].endpoint
         return [OpenCandidate(endpoint, max(timeout, QUICK_CANDIDATES * delay))]
+
+    def _backoff(self, candidates: int, max_seconds: float) -> float:
+        growth = REDIAL_GROWTH ** min(max(candidates - QUICK_CANDIDATES, 0), 30)
+        return min(self._options.silence * growth, max_seconds)
 
     def candidate_connected(self, member: Member, member_id: int, now: float) -> None:
         """Give a candidate time if it is the first to reach another member."""
         known = (self._reached | {member.member_id}) - {0}  # a new client knows no member
         self._reached.add(member_id)
+        self._accepted += 1
         if known and member_id not in known:
             self.due_at = max(self.due_at, now + ELECTION_SECONDS)
 

@@ -11,7 +11,11 @@ Rule 2: moving. While the host is silent, the client searches for another member
 election or an overload, all members are slow, and nothing moves.
 
 Rule 3: backoff. The interval and the patience follow from the faster of the last two checks. One
-slow check therefore changes nothing, and one fast check ends the backoff.
+slow check therefore changes little, and one fast check ends most of the backoff. The interval then
+eases from twice its usual length.
+
+Rule 4: gathering. Several hosts take turns, which delays the detection. So after a fast check, the
+streams on the other members move to that host.
 """
 
 from __future__ import annotations
@@ -24,11 +28,13 @@ from .detector import FailureDetector
 from .latency import Estimate
 from .members import Member, Members
 from .options import (
+    EASING_SECONDS,
     GRACE_SECONDS,
     JITTER,
     LATENCY_MULTIPLE,
     MAX_MILD_BACKOFF,
     MIN_MOVE_SECONDS,
+    PATIENCE_MEMORY_SECONDS,
     SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
@@ -56,11 +62,13 @@ class StreamChecks:
         self._detector = detector
         self.due_at = inf
         """When :meth:`advance` must run next, unless an event comes first."""
-        self._check_at = -inf
+        self._check_at = self._slow_at = -inf
         self._last_goaway = "", -inf
+        self._may_gather = True
         self._host: Member | None = None
         """The member that is being checked."""
         self._started_at = self._suspect_at = self._move_at = inf
+        self._last_check = Estimate(PATIENCE_MEMORY_SECONDS)
         self._latency = Estimate(2 * options.probe_interval)  # outlasts the longest interval
 
     def going_away(self, member: Member, now: float) -> list[RequestAwareAction]:
@@ -78,15 +86,35 @@ class StreamChecks:
 
     def advance(self, now: float) -> list[RequestAwareAction]:
         """Take the next step after a timer or any other event."""
+        actions: list[RequestAwareAction] = []
         if (host := self._host) is not None:
             if host.confirmed_at >= self._started_at:
-                self._latency.sustain(host.quorum_response_at - host.confirmed_at, now)
-                self._members.latest.set(self._latency.seconds, now)
-                self._check_at = max(host.confirmed_at + self._interval(now), now)
+                self._confirmed(host, now)
+                actions = self._gather(host, now)
             elif host.streams and host in self._members.fallback:
                 return self._await_host(host, now)
             self._host = None
-        return self._start_when_due(now)
+        return [*actions, *self._start_when_due(now)]
+
+    def _confirmed(self, host: Member, now: float) -> None:
+        """Schedule the next check after a check, or after a request that replaces it."""
+        seconds = host.quorum_response_at - host.confirmed_at
+        self._latency.sustain(seconds, now)
+        self._last_check.set(seconds, now)
+        if seconds > self._options.silence:
+            self._slow_at = now
+        self._check_at = max(host.confirmed_at + self._interval(now), now)
+
+    def _gather(self, host: Member, now: float) -> list[RequestAwareAction]:
+        """Move the other streams to a host. Try only once, since a subclass may spread them."""
+        others = [each for each in self._members if each.streams and each is not host]
+        is_usable = host.streams and host.health.in_rotation and not self._members.are_slow(now)
+        if not others:
+            self._may_gather = True
+        elif self._may_gather and is_usable and all(host.is_local >= e.is_local for e in others):
+            self._may_gather = False
+            return [Drain(each.endpoint) for each in others]
+        return []
 
     def _start_when_due(self, now: float) -> list[RequestAwareAction]:
         interval = self._options.stream_check_interval
@@ -99,14 +127,15 @@ class StreamChecks:
             self._check_at = now + self._interval(now)
         host = min(hosts, key=lambda each: each.confirmed_at)
         if self._check_at <= now < host.confirmed_at + interval:
-            self._check_at = host.confirmed_at + self._interval(now)
+            self._confirmed(host, now)
         if now < self._check_at:
             self.due_at = self._check_at
             return []
+        if now >= self._latency.expires_at:  # the first check must not count alone
+            self._latency.sustain(self._members.latest.get(now), now)
         actions = self._search.check(host, now)
         self._host, self._started_at = host, self._search.pending_since(host, now)
-        patience = max(self._options.silence, SLOWDOWN_MULTIPLE * self._latency.get(now))
-        self._suspect_at, self._move_at = self._started_at + patience, inf
+        self._suspect_at, self._move_at = self._started_at + self._patience(now), inf
         return [*actions, *self._await_host(host, now)]
 
     def _await_host(self, host: Member, now: float) -> list[RequestAwareAction]:
@@ -122,8 +151,16 @@ class StreamChecks:
         actions = self._detector.eject(host, "no response to a stream check", now)
         return [*(actions or [Drain(host.endpoint)]), *self._prober.probe(host, now)]
 
+    def _patience(self, now: float) -> float:
+        """Return the seconds after which the host counts as silent."""
+        rising = min(LATENCY_MULTIPLE * self._last_check.get(now), self._options.probe_timeout)
+        return max(self._options.silence, rising, SLOWDOWN_MULTIPLE * self._latency.get(now))
+
     def _interval(self, now: float) -> float:
         base, latency = self._options.stream_check_interval, self._latency.get(now)
         mild = min(base + LATENCY_MULTIPLE * latency, MAX_MILD_BACKOFF * base)
         severe = min(SLOWDOWN_MULTIPLE * latency, self._options.probe_interval)
-        return max(mild, severe) * self._random.uniform(1.0, 1.0 + JITTER)
+        # The patience of a slow host already adds that much to the detection time
+        extra_patience = self._patience(now) - self._options.silence
+        easing = base * (2 - (now - self._slow_at) / EASING_SECONDS) - extra_patience
+        return max(mild, severe, easing) * self._random.uniform(1.0, 1.0 + JITTER)

@@ -24,6 +24,7 @@ from benchmarks.fleet.members import (
 )
 from etcd_pinwheel.balancers.adapter import as_request_aware
 from etcd_pinwheel.balancers.api import (
+    CallOverdue,
     CallWaiting,
     CheckQuorum,
     Connect,
@@ -36,6 +37,7 @@ from etcd_pinwheel.balancers.api import (
     FailedOver,
     Failure,
     FindLeader,
+    HandshakeCompleted,
     Health,
     Identity,
     LeaderFound,
@@ -54,7 +56,11 @@ from etcd_pinwheel.balancers.api import (
 from etcd_pinwheel.client.balancing import BalancingPolicy, RetryRule
 from etcd_pinwheel.client.channel.reconnect_backoff import ReconnectBackoff
 from etcd_pinwheel.client.config import Config
-from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts, RaceInfo
+from etcd_pinwheel.client.error_handler.attempt_timeouts import (
+    STALL_SECONDS,
+    AttemptTimeouts,
+    RaceInfo,
+)
 from etcd_pinwheel.client.error_handler.classification import Cause
 from etcd_pinwheel.client.error_handler.decision import Idempotency, RetryDecision
 from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
@@ -123,6 +129,7 @@ class Call:
     failures: int = 0
     has_waited: bool = False
     raced_at: float = inf
+    races: int = 0
     tried: list[str] = field(default_factory=list)
     running: list[Attempt] = field(default_factory=list)
 
@@ -311,6 +318,7 @@ class SimulatedClient:
             taken = member.response_seconds(now, LOCAL_SECONDS)
             identity = Identity(1, self._cluster.id_of(member), seconds=taken)
             self._clock.at(now + taken, self._dialed, connection, dial, identity)
+            self._report(HandshakeCompleted(member.name))
         elif member.is_responsive:
             connection.up = True
             if identity is not None:
@@ -466,9 +474,13 @@ class SimulatedClient:
         sent_at = [each.started for each in call.running]
         if not sent_at or now + TIMER_SECONDS >= call.started + DEADLINE_SECONDS:
             return
-        if now >= self._limits.retry_at(READ, sent_at, size, size - len(sent_at), now):
+        if now >= sent_at[-1] + STALL_SECONDS:
+            overdue = CallOverdue(call.running[-1].connection.member.name)
+            self._execute(self._balancer.update_for(overdue, now))
+        unused = sum(each.up for each in self._connections.values()) - len(sent_at)
+        if now >= self._limits.retry_at(READ, sent_at, size, max(unused, 0), now):
             call.raced_at = min(call.raced_at, now)
-            self._join(call, call.request)
+            call.races += self._join(call, call.request)
         self._clock.at(now + RECHECK_SECONDS, self._race, call)
 
     def _join(self, call: Call, request: PickInfo) -> bool:
@@ -501,7 +513,7 @@ class SimulatedClient:
         self._tally.slow += now - call.started > SLOW_SECONDS
         self._end(attempt, None)
         if attempt.started < call.raced_at < inf:
-            self._limits.race_was_futile(call.raced_at, now)
+            self._limits.race_was_futile(call.raced_at, call.races, now)
         if attempt.request is HEDGE:
             self._hedges.won()
         for loser in list(call.running):
@@ -527,7 +539,7 @@ class SimulatedClient:
         ends = decision in (RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE)
         if ends or now + delay >= call.started + DEADLINE_SECONDS:
             if call.raced_at < inf:
-                self._limits.race_was_futile(call.raced_at, now)
+                self._limits.race_was_futile(call.raced_at, call.races, now)
             self._tally.failed += 1
             return
         self._tally.retries[int(now)] += 1

@@ -99,12 +99,12 @@ class CandidateDriver(BalancerDriver):
             is_ours = self.guard.cluster_id in (0, identity.cluster_id)
             if candidate not in self._candidates or not is_ours or identity.is_learner:
                 return False
-            if identity.member_id and identity.member_id in self._candidates.values():
-                return False
-            self._candidates[candidate] = identity.member_id
-            candidate.was_identified = True
+            is_first = not (identity.member_id and identity.member_id in self._candidates.values())
+            if is_first:
+                self._candidates[candidate] = identity.member_id
+                candidate.was_identified = True
         self._handle(CandidateConnected(candidate.url, identity))
-        return True
+        return is_first
 
     def _vetted(self, candidate: Subchannel, identity: Identity | None) -> None:
         with self._lock:
@@ -121,11 +121,8 @@ class CandidateDriver(BalancerDriver):
     def _switch(self, old: Subchannel, new: Subchannel, identity: Identity) -> None:
         """Make a candidate the endpoint's subchannel. The lock is held."""
         new.attempts, new.tally, new.wanted, new.retired = old.attempts, old.tally, True, False
-        new.state, new.tally.is_learner, new.tally.health = (
-            ConnectivityState.CONNECTING,
-            False,
-            None,
-        )
+        new.state = ConnectivityState.CONNECTING
+        new.tally.is_learner, new.tally.health = False, None
         old.retired = old.gone = True
         self._retired.discard(new)
         self._retired.add(old)

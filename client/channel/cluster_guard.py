@@ -222,6 +222,8 @@ class ClusterGuard:
         else:
             self.conflict = ""
         self._obstacle = self.conflict or self._suspicion
+        if any(each.state is ConnectivityState.CLOSED for each in subchannels):
+            self.conflict = ""  # the balancer has yet to ask that endpoint
         if not self._obstacle and reports and self.cluster_id not in (0, *reports.values()):
             self._obstacle = f"no reachable endpoint belongs to cluster {self.cluster_id:x}"
         identified = [(each, each.identity) for each in subchannels if each.identity is not None]

@@ -32,6 +32,7 @@ from ...balancers.api import (
     Drain,
     FindLeader,
     GoingAway,
+    HandshakeCompleted,
     Health,
     Identity,
     Probe,
@@ -252,6 +253,7 @@ class BalancerDriver:
                 subchannel.is_identifying, subchannel.attempts.deadline = True, math.inf
                 if subchannel.state is ConnectivityState.CONNECTING:
                     subchannel.reason = CHECKING
+                self._report(HandshakeCompleted(subchannel.url))
             else:
                 self._change_state(subchannel, state, reason)
         if must_identify:

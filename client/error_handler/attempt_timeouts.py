@@ -3,7 +3,7 @@
 An overdue attempt keeps running, so a wrong guess costs an extra request but never the call.
 
 Rule 1: the first retry waits long enough for a healthy member to respond.
-Rule 2: the other endpoints are then tried within the same time again, as most may be silent.
+Rule 2: the other endpoints follow at the same interval, or sooner if they would not all get a turn.
 Rule 3: a member answers a waiting read when it can, but may have dropped a proposal. Only
 proposals are therefore sent again on a connection that already has an attempt.
 Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
@@ -39,7 +39,9 @@ SLOW_SECONDS: Final = EARLY_SECONDS / LATENCY_FACTOR
 MEMORY_SECONDS: Final = 10.0
 """The lifetime of a slow response as evidence."""
 REFILL_SECONDS: Final = 30.0
-"""The time in which the budget regains one of its two races. A prompt response refills it."""
+"""The time in which the budget regains one futile retry. A prompt response refills it."""
+MAX_OWED_RETRIES: Final = 4
+"""The limit of the budget's debt. Reads are raced while it owes at most one retry."""
 
 
 class RaceInfo(NamedTuple):
@@ -88,13 +90,12 @@ class AttemptTimeouts:
         if seconds <= SLOW_SECONDS or self._previous == inf:
             self.responded(seconds, now)
 
-    def race_was_futile(self, raced_at: float, now: float) -> None:
+    def race_was_futile(self, raced_at: float, retries: int, now: float) -> None:
         """Record a race that no retry won. Races that ran together count as one."""
         if raced_at >= self._spent_at:
             self._spent_at, self.is_strained = now, True
-            self._refilled_at = (
-                min(max(self._refilled_at, now), now + REFILL_SECONDS) + REFILL_SECONDS
-            )
+            owed = max(self._refilled_at - now, 0.0) + retries * REFILL_SECONDS
+            self._refilled_at = now + min(owed, MAX_OWED_RETRIES * REFILL_SECONDS)
 
     def delay(self, call: RaceInfo, now: float) -> float:
         """Return the seconds without progress after which an attempt is overdue."""
@@ -104,7 +105,7 @@ class AttemptTimeouts:
         usual = late if call.is_expensive else min(late, EARLY_SECONDS)
         latency = self._latency.get(now)
         delay = max(usual, LATENCY_FACTOR * latency)
-        return min(delay, late) if call.is_proposal else delay
+        return min(delay, max(late, latency)) if call.is_proposal else delay
 
     def retry_at(
         self, call: RaceInfo, sent_at: Sequence[float], endpoints: int, unused: int, now: float
@@ -126,7 +127,7 @@ class AttemptTimeouts:
         if not is_sweeping or now < self._refilled_at or self._latency.get(now) > SLOW_SECONDS:
             due_at = last + max(delay, (last - first) / 2)
         else:
-            due_at = max(first + delay, last + delay / max(endpoints - 1, 2))
+            due_at = max(first + delay, last + min(delay, (call.timeout - delay) / (endpoints - 1)))
         # Without a retry, a dropped proposal fails even on a healthy cluster
         return due_at if call.is_proposal and len(sent_at) == 1 else max(due_at, budget_at)
 

@@ -22,9 +22,12 @@ _SERVED_LOCALLY: Final = frozenset(
 MAX_SMALL_READS: Final = 16
 """The latency of a longer read-only transaction, such as a batch of ``get_many``, reflects its
 size. Hedging it would duplicate large responses and make a healthy member look slow."""
+BULKY_BYTES: Final = 32 * 1024
+"""A larger write needs several round trips on a new TCP connection."""
 
 STREAM: Final = PickInfo(RequestKind.STREAM)
 _WRITE: Final = PickInfo(RequestKind.WRITE, is_small=True)
+_BULKY_WRITE: Final = PickInfo(RequestKind.WRITE, is_small=True, is_bulky=True)
 _ADMINISTRATIVE_WRITE: Final = PickInfo(RequestKind.WRITE)
 _ROUTINE_WRITES: Final = frozenset(
     {rpcs.KV_PUT, rpcs.KV_DELETE_RANGE, rpcs.LEASE_LEASE_GRANT, rpcs.LEASE_LEASE_REVOKE}
@@ -40,10 +43,10 @@ def pick_info_of(rpc: Rpc[Any, Any], request: Any, need: Consistency) -> PickInf
     if rpc is rpcs.KV_RANGE:
         is_small = not request.range_end
     elif rpc in _ROUTINE_WRITES:
-        return _WRITE
+        return _BULKY_WRITE if request.ByteSize() > BULKY_BYTES else _WRITE
     elif rpc is rpcs.KV_TXN:
         if not reads_only(request):
-            return _WRITE
+            return _BULKY_WRITE if request.ByteSize() > BULKY_BYTES else _WRITE
         ops = (*request.success, *request.failure)
         is_small = 0 < len(ops) <= MAX_SMALL_READS and all(
             op.request_range.key and not op.request_range.range_end for op in ops

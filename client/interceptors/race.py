@@ -80,6 +80,7 @@ class Race:
         self._give_up_at = inf
         self._raced_at = inf
         """When a retry first joined another attempt."""
+        self._raced_retries = 0
         self._has_permit = False
 
     def run(self) -> Flow[Any]:
@@ -133,6 +134,7 @@ class Race:
             self._observer.hedged(self._racers[0].call.subchannel.url)
         else:
             self._raced_at = min(self._raced_at, racer.sent_at)
+            self._raced_retries += 1
 
     def _adopt(self, attempt: Call) -> None:
         """Carry over to later attempts what the rest of the chain has found out."""
@@ -278,7 +280,7 @@ class Race:
         self._release_permit()
         won_from = -inf if winner is None else winner.sent_at
         if won_from < self._raced_at < inf:
-            self._timeouts.race_was_futile(self._raced_at, now)
+            self._timeouts.race_was_futile(self._raced_at, self._raced_retries, now)
         overtaken = Code.DEADLINE_EXCEEDED
         if winner is not None and winner.is_hedge:
             self._hedges.won()

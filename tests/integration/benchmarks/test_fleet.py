@@ -151,20 +151,44 @@ def test_a_member_that_is_back_gets_few_probes(fault: Fault) -> None:
     assert found.peak_probes_after_recovery < 0.5 * found.fleet.clients
 
 
-@pytest.mark.parametrize("seed", [7, 8, 9])
-def test_an_overload_ends_when_its_cause_does(seed: int) -> None:
-    """Stands for 20,000 clients whose calls take 60 % of the members' capacity. Their connections
-    and cluster ID checks overload the members at the start."""
-    fleet = Fleet(clients=500, slowness=40.0, seed=seed)
-    run = Run("health_aware", RESTART, fleet)
-    failed_before = []
-    run.clock.at(run.undone_at + 5, lambda: failed_before.append(run.tally.failed))
+def simulate_until_calm(run, seconds):
+    """Return the outcome, and the failures from that many seconds after the fault's end."""
+    before = []
+    run.clock.at(run.undone_at + seconds, lambda: before.append(run.tally.failed))
     found = run.simulate()
-    assert found.failed < 0.2 * found.calls
-    assert found.failed - failed_before[0] < 0.002 * found.calls
-    assert sum(found.retries[-5:]) < 0.02 * 5 * 5 * fleet.even_picks
-    probes = sum(sum(each[-5:]) for each in found.probes)
-    assert probes < 0.3 * 5 * 5 * fleet.even_picks
+    return found, found.failed - before[0]
+
+
+def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload() -> None:
+    """Stands for 20,000 clients whose calls take 60 % of the members' capacity."""
+    late_failures = calls = 0
+    for seed in (7, 8, 9):
+        # The run outlasts the first routine probes of the connections that were postponed
+        fleet = Fleet(clients=500, slowness=40.0, seed=seed, seconds_after=35)
+        found, late = simulate_until_calm(Run("health_aware", RESTART, fleet), 5)
+        assert found.failed < 0.02 * found.calls, seed
+        assert sum(found.retries[-5:]) < 0.02 * 5 * 5 * fleet.even_picks, seed
+        probes = sum(sum(each[-5:]) for each in found.probes)
+        assert probes < 0.3 * 5 * 5 * fleet.even_picks, seed
+        late_failures, calls = late_failures + late, calls + found.calls
+    # These hit the few clients that reconnect just before the storm, so one seed says little
+    assert late_failures < 0.002 * calls
+
+
+@pytest.mark.parametrize(
+    ("stall_seconds", "limit_seconds"), [(2, 40), pytest.param(10, 80, marks=pytest.mark.slow)]
+)
+def test_a_busy_fleet_recovers_from_a_stall_of_all_members(stall_seconds, limit_seconds):
+    """To each client, the backlog looks like an outage, so it sends checks and retries."""
+
+    def stall(run):
+        for member in run.members:
+            member.response_seconds(run.clock.now, stall_seconds / member.slowness)
+
+    fleet = Fleet(clients=400, slowness=50.0, seed=7, struck_at=40, seconds_after=limit_seconds + 5)
+    run = Run("health_aware", Fault("stall", stall, lambda _: None, stall_seconds), fleet)
+    found, late = simulate_until_calm(run, limit_seconds)
+    assert late < 0.001 * found.calls
 
 
 @pytest.mark.slow

@@ -1,5 +1,7 @@
 """health_aware: writes go to the leader, and wait while it is in doubt."""
 
+from dataclasses import replace
+
 import pytest
 
 from etcd_pinwheel.balancers import (
@@ -13,7 +15,10 @@ from etcd_pinwheel.balancers import (
     FindLeader,
     Health,
     HealthAware,
+    Probe,
+    Probed,
     QuorumChecked,
+    RequestKind,
 )
 from tests.support.balancers.routing import LOCAL_READ, READ, WRITE, A, B, C, Routing, spread
 
@@ -145,13 +150,13 @@ def test_a_lone_learner_gets_the_write_so_that_the_caller_sees_its_error():
     assert write.endpoint == B
 
 
-def test_checks_back_off_while_nothing_responds_and_stop_without_waiting_writes():
+def test_checks_keep_waiting_while_nothing_responds_and_stop_without_waiting_writes():
     client = warm()
     client.cluster.silent |= {A, B, C}
     client.load(WRITE, seconds=60)
     checks = [each for _, each in client.actions if isinstance(each, CheckQuorum)]
     for member in (A, B, C):
-        assert [e.timeout_seconds for e in checks if e.endpoint == member] == [3, 6, 12, 20, 20]
+        assert [e.timeout_seconds for e in checks if e.endpoint == member] == [20, 20, 20]
     client.give_up()
     client.actions.clear()
     client.run(60)
@@ -186,6 +191,57 @@ def test_writes_spill_from_an_overloaded_leader_and_return():
     client.cluster.extra.clear()
     client.load(WRITE, seconds=6)
     assert set(spread(client.load(WRITE))) == {A}
+
+
+def test_a_quiet_client_returns_slowly_to_an_overloaded_leader():
+    client = warm()
+    client.cluster.extra[A, WRITE.kind] = 0.6
+    assert spread(client.load(WRITE, seconds=800, every=4))[A] < 75
+
+
+def test_a_slow_leader_is_not_probed_while_its_write_is_in_flight():
+    client = warm()
+    client.cluster.extra[A, WRITE.kind] = 0.9
+    write = client.start(WRITE)
+    client.load(READ)
+    assert (write.endpoint, write.succeeded) == (A, True)
+    assert client.balancer.standings(client.now)[A].ejections == 1
+    assert not client.times_of(Probe)
+
+
+@pytest.mark.parametrize(("seconds", "is_avoided"), [(5, True), (0.01, False)])
+def test_only_bulky_writes_keep_avoiding_a_member_after_one_times_out(seconds, is_avoided):
+    client, bulky = warm(), replace(WRITE, is_bulky=True)
+    assert client.balancer.pick_for(bulky, client.now) == A
+    client.run(seconds)
+    client.report(Probed(A, Health(serving=True)))
+    client.balancer.done_for(A, DoneInfo(bulky, Failure.TIMED_OUT, seconds), client.now)
+    client.load(WRITE, seconds=10)
+    assert set(spread(client.load(WRITE))) == {A}
+    assert (A not in spread(client.load(bulky))) is is_avoided
+    client.load(WRITE, seconds=20)
+    assert set(spread(client.load(bulky))) == {A}
+
+
+def test_held_writes_all_go_to_the_member_that_confirms_if_the_leader_is_unknown():
+    client = Routing()
+    client.report(Disconnected(A))
+    held = [client.start(WRITE) for _ in range(20)]
+    client.run(0.01)
+    (checked,) = [each.endpoint for _, each in client.actions if isinstance(each, CheckQuorum)]
+    assert spread(held) == {checked: 20}
+
+
+def test_the_search_widens_slowly_after_a_late_check():
+    client = warm()
+    client.cluster.extra.update({(e, kind): 4 for e in (A, B, C) for kind in RequestKind})
+    client.load(WRITE, seconds=5, every=1)
+    assert len(client.times_of(CheckQuorum)) == 3
+    client.run(2)
+    client.actions.clear()
+    client.report(Disconnected(A))
+    client.load(WRITE, seconds=3, every=1)
+    assert len(client.times_of(CheckQuorum)) == 1
 
 
 def test_leader_awareness_can_be_turned_off():

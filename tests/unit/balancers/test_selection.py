@@ -143,7 +143,7 @@ def test_a_member_that_loses_to_a_hedge_is_checked_and_avoided():
     client.load(READ)
     assert client.balancer.pick_for(READ, client.now, [B, C]) == A
     outcome = DoneInfo(READ, Failure.CANCELLED, 0.012, lost_to_hedge=True)
-    assert client.balancer.done_for(A, outcome, client.now) == [CheckQuorum(A, 3.0, True)]
+    assert client.balancer.done_for(A, outcome, client.now) == [CheckQuorum(A, 20.0, True)]
     assert A not in spread(client.load(READ))
 
 
@@ -163,7 +163,7 @@ def test_a_member_is_checked_only_if_its_revision_stays_behind(advances):
     client = Routing()
     for wanted in range(10, 14):
         actions = read_at(client, B, wanted - 1 if advances else 9, wanted)
-    assert (CheckQuorum(B, 3.0) in actions) is not advances
+    assert (CheckQuorum(B, 20.0) in actions) is not advances
     assert client.balancer.standings(client.now)[B].eligible
 
 

@@ -25,9 +25,24 @@ def test_a_client_sends_at_most_one_check_per_interval(hosts, interval):
     client = watching(*hosts, stream_check_interval=interval)
     client.run(60)
     assert interval <= min(gaps(client)) <= max(gaps(client)) < 1.25 * interval
-    assert {each.endpoint for _, each in client.actions if isinstance(each, CheckQuorum)} == {
+    assert {each.endpoint for _, each in client.actions if isinstance(each, CheckQuorum)} <= {
         *hosts
     }
+
+
+def test_streams_gather_on_one_member_once():
+    client = watching(A, B)
+    client.run(1.3)
+    (drained,) = client.drained
+    client.report(StreamsChanged(drained, 1))  # as a subclass that spreads its streams would
+    client.run(10)
+    assert client.drained == [drained]
+
+
+def test_streams_gather_in_the_clients_zone():
+    client = watching(A, B, C, zones={C: "here"}, zone="here")
+    client.run(5)
+    assert client.drained == [A, B]
 
 
 def test_checks_can_be_turned_off():
@@ -89,6 +104,8 @@ def test_checks_back_off_under_overload_until_one_is_fast(latency, interval):
     assert not client.drained
     client.cluster.round_trips = dict.fromkeys((A, B, C), 0.001)
     client.run(1.25 * (interval + 1))
+    assert gaps(client)[-1] < 2.5
+    client.run(15)
     assert gaps(client)[-1] < 1.25
 
 

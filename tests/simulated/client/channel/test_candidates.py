@@ -1,10 +1,13 @@
 """Failover of the default policy behind one TCP load balancer."""
 
 import asyncio
+from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
-from etcd_pinwheel import CallError
+from etcd_pinwheel import CallError, TimedOut
+from etcd_pinwheel.client.channel import probe
 from tests.support.faults.simulated import PROMPT, Fault, followers, simulated, warm
 
 pytestmark = simulated
@@ -104,6 +107,32 @@ async def test_candidates_back_off_in_an_outage_and_close_after_it(cluster, conn
         cluster.heal()
         await asyncio.sleep(3)
         assert sockets(cluster) == before
+
+
+async def test_an_overdue_write_causes_few_checks_while_reads_succeed(
+    cluster, connect, member, front, monkeypatch
+):
+    client = await warm(connect(front.endpoint, retry="at_least_once"))
+    checks = Mock(wraps=probe.check_quorum)
+    monkeypatch.setattr(probe, "check_quorum", checks)
+    for each in cluster:
+        each.slow_disk(4)
+    with suppress(TimedOut):
+        await client.put("k", "v")
+    assert 0 < checks.call_count < 15
+
+
+async def test_candidates_keep_their_pace_while_no_member_accepts_them(
+    cluster, connect, member, front
+):
+    client = await warm(connect(front.endpoint))
+    async with client.watch("w"):
+        others = [each for each in cluster if each is not member]
+        cluster.cut(front, member, two_way=True)
+        front.backends = [member]
+        await asyncio.sleep(30)
+        front.backends = others
+        await client.get("k", timeout=2)
 
 
 async def test_closing_the_client_closes_its_candidates(cluster, connect, member, front):

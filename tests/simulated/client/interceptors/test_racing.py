@@ -108,7 +108,7 @@ async def test_a_raced_grant_leaves_one_lease_and_a_raced_revocation_succeeds(
     cluster, connect, direct
 ):
     client, attempts = await observed(connect, balancer_options=UNHELD)
-    slow_links(cluster, 1.8)
+    slow_links(cluster, 2.4)
     granted = await client.leases.grant(600)
     assert len(attempts.ends) == 3
     await asyncio.sleep(5)
@@ -160,7 +160,7 @@ async def test_canceling_a_call_cancels_all_of_its_attempts(cluster, connect):
     client, attempts = await observed(connect)
     slow_links(cluster, 4)
     with pytest.raises(TimeoutError):
-        await asyncio.wait_for(client.get("k"), 2)
+        await asyncio.wait_for(client.get("k"), 2.5)
     assert attempts.ends == [(number, "CancelledError") for number in (1, 2, 3)]
 
 

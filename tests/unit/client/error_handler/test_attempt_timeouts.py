@@ -37,17 +37,17 @@ def retries(timeouts, call, timeout=5, endpoints=3, start=0):
 @pytest.mark.parametrize(
     ("call", "timeout", "endpoints", "expected"),
     [
-        (KEY, 5, 3, [1, 1.5]),
-        (COUNT, inf, 3, [1, 1.5]),
-        (KEY, 1, 3, [0.4, 0.6]),
-        (KEY, 3, 5, [1, 1.25, 1.5, 1.75]),
+        (KEY, 5, 3, [1, 2]),
+        (COUNT, inf, 3, [1, 2]),
+        (KEY, 1, 3, [0.4, 0.7]),
+        (KEY, 3, 5, [1, 1.5, 2, 2.5]),
         (KEY, 5, 1, []),
-        (RANGE, 5, 3, [2, 3]),
-        (READ_TXN, 8, 3, [2, 3]),
-        (RANGE, 40, 3, [10, 15]),
-        (WRITE, 8, 3, [1, 1.5, 2.5, 3.75, 5.62]),
+        (RANGE, 5, 3, [2, 3.5]),
+        (READ_TXN, 8, 3, [2, 4]),
+        (RANGE, 30, 3, [7.5, 15]),
+        (WRITE, 8, 3, [1, 2, 3, 4.5, 6.75]),
         (WRITE, 5, 1, [1, 2, 3, 4.5]),
-        (LOGIN, 5, 3, [2, 3]),
+        (LOGIN, 5, 3, [2, 3.5]),
         (LOGIN, inf, 1, [5, 10, 15]),
     ],
 )
@@ -61,11 +61,11 @@ def test_a_share_of_one_disables_racing():
 
 def test_two_slow_responses_delay_retries_until_they_expire(timeouts):
     timeouts.responded(1, 0)
-    assert retries(timeouts, KEY) == [1, 1.5]
+    assert retries(timeouts, KEY) == [1, 2]
     timeouts.responded(1, 0)
     assert retries(timeouts, KEY) == [4]
     assert retries(timeouts, WRITE) == [2, 4]
-    assert retries(timeouts, KEY, start=11) == [1, 1.5]
+    assert retries(timeouts, KEY, start=11) == [1, 2]
 
 
 def test_a_slow_check_counts_only_as_the_first_evidence(timeouts):
@@ -73,16 +73,23 @@ def test_a_slow_check_counts_only_as_the_first_evidence(timeouts):
     for each in (new, timeouts, timeouts):
         each.checked(2, 0)
     assert retries(new, KEY) == []
-    assert retries(timeouts, KEY) == [1, 1.5]
-
-
-def test_futile_races_drain_the_budget_until_a_response_is_prompt(timeouts):
-    for _ in range(100):  # concurrent, so they count as one
-        timeouts.race_was_futile(-2, -1)
     assert retries(timeouts, KEY) == [1, 2]
-    timeouts.race_was_futile(-1, 0)
+
+
+def test_futile_retries_drain_the_budget_until_a_response_is_prompt(timeouts):
+    for _ in range(100):  # concurrent, so they count as one
+        timeouts.race_was_futile(-2, 1, -1)
+    assert retries(timeouts, KEY, 3, 5) == [1, 2]
+    timeouts.race_was_futile(-1, 1, 0)
     assert retries(timeouts, KEY) == []
     assert retries(timeouts, WRITE) == [1]
-    assert retries(timeouts, KEY, start=30) == [1, 2]
+    assert retries(timeouts, KEY, 3, 5, start=30) == [1, 2]
     timeouts.checked(0.01, 0)
-    assert retries(timeouts, KEY) == [1, 1.5]
+    assert retries(timeouts, KEY, 3, 5) == [1, 1.5, 2, 2.5]
+
+
+def test_the_debt_of_the_budget_is_limited(timeouts):
+    for second in range(10):
+        timeouts.race_was_futile(second, 4, second)
+    assert retries(timeouts, KEY, start=90) == []
+    assert retries(timeouts, KEY, start=99) == [1, 2]
