@@ -1,4 +1,4 @@
-"""Each open finding, as a strict expected failure of a shrunk plan.
+"""The shrunk plan of each finding. An open finding is a strict expected failure.
 
 A plan's seed is the one that found it. When a finding is fixed, delete it from findings.py. Its
 plan stays here as a regression test.
@@ -232,6 +232,80 @@ PLANS = {
             87,
             apps=(App("c3", is_new=True),),
             faults=(Fault("partition_clients", 5.8, 28.7, targets=(1,), variant="outbound"),),
+        ),
+    ),
+    "candidates_back_off_too_far": (
+        "liveness.call",
+        Plan(
+            233,
+            access="checked_load_balancer",
+            apps=(App("c5", interval_seconds=1.5, mix="reads", recipes=("lock",)),),
+            faults=(
+                Fault("partition_clients", 7.3, 10.2, targets=(1,), variant="inbound"),
+                Fault("partition_clients", 8.4, 21.2, targets=(0, 2), variant="two_way"),
+            ),
+        ),
+    ),
+    "deadline_timer_outlives_connection": (
+        "safety.leak",
+        Plan(
+            354,
+            peer_latency_seconds=0.03,
+            apps=(App("c6", interval_seconds=0.19, recipes=("watch",)),),
+            faults=(Fault("pause_clients", 6.9, 17.4), Fault("kill", 9.2, 20.2)),
+        ),
+    ),
+    "held_writes_go_to_unproven_members": (
+        "regret.calls",
+        Plan(
+            511,
+            user="app",
+            apps=(
+                App("c1", interval_seconds=3.2),
+                App("c2", interval_seconds=2.4),
+                App("c3", interval_seconds=0.25, mix="writes", recipes=("watch", "cache", "lease")),
+            ),
+            faults=(
+                Fault("pause", 6.3, 24.3, targets=(0, 1, 2)),
+                Fault("slow_disk", 7.4, 29.5, variant="stalled", amount=0.75),
+            ),
+        ),
+    ),
+    "calls_keep_a_stale_check_interval": (
+        "recovery.detection",
+        Plan(
+            582,
+            access="zones",
+            apps=(
+                App("c3", interval_seconds=0.47, mix="writes"),
+                App("c5", interval_seconds=0.35, start_seconds=7.3, zone=1, recipes=("watch",)),
+                App("c6", interval_seconds=2.0, zone=1),
+            ),
+            faults=(
+                Fault("latency", 7.1, 4.5, targets=(1,), variant="peers", amount=0.25),
+                Fault("move_leader", 8.2, 23.9, targets=(1,), variant="drops"),
+                Fault("slow_disk", 9.6, 13.0, targets=(1, 2), variant="stalled", amount=0.39),
+            ),
+        ),
+    ),
+    "bulky_writes_return_to_a_slow_link": (
+        "liveness.call",
+        Plan(
+            749,
+            access="dns",
+            apps=(App("c6", interval_seconds=1.1, mix="writes", large_bytes=310000),),
+            faults=(Fault("bandwidth", 4.3, 20.4, variant="clients", amount=34000.0),),
+        ),
+    ),
+    "cluster_id_check_delays_first_call": (
+        "regret.calls",
+        Plan(
+            733,
+            apps=(App("c3", interval_seconds=3.5, is_new=True, retry="exactly_once"),),
+            faults=(
+                Fault("partition_clients", 6.5, 29.1, targets=(0, 2), variant="two_way"),
+                Fault("latency", 6.9, 24.1, targets=(1,), variant="clients", amount=0.44),
+            ),
         ),
     ),
 }

@@ -175,12 +175,19 @@ class Routing:
         elif kind is READ.kind:
             self._blocked.append(serve)
 
+    def _check(self, url, deadline, then):
+        """Keep a check waiting at a silent member, which serves it when it recovers."""
+        if url in self.cluster.silent and self.now + 0.05 < deadline:
+            self._after(0.05, self._check, url, deadline, then)
+        else:
+            self._send(url, READ.kind, deadline - self.now, then)
+
     def _execute(self, actions):
         for action in actions:
             self.actions.append((self.now, action))
             match action:
                 case CheckQuorum(url, timeout):
-                    self._send(url, READ.kind, timeout, self._reporter(QuorumChecked, url))
+                    self._check(url, self.now + timeout, self._reporter(QuorumChecked, url))
                 case Probe(url, timeout):
                     self._send(url, READ.kind, timeout, self._reporter(Probed, url))
                 case FindLeader():
