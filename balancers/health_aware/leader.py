@@ -20,8 +20,8 @@ Rule 4: transfer. A leader that is handing over rejects its own clients' writes 
 writes until one succeeds there.
 
 Rule 5: spilling. If writes stay slow at the leader, it may be overloaded with clients. Each slow
-write then cuts its preferred share by half or more. The share returns mostly with the client's
-own writes, so a fleet of quiet clients does not come back faster than it can notice the result.
+write then cuts its preferred share by half or more. The share returns within seconds for a busy
+client, and within minutes for a quiet one, so that a fleet does not come back all at once.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ from .latency import Estimate
 from .members import Member, Members
 from .options import (
     BASELINE_MEMORY_SECONDS,
+    BUSY_GAP_SECONDS,
     ELECTION_SECONDS,
     GRACE_SECONDS,
     LATENCY_MULTIPLE,
     LOOKUP_DELAY_SECONDS,
-    MAX_CREDITED_SECONDS,
     MAX_USUAL_SECONDS,
     MIN_SLOW_WRITE_SECONDS,
     PATIENCE_MEMORY_SECONDS,
@@ -213,7 +213,7 @@ class LeaderTracker:
         self._last_write.set(seconds, now)
         share = self._share(now)
         if member is self.member:
-            self._recent_writes.sustain(seconds, now)
+            self._recent_writes.sustain(seconds, now - seconds)  # or its own duration expires it
             seconds = self._recent_writes.seconds
         if seconds > MAX_USUAL_SECONDS:
             share = 0.0
@@ -221,8 +221,8 @@ class LeaderTracker:
             share *= min(0.5, slow / seconds)
         elif member is self.member or seconds > slow:  # a slow follower is no better
             share += SHARE_STEP
-        else:
-            share += SHARE_STEP * min(gap, MAX_CREDITED_SECONDS)
+        elif gap < BUSY_GAP_SECONDS:
+            share += SHARE_STEP * gap
         self._spill_until = now + (1.0 - share) * SPILL_SECONDS
 
     def _share(self, now: float) -> float:

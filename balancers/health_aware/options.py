@@ -106,9 +106,9 @@ MAX_USUAL_SECONDS: Final = 0.5
 """A slower write means an overload, wherever the members are."""
 SHARE_STEP: Final = 0.1
 """The share that the leader regains with each fast write, and with each second of other writes."""
-MAX_CREDITED_SECONDS: Final = 0.3
-"""The most of that time that one write stands for."""
-SPILL_SECONDS: Final = 120.0
+BUSY_GAP_SECONDS: Final = 1.0
+"""Only gaps between writes below this count. Quiet clients would notice an overload too late."""
+SPILL_SECONDS: Final = 300.0
 """The time in which it regains its whole share anyway. A fleet must not return all at once."""
 
 _MAY_BE_ZERO: Final = ("hedge_ratio", "stream_check_interval")

@@ -520,7 +520,7 @@ class SimulatedClient:
             is_overtaken = loser.started < attempt.started
             is_overdue = is_overtaken and attempt.request is not HEDGE
             failure = Failure.TIMED_OUT if is_overdue else Failure.CANCELLED
-            self._end(loser, failure, lost=is_overtaken)
+            self._end(loser, failure, lost=is_overtaken and not is_overdue)
 
     def _failed(self, attempt: Attempt, cause: Cause) -> None:
         now, call, name = self._clock.now, attempt.call, attempt.connection.member.name

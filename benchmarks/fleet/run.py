@@ -14,8 +14,6 @@ from etcd_pinwheel.client.error_handler.backoff import Backoff
 
 PING_SECONDS, PING_TIMEOUT_SECONDS = 10.0, 5.0
 """The client's keepalive interval and timeout, which detect dead connections."""
-START_SECONDS = 12.0
-"""All clients start within this time."""
 EVEN_WITHIN = 0.1
 EVEN_SECONDS = 3
 """The load is even when all followers stay within 10% of their mean for this many seconds."""
@@ -47,6 +45,8 @@ class Fleet:
     With members that are ten times slower, a tenth of the clients see the same queueing delay and
     take a tenth of the time to simulate.
     """
+    start_seconds: float = 12.0
+    """All clients start within this time."""
     struck_at: float = 20.0
     seconds_after: float = 25.0
     """Simulated time after the fault ends."""
@@ -102,7 +102,7 @@ class Run:
     def simulate(self) -> Outcome:
         """Run the simulation and return its outcome."""
         for client in self.clients:
-            self.clock.at(self.random.uniform(0.0, START_SECONDS), client.start)
+            self.clock.at(self.random.uniform(0.0, self.fleet.start_seconds), client.start)
         self.clock.at(self.fleet.struck_at, self.fault.inject, self)
         self.clock.at(self.undone_at, self.fault.recover, self)
         for second in range(self.seconds):

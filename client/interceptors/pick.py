@@ -151,17 +151,18 @@ class PickInterceptor(Interceptor):
             channel.hold_ended(state)
 
     def _report_failure(self, call: Call, request: PickInfo, error: BaseException) -> None:
-        now, failure, was_overtaken = call.clock(), Failure.CANCELLED, False
+        now, failure, lost_to_hedge = call.clock(), Failure.CANCELLED, False
         if isinstance(error, AttemptFailed):
             failure = self._tracker.record(call, error, now).failure
         elif isinstance(error, AttemptCancelled):
-            was_overtaken = error.was_overtaken
             if error.code is Code.DEADLINE_EXCEEDED:
                 failure = Failure.TIMED_OUT
+            else:
+                lost_to_hedge = error.was_overtaken
         seconds = 0.0 if call.sent_at is None else now - call.sent_at
         if failure is Failure.UNAVAILABLE:
             self._timeouts.checked(seconds, now)
-        outcome = DoneInfo(request, failure, seconds, lost_to_hedge=was_overtaken)
+        outcome = DoneInfo(request, failure, seconds, lost_to_hedge=lost_to_hedge)
         self._channel.done(call.subchannel, outcome, now)
         if isinstance(error, AttemptFailed) and error.text == PROPOSAL_DROPPED.text:
             self._channel.proposal_dropped(call.subchannel)

@@ -167,7 +167,7 @@ def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload() -> None:
         fleet = Fleet(clients=500, slowness=40.0, seed=seed, seconds_after=35)
         found, late = simulate_until_calm(Run("health_aware", RESTART, fleet), 5)
         assert found.failed < 0.02 * found.calls, seed
-        assert sum(found.retries[-5:]) < 0.02 * 5 * 5 * fleet.even_picks, seed
+        assert sum(found.retries[45:50]) < 0.02 * 5 * 5 * fleet.even_picks, seed
         probes = sum(sum(each[-5:]) for each in found.probes)
         assert probes < 0.3 * 5 * 5 * fleet.even_picks, seed
         late_failures, calls = late_failures + late, calls + found.calls
@@ -185,10 +185,26 @@ def test_a_busy_fleet_recovers_from_a_stall_of_all_members(stall_seconds, limit_
         for member in run.members:
             member.response_seconds(run.clock.now, stall_seconds / member.slowness)
 
-    fleet = Fleet(clients=400, slowness=50.0, seed=7, struck_at=40, seconds_after=limit_seconds + 5)
+    fleet = Fleet(
+        clients=400,
+        slowness=50.0,
+        seed=7,
+        start_seconds=30,
+        struck_at=40,
+        seconds_after=limit_seconds + 5,
+    )
     run = Run("health_aware", Fault("stall", stall, lambda _: None, stall_seconds), fleet)
     found, late = simulate_until_calm(run, limit_seconds)
     assert late < 0.001 * found.calls
+
+
+@pytest.mark.parametrize(
+    "seed", [8, *(pytest.param(n, marks=pytest.mark.slow) for n in (10, 12, 15))]
+)
+def test_no_call_fails_although_the_writes_exceed_the_leaders_capacity(seed):
+    fleet = Fleet(clients=400, slowness=50.0, seed=seed, start_seconds=30, seconds_after=30)
+    calm = Fault("none", lambda _: None, lambda _: None, 0)
+    assert Run("health_aware", calm, fleet).simulate().failed == 0
 
 
 @pytest.mark.slow

@@ -56,10 +56,11 @@ def test_one_slow_request_does_not_delay_a_later_stream_failover(info):
     assert client.drained == [B]
 
 
-def test_one_slow_write_does_not_divert_writes_from_the_leader():
+@pytest.mark.parametrize("seconds", [1.0, 4.0])
+def test_one_slow_write_does_not_divert_writes_from_the_leader(seconds):
     client = Routing(zones={B: "here"}, zone="here")
     client.load(WRITE)
-    slow_request(client, WRITE, 1.0)
+    slow_request(client, WRITE, seconds)
     assert set(spread(client.load(WRITE))) == {A}
 
 
