@@ -4,8 +4,9 @@ An overdue attempt keeps running, so a wrong guess costs an extra request but ne
 
 Rule 1: the first retry waits long enough for a healthy member to respond.
 Rule 2: the other endpoints follow at the same interval, or sooner if they would not all get a turn.
-Rule 3: a member answers a waiting read when it can, but may have dropped a proposal. Only
-proposals are therefore sent again on a connection that already has an attempt.
+Rule 3: a member serves a waiting read when it can, but may have dropped a proposal. Only
+proposals are therefore sent again on a connection that already has an attempt, at doubling
+intervals.
 Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
 """
 
@@ -33,6 +34,8 @@ LATE_SHARE: Final = 0.25
 So is a proposal on a slow cluster."""
 LOGIN_SECONDS: Final = 5.0
 """The limit of that time for a login, because other calls may be waiting for it."""
+MIN_TURN_SHARE: Final = 0.25
+"""The share of the usual interval that each untried endpoint gets at least, if time is short."""
 LATENCY_FACTOR: Final = 4.0
 """A request is overdue only after this multiple of the latest response time."""
 SLOW_SECONDS: Final = EARLY_SECONDS / LATENCY_FACTOR
@@ -125,9 +128,10 @@ class AttemptTimeouts:
         budget_at = self._refilled_at - REFILL_SECONDS
         is_sweeping = unused and len(sent_at) < endpoints
         if not is_sweeping or now < self._refilled_at or self._latency.get(now) > SLOW_SECONDS:
-            due_at = last + max(delay, (last - first) / 2)
+            due_at = last + max(delay, last - first)
         else:
-            due_at = max(first + delay, last + min(delay, (call.timeout - delay) / (endpoints - 1)))
+            latest = first + call.timeout - (unused + 1) * MIN_TURN_SHARE * delay
+            due_at = max(first + delay, min(last + delay, latest))
         # Without a retry, a dropped proposal fails even on a healthy cluster
         return due_at if call.is_proposal and len(sent_at) == 1 else max(due_at, budget_at)
 

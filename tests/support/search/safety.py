@@ -15,7 +15,8 @@ from .limits import DETECTION_SECONDS
 from .recipes import TTL_SECONDS
 from .record import Violation
 
-_MAX_DUPLICATE_DELETES = 4
+_MAX_DUPLICATE_DELETES = 6
+"""An ``at_least_once`` write may be in flight at each of five members, and then be retried."""
 
 
 def check(record):

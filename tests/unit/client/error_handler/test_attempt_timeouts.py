@@ -39,16 +39,16 @@ def retries(timeouts, call, timeout=5, endpoints=3, start=0):
     [
         (KEY, 5, 3, [1, 2]),
         (COUNT, inf, 3, [1, 2]),
-        (KEY, 1, 3, [0.4, 0.7]),
-        (KEY, 3, 5, [1, 1.5, 2, 2.5]),
+        (KEY, 1, 3, [0.4, 0.8]),
+        (KEY, 3, 5, [1, 2, 2.25, 2.5]),
         (KEY, 5, 1, []),
-        (RANGE, 5, 3, [2, 3.5]),
+        (RANGE, 5, 3, [2, 4]),
         (READ_TXN, 8, 3, [2, 4]),
         (RANGE, 30, 3, [7.5, 15]),
-        (WRITE, 8, 3, [1, 2, 3, 4.5, 6.75]),
-        (WRITE, 5, 1, [1, 2, 3, 4.5]),
-        (LOGIN, 5, 3, [2, 3.5]),
-        (LOGIN, inf, 1, [5, 10, 15]),
+        (WRITE, 8, 3, [1, 2, 4]),
+        (WRITE, 5, 1, [1, 2, 4]),
+        (LOGIN, 5, 3, [2, 4]),
+        (LOGIN, inf, 1, [5, 10]),
     ],
 )
 def test_schedule(timeouts, call, timeout, endpoints, expected):
@@ -85,7 +85,7 @@ def test_futile_retries_drain_the_budget_until_a_response_is_prompt(timeouts):
     assert retries(timeouts, WRITE) == [1]
     assert retries(timeouts, KEY, 3, 5, start=30) == [1, 2]
     timeouts.checked(0.01, 0)
-    assert retries(timeouts, KEY, 3, 5) == [1, 1.5, 2, 2.5]
+    assert retries(timeouts, KEY, 3, 5) == [1, 2, 2.25, 2.5]
 
 
 def test_the_debt_of_the_budget_is_limited(timeouts):
