@@ -52,6 +52,13 @@ class Member:
         seconds = now - self.waiting_since
         return seconds > MIN_LATE_SECONDS and seconds > self.latency.late_after(now)
 
+    def expected_seconds(self, kind: RequestKind, now: float) -> float:
+        """Return the latency to expect. A hung member has no slow responses, only its silence."""
+        measured = self.latency.by_kind[kind].get(now, self.latency.distance(now))
+        waited = now - self.waiting_since
+        is_unusual = waited > max(MIN_LATE_SECONDS, self.latency.late_after(now) / 2)
+        return max(measured, waited) if is_unusual else measured
+
     def silence_limit(self, silence: float, now: float) -> float:
         """Return how many seconds the member may stay silent."""
         usual = self.latency.overall.get(now)

@@ -199,7 +199,7 @@ def _fastest(
         return members
     latency = {each: each.latency.by_kind[kind] for each in members}
     limit = _best_latency(members, kind, now) * WINDOW_RATIO + options.latency_window
-    within = [m for m in members if latency[m].get(now, m.latency.distance(now)) <= limit]
+    within = [each for each in members if each.expected_seconds(kind, now) <= limit]
     nearest = min((each.latency.round_trip.get(now, inf) for each in within), default=inf)
     recently = now - FAR_TRIAL_FACTOR * options.latency_memory
     return [
@@ -213,11 +213,11 @@ def _fastest(
 
 def _best_latency(members: list[Member], kind: RequestKind, now: float) -> float:
     """Return the lowest latency. A member in its slow start must not displace the others."""
-    warm = [each.latency for each in members if now >= each.health.warm_at]
-    if (best := min((each.by_kind[kind].get(now, inf) for each in warm), default=inf)) < inf:
-        return best
+    warm = [each for each in members if now >= each.health.warm_at]
+    if measured := [each for each in warm if now < each.latency.by_kind[kind].expires_at]:
+        return min(each.expected_seconds(kind, now) for each in measured)
     # Unlike a distance, the last latency includes queueing, which is no reason to exclude anyone
     last = max((each.latency.by_kind[kind] for each in members), key=lambda e: e.measured_at)
     if now - last.measured_at < BASELINE_MEMORY_SECONDS:
         return last.seconds
-    return min((each.distance(now) or inf for each in warm), default=inf)
+    return min((each.latency.distance(now) or inf for each in warm), default=inf)

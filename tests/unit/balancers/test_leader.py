@@ -153,7 +153,7 @@ def test_a_lone_learner_gets_the_write_so_that_the_caller_sees_its_error():
 def test_checks_keep_waiting_while_nothing_responds_and_stop_without_waiting_writes():
     client = warm()
     client.cluster.silent |= {A, B, C}
-    client.load(WRITE, seconds=60)
+    client.load(WRITE, seconds=60, every=0.5)
     checks = [each for _, each in client.actions if isinstance(each, CheckQuorum)]
     for member in (A, B, C):
         assert [e.timeout_seconds for e in checks if e.endpoint == member] == [20, 20, 20]
