@@ -126,7 +126,8 @@ class DnsName:
         """Record the addresses of a lookup, in the resolver's order of preference."""
         self.error, self._is_resolving, self._looked_up_at = "", False, now
         counts = Counter(family for family, _ in found)
-        preferred, size = counts.most_common(1)[0]
+        # most_common imports a module, which fails while the interpreter exits
+        preferred, size = max(counts.items(), key=lambda each: each[1])
         if size == 1 and not self._records:
             self.members = {self.url: tuple(found)}
             return

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from ...balancers.api import Consistency, PickInfo
 from ...protos.errors import Code
@@ -97,6 +97,12 @@ class Call:
         """:meta private:"""
         self.deadline = started + timeout_seconds
         """:meta private:"""
+
+    def __copy__(self) -> Self:
+        """Copy without the pickle protocol, whose imports fail while the interpreter exits."""
+        call = object.__new__(type(self))
+        vars(call).update(vars(self))
+        return call
 
     @property
     def metadata(self) -> MutableMapping[str, MetadataValue]:

@@ -298,6 +298,42 @@ CLOSED_BY_ITS_OWNER = """
     print("the last line", flush=True)
 """
 
+RETRIED_BY_A_FINALIZER = """
+    import os, sys
+    sys.path.insert(0, sys.argv[2])
+    from etcd_pinwheel import Client
+    from flaky import FailOnce
+
+    class Job:
+        def __init__(self):
+            name = sys.argv[1].replace("127.0.0.1", "etcd.test")
+            self.etcd = Client(name, interceptors=[FailOnce()])
+            self.etcd.put("k", "v")
+
+        def __del__(self, write=os.write):
+            write(1, self.etcd.get("k").value)
+
+    job = Job()
+"""
+
+FLAKY = """
+    import socket
+    from etcd_pinwheel.client.interceptors import AttemptFailed, Code, Interceptor
+
+    def getaddrinfo(host, *args, real=socket.getaddrinfo, **options):
+        return real("127.0.0.1" if host == "etcd.test" else host, *args, **options)
+
+    socket.getaddrinfo = getaddrinfo
+
+    class FailOnce(Interceptor):
+        per_attempt = True
+
+        def before(self, call):
+            if call.attempt == 1:
+                raise AttemptFailed(Code.UNAVAILABLE, "etcdserver: no leader")
+"""
+"""A separate module, because the client would keep the program's globals alive through it."""
+
 CALLED_BY_C = """
     import _thread, atexit, sys
     from etcd_pinwheel import Client
@@ -343,6 +379,11 @@ def test_a_program_ends_whose_object_closes_the_client(server: LocalMember) -> N
     with Client([server.endpoint]) as client:
         assert client.get("last") is not None
         assert client.count("job", prefix=True) == 0, "closing must release the lock"
+
+
+def test_a_finalizer_can_resolve_a_name_and_retry_while_python_exits(server, tmp_path):
+    (tmp_path / "flaky.py").write_text(textwrap.dedent(FLAKY))
+    assert run(RETRIED_BY_A_FINALIZER, server.endpoint, str(tmp_path)) == "v"
 
 
 def test_a_method_may_be_called_without_a_python_function(server: LocalMember) -> None:
