@@ -19,7 +19,9 @@ from random import Random
 from ..api import (
     Connect,
     Connected,
+    Disconnect,
     Disconnected,
+    Endpoint,
     EndpointsChanged,
     FailedOver,
     HandshakeCompleted,
@@ -57,9 +59,15 @@ class Startup:
         self, event: RequestAwareEvent, actions: Sequence[RequestAwareAction], now: float
     ) -> list[RequestAwareAction]:
         """Return the actions for an event, without the postponed ones and with those now due."""
+        if self._phase is Phase.SERVING and self.due_at == inf:
+            return [*actions]
+        unwanted = {each.endpoint for each in actions if isinstance(each, Disconnect)}
+        self._postponed = [each for each in self._postponed if each.endpoint not in unwanted]
         match event:
             case EndpointsChanged() if self._phase is Phase.DIALING:
-                return self._postpone(actions, now)
+                return self._postpone(actions, unwanted, now)
+            case Disconnected(endpoint) if endpoint not in self._members.by_endpoint:
+                pass  # such as a name that has been replaced with its addresses
             case EndpointsChanged() | Disconnected() | FailedOver():
                 return [*actions, *self._release(len(self._postponed))]
             case HandshakeCompleted() | Connected():
@@ -75,10 +83,10 @@ class Startup:
         return self._release(len(self._postponed)) if is_needed else []
 
     def _postpone(
-        self, actions: Sequence[RequestAwareAction], now: float
+        self, actions: Sequence[RequestAwareAction], unwanted: set[Endpoint], now: float
     ) -> list[RequestAwareAction]:
         local = {each.endpoint for each in self._members if each.is_local}
-        connects = [each for each in actions if isinstance(each, Connect)]
+        connects = [e for e in actions if isinstance(e, Connect) and e.endpoint not in unwanted]
         self._random.shuffle(connects)
         connects.sort(key=lambda each: each.endpoint not in local)
         self._started_at, self._postponed = now, connects[len(connects) // 2 + 1 :]

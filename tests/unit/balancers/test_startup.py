@@ -8,6 +8,7 @@ from etcd_pinwheel.balancers import (
     CallOverdue,
     Connect,
     Connected,
+    Disconnect,
     Disconnected,
     EndpointsChanged,
     HandshakeCompleted,
@@ -103,3 +104,23 @@ def test_a_removed_endpoint_is_not_connected_later():
     start.report(EndpointsChanged(first), 2)
     start.report(TimerFired(), 60)
     assert set(start.dialed) == set(first)
+
+
+def test_a_name_that_is_replaced_with_its_addresses_does_not_end_the_pacing():
+    start = Start(("name",))
+    start.dialed.clear()
+    start.report(EndpointsChanged(FIVE), 0.01)
+    start.report(Disconnected("name"), 0.01)
+    assert len(start.dialed) == 3
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_subclass_can_disconnect_an_endpoint_before_it_is_connected(seed):
+    class WithoutE(HealthAware):
+        def update(self, event, now):
+            extra = [Disconnect("e")] if isinstance(event, EndpointsChanged) else []
+            return [*super().update(event, now), *extra]
+
+    balancer = WithoutE(Random(seed))
+    assert Connect("e") in balancer.update_for(EndpointsChanged(FIVE), 0)
+    assert Connect("e") not in balancer.update_for(Disconnected("a"), 1)
