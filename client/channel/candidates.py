@@ -142,5 +142,6 @@ class CandidateDriver(BalancerDriver):
             unwanted = [each for each in self._candidates if each.url == url]
             for candidate in unwanted:
                 del self._candidates[candidate]
+                candidate.gone = True  # in case another thread is still opening it
         for candidate in unwanted:
             self._close_if_idle(candidate)

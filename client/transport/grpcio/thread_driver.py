@@ -285,10 +285,10 @@ class GrpcioConnection:
                 self._check_connected()
                 if patience is not None:
                     seconds, cutoff = patience
-                    if cutoff is None or started < self._stalled_until:
+                    if (cutoff is None or started < self._stalled_until) and _can_start_thread():
                         future = call.future(request, timeout=timeout, metadata=metadata)
                         return _wait_or_detach(future, seconds)
-                    if cutoff < (math.inf if timeout is None else timeout):
+                    if cutoff is not None and cutoff < (math.inf if timeout is None else timeout):
                         timeout = cutoff
                 job = here.job
                 if job is not None and (timeout is None or job.cancels_calls):
@@ -330,6 +330,17 @@ class GrpcioConnection:
             response_deserializer=rpc.reply.FromString,
         )
         return GrpcioStream(call, metadata, timeout_seconds, only)
+
+
+def _can_start_thread() -> bool:
+    """Return whether a future is safe. If grpcio cannot start its thread, the channel hangs."""
+    trial = threading.Thread(name="etcd-pinwheel trial", daemon=True)
+    try:
+        trial.start()
+    except RuntimeError:
+        return False
+    trial.join()
+    return True
 
 
 def _wait_or_detach(future: Any, seconds: float) -> Any:

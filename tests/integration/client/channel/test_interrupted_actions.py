@@ -154,6 +154,36 @@ def test_a_call_outlasts_an_attempt_that_cannot_begin(
 
 
 @pytest.mark.process
+def test_a_grpcio_call_that_could_be_raced_needs_no_thread(server, monkeypatch):
+    def fail(_):
+        raise RuntimeError("can't start new thread")
+
+    with Client([server.endpoint], transport="grpcio", timeout=SOON) as client:
+        client.put("k", "v")
+        with monkeypatch.context() as patch:
+            patch.setattr(threading.Thread, "start", fail)
+            assert len(client.get_prefix("k")) == 1
+        assert len(client.get_prefix("k")) == 1
+
+
+@pytest.mark.process
+def test_a_candidate_that_is_closed_while_it_opens_does_not_leak(server, monkeypatch):
+    with Client([server.endpoint], timeout=SOON) as client:
+        client.put("k", "v")
+        channel, runtime, opened = client._core.caller.channel, client._core.runtime, []
+        do_open = runtime.open
+
+        def close_and_open(subchannel, changed):
+            channel._close_candidates(subchannel.url)  # as the winning candidate's thread does
+            do_open(subchannel, changed)
+            opened.append(subchannel)
+
+        monkeypatch.setattr(runtime, "open", close_and_open)
+        channel._open_candidate(next(iter(client.endpoints)), SOON)
+        eventually(lambda: opened[0].handle is None)
+
+
+@pytest.mark.process
 def test_closing_that_is_interrupted_closes_the_connections(
     server: LocalMember, monkeypatch: pytest.MonkeyPatch
 ) -> None:
