@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import sys
 import threading
+import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
@@ -45,6 +46,9 @@ def running() -> object:
 
 def _acquire(lock: Any, seconds: float) -> bool:
     """Wait until another thread releases the lock. Return False on timeout."""
+    if sys.is_finalizing() and seconds < threading.TIMEOUT_MAX:
+        time.sleep(max(seconds, 0))  # no other thread runs, so Python 3.15 rejects a lock wait
+        return False
     while seconds > MAX_WAIT_SECONDS:
         started = monotonic()
         if wait(lock.release, lock.acquire, timeout=MAX_WAIT_SECONDS):

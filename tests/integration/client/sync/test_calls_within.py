@@ -300,7 +300,6 @@ CLOSED_BY_ITS_OWNER = """
 
 RETRIED_BY_A_FINALIZER = """
     import os, sys
-    sys.path.insert(0, sys.argv[2])
     from etcd_pinwheel import Client
     from flaky import FailOnce
 
@@ -381,9 +380,10 @@ def test_a_program_ends_whose_object_closes_the_client(server: LocalMember) -> N
         assert client.count("job", prefix=True) == 0, "closing must release the lock"
 
 
-def test_a_finalizer_can_resolve_a_name_and_retry_while_python_exits(server, tmp_path):
+def test_a_finalizer_can_resolve_a_name_and_retry_while_python_exits(server, tmp_path, monkeypatch):
     (tmp_path / "flaky.py").write_text(textwrap.dedent(FLAKY))
-    assert run(RETRIED_BY_A_FINALIZER, server.endpoint, str(tmp_path)) == "v"
+    monkeypatch.chdir(tmp_path)
+    assert run(RETRIED_BY_A_FINALIZER, server.endpoint) == "v"
 
 
 def test_a_method_may_be_called_without_a_python_function(server: LocalMember) -> None:
