@@ -124,7 +124,7 @@ class Tokens:
 
     @property
     def is_logging_in(self) -> bool:
-        """Whether a call's login is in flight."""
+        """Whether a login is in flight."""
         return self._in_flight
 
     def ask(self, joined: int = 0) -> Answer:
@@ -148,12 +148,18 @@ class Tokens:
         """Finish the login with a token. Empty text means that authentication is disabled."""
         return self.use(Token.of(text, now))
 
-    def offer(self, old: Token | None, text: str, now: float) -> None:
-        """Replace ``old`` with a token from the background, unless a call has replaced it."""
-        token = Token.of(text, now)
+    def begin_renewal(self) -> bool:
+        """Start a login, and keep the token meanwhile. Return False if one is in flight."""
         with self._lock:
-            if self.token is old:
-                self.token = token
+            if self._in_flight:
+                return False
+            self._in_flight = True
+            self.logins += 1
+            return True
+
+    def renewed(self, text: str, now: float) -> None:
+        """Finish the login that :meth:`begin_renewal` started."""
+        self.succeeded(text, now)
 
     def use(self, token: Token) -> Token:
         """Finish the login with an existing token object."""

@@ -59,15 +59,14 @@ class PreissuedToken(Tokens):
             raise Unauthenticated(message, code=Code.UNAUTHENTICATED)
         return self.use(self._last)
 
-    def offer(self, old: Token | None, text: str, now: float) -> None:
-        if not is_token(text):
-            return
-        token = _new_token(bare_token(text), now)
-        with self._lock:
-            is_new = self._last is None or self._last.metadata != token.metadata
-            if is_new and self.token is old and not self._in_flight:
-                self.token = self._last = token
-                self._retried_at = -math.inf
+    def renewed(self, text: str, now: float) -> None:
+        """Adopt only a valid new token. Otherwise the next call that needs one reports why."""
+        token = _new_token(bare_token(text), now) if is_token(text) else None
+        if token is None or (self._last is not None and self._last.metadata == token.metadata):
+            self.failed()
+        else:
+            self._last, self._retried_at = token, -math.inf
+            self.use(token)
 
 
 def _new_token(text: str, now: float) -> Token:

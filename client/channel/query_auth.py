@@ -7,8 +7,8 @@ that would replace its token, so its queries do that in the background.
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable
+from contextlib import suppress
 from math import inf
 from typing import Any, Final
 
@@ -18,7 +18,7 @@ from ...protos.etcdserverpb import AuthRoleGetRequest, AuthUserGetRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, AUTH_ROLE_GET, AUTH_USER_GET
 from ..errors import CallError, Unauthenticated
-from ..runtime.flow import CallBlocking, Flow, Sleep
+from ..runtime.flow import CallBlocking, Flow, Sleep, T
 from .credentials import Credentials, Token
 from .preissued_token import PreissuedToken
 from .subchannel import Subchannel
@@ -82,6 +82,7 @@ class TokenQueryAuth(QueryAuth):
         credentials: The client's credentials.
         invoke: Sends a request through the interceptor chain.
         spawn: Runs a flow in the background.
+        wake_calls: Wakes the calls that wait for a login.
         clock: The clock of the tokens.
     """
 
@@ -89,16 +90,15 @@ class TokenQueryAuth(QueryAuth):
         self,
         credentials: Credentials | PreissuedToken,
         invoke: Callable[[Rpc[Any, Any], Any], Flow[Any]],
-        spawn: Callable[[Flow[None], Callable[[None], None]], None],
+        spawn: Callable[[Flow[Any], Callable[[Any], None]], None],
+        wake_calls: Callable[[], None],
         clock: Callable[[], float],
     ) -> None:
         self._credentials = credentials
         self._invoke = invoke
         self._spawn = spawn
+        self._wake_calls = wake_calls
         self._clock = clock
-        self._lock = threading.Lock()
-        self._is_busy = False
-        """Whether a login or a key search is in progress."""
         self._renewed_ahead: Token | None = None
         """The last token whose expiry has triggered a login."""
         self._retry_at = self._search_at = self._wait_until = -inf
@@ -116,9 +116,7 @@ class TokenQueryAuth(QueryAuth):
         self._renew()
         if self._clock() > self._wait_until + FIRST_BACKOFF_SECONDS:  # logins may keep hanging
             self._wait_until = self._clock() + LOGIN_WAIT_SECONDS
-        while (
-            self._is_busy or self._credentials.is_logging_in
-        ) and self._clock() < self._wait_until:
+        while self._credentials.is_logging_in and self._clock() < self._wait_until:
             yield Sleep(LOGIN_WAIT_SECONDS / 20)
 
     def await_replication(self, subchannel: Subchannel) -> Flow[None]:
@@ -137,9 +135,10 @@ class TokenQueryAuth(QueryAuth):
 
     def key_denied(self) -> None:
         credentials, now = self._credentials, self._clock()
-        is_due = isinstance(credentials, Credentials) and now >= self._search_at
-        if is_due and self._start(self._find_key):
+        if isinstance(credentials, Credentials) and now >= self._search_at:
             self._search_at = now + MAX_BACKOFF_SECONDS
+            with suppress(RuntimeError, MemoryError):  # no thread is available
+                self._spawn(_ignoring_errors(self._find_key()), lambda _: None)
 
     def _valid_token(self) -> Token | None:
         """Return the token unless it has expired. Start replacing it if it soon will."""
@@ -148,7 +147,7 @@ class TokenQueryAuth(QueryAuth):
             return None
         left = token.seconds_left()
         is_due = left < min(RENEW_AHEAD_SECONDS, token.lifetime_seconds / 2)
-        if is_due and token is not self._renewed_ahead and self._start(self._log_in):
+        if is_due and token is not self._renewed_ahead and self._start_login():
             self._renewed_ahead = token
         return token if left > min(MIN_VALID_SECONDS, token.lifetime_seconds / 4) else None
 
@@ -156,42 +155,42 @@ class TokenQueryAuth(QueryAuth):
         now = self._clock()
         if now < self._retry_at or self._refused_after == self._credentials.logins:
             return
-        if self._start(self._log_in):
+        if self._start_login():
             if now > self._retry_at + self._backoff_seconds:
                 self._backoff_seconds = FIRST_BACKOFF_SECONDS
             self._retry_at = now + self._backoff_seconds
             self._backoff_seconds = min(4 * self._backoff_seconds, MAX_BACKOFF_SECONDS)
 
-    def _start(self, work: Callable[[], Flow[None]]) -> bool:
-        """Start background work unless there is some already, and return whether it started."""
-        with self._lock:
-            if self._is_busy or self._credentials.is_logging_in:
-                return False
-            self._is_busy = True
+    def _start_login(self) -> bool:
+        """Log in unless a login is in flight, and return whether this one started."""
+        if not self._credentials.begin_renewal():
+            return False
         try:
-            self._spawn(_ignoring_errors(work()), self._finished)
+            self._spawn(_ignoring_errors(self._log_in()), self._login_ended)
         except (RuntimeError, MemoryError):  # no thread is available
-            self._finished(None)
+            self._login_ended(None)
         return True
 
-    def _finished(self, _: None) -> None:
-        self._is_busy = False
-
-    def _log_in(self) -> Flow[None]:
-        """Fetch a token. Calls keep using the old one meanwhile, and never wait for this login."""
-        credentials, old = self._credentials, self._credentials.token
+    def _log_in(self) -> Flow[str | None]:
+        """Fetch a token's text. Calls keep using the old token until a member rejects it."""
+        credentials = self._credentials
         try:
             if isinstance(credentials, PreissuedToken):
-                text = yield CallBlocking(credentials.source)
+                text: str = yield CallBlocking(credentials.source)
             else:
                 text = (yield from self._invoke(AUTH_AUTHENTICATE, credentials.request)).token
         except CallError as error:
             if isinstance(error, Unauthenticated):
                 self._refused_after = credentials.logins
-            if error.text != table.AUTH_NOT_ENABLED.text:
-                return
-            text = ""
-        credentials.offer(old, text, self._clock())
+            return "" if error.text == table.AUTH_NOT_ENABLED.text else None
+        return text
+
+    def _login_ended(self, text: str | None) -> None:
+        if text is None:
+            self._credentials.failed()
+        else:
+            self._credentials.renewed(text, self._clock())
+        self._wake_calls()
 
     def _find_key(self) -> Flow[None]:
         """Take a key from the user's permissions. Every user may read their own roles."""
@@ -205,9 +204,9 @@ class TokenQueryAuth(QueryAuth):
                     return
 
 
-def _ignoring_errors(flow: Flow[None]) -> Flow[None]:
+def _ignoring_errors(flow: Flow[T]) -> Flow[T | None]:
     """Run optional work. The application's next call reports a problem that persists."""
     try:
-        yield from flow
-    except Exception:
-        return
+        return (yield from flow)
+    except (Exception, SystemExit):  # the application's token function may call sys.exit
+        return None

@@ -115,7 +115,9 @@ def _authenticate_queries(config: Config, caller: Caller) -> None:
     """Give the channel's own requests the client's credentials."""
     channel, credentials = caller.channel, caller.credentials
     if credentials is not None:
-        channel.queries.auth = TokenQueryAuth(credentials, caller.invoke, channel.spawn, caller.now)
+        channel.queries.auth = TokenQueryAuth(
+            credentials, caller.invoke, channel.spawn, channel.announce, caller.now
+        )
     channel.queries.auth.has_certificate = config.cert is not None
     if isinstance(credentials, Credentials):
         channel.guard.on_change.append(credentials.forget)

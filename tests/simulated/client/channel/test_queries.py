@@ -7,8 +7,10 @@ import pytest
 
 from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.client.channel import queries
-from etcd_pinwheel.client.runtime.flow import AttemptFailed, wrap_steps
+from etcd_pinwheel.client.interceptors import Interceptor
+from etcd_pinwheel.client.runtime.flow import AttemptFailed, Sleep, wrap_steps
 from etcd_pinwheel.protos.errors import INVALID_AUTH_TOKEN
+from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE
 from etcd_pinwheel.testing import simulate
 from tests.support.faults.simulated import followers, simulated, streaming, until, view_of
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
@@ -63,6 +65,28 @@ async def test_an_invalid_token_reaches_each_member_once(cluster, connect, failu
         failures.clear()
         await asyncio.sleep(5)
         assert bool(failures) is (password == "another")
+
+
+@simulated
+async def test_a_call_shares_the_login_that_a_check_has_started(cluster, connect):
+    logins = []
+
+    class SlowLogins(Interceptor):
+        def intercept(self, call, proceed):
+            if call.rpc is AUTH_AUTHENTICATE:
+                logins.append(call)
+                yield Sleep(0.5)
+            return (yield from proceed(call))
+
+    await enable_auth(cluster)
+    etcd = connect(**ALICE, interceptors=[SlowLogins()])
+    async with etcd.watch("a"):
+        await asyncio.sleep(3)
+        logins.clear()
+        await connect(**ROOT).auth.set_password("alice", ALICE["password"])
+        await until(lambda: logins, 5)
+        await etcd.put("a", "", timeout=0.8)
+        assert len(logins) == 1
 
 
 @simulated
