@@ -52,8 +52,6 @@ class FailureDetector:
             return
         member.identify(identity.member_id)
         member.latency.on_round_trip(identity.seconds, now)
-        if not any(each.has_responded for each in self._members):
-            self._members.latest.set(identity.seconds, now)  # a client may start during an overload
         if identity.is_learner:
             member.health.set_report(report := Health(serving=True, learner=True))
             member.health.leave(Trigger.FAILED, self._problem(report, now), now)
@@ -157,7 +155,6 @@ class FailureDetector:
             return self._found_unhealthy(member, report, self._problem(report, now), now)
         if report.has_leader:
             member.on_quorum_response(sent_at, now)
-            member.latency.on_round_trip(now - sent_at, now)
             self._members.latest.set(now - sent_at, now)
             member.health.clear_open_failures()
             self.reached_quorum(member, now)

@@ -105,5 +105,5 @@ class Latencies:
 
     def on_round_trip(self, seconds: float, now: float) -> None:
         """Record the duration of a small request of any kind, including the client's own."""
+        self._samples = self._samples + 1 if now < self.round_trip.expires_at else 1
         self.round_trip.lower(seconds, now)
-        self._samples += 1

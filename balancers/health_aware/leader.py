@@ -40,7 +40,6 @@ from .options import (
     ELECTION_SECONDS,
     GRACE_SECONDS,
     LATENCY_MULTIPLE,
-    LOOKUP_DELAY_SECONDS,
     MAX_USUAL_SECONDS,
     MIN_SLOW_WRITE_SECONDS,
     PATIENCE_MEMORY_SECONDS,
@@ -174,8 +173,7 @@ class LeaderTracker:
         if header.cluster_id != self._cluster_id:
             self._cluster_id, self._term = header.cluster_id, 0
         if header.raft_term != self._term:
-            delay = self._random.uniform(0.0, LOOKUP_DELAY_SECONDS) if self._term else 0.0
-            self._term, self._leader_id, self._lookup_at = header.raft_term, 0, now + delay
+            self._term, self._leader_id, self._lookup_at = header.raft_term, 0, now
             self._transfer_until = -inf
         self.resolve()
         if now < self._lookup_at or self._last_write.get(now) > MAX_USUAL_SECONDS:

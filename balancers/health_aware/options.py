@@ -42,8 +42,6 @@ WINDOW_RATIO: Final = 1.1
 """The window extends to this multiple of the fastest latency, plus ``latency_window``."""
 FAR_TRIAL_FACTOR: Final = 4
 """Trials are this many times less frequent for a member that is both slower and farther away."""
-FAILURE_WEIGHT: Final = 4
-"""Each unresolved failure costs as much as this many requests in flight."""
 NARROW_SECONDS: Final = 30.0
 """How long bulky writes avoid a member on which one has timed out."""
 REVIEW_SECONDS: Final = 0.05
@@ -98,8 +96,6 @@ MIN_MOVE_SECONDS: Final = 1.0
 
 # The leader
 
-LOOKUP_DELAY_SECONDS: Final = 0.25
-"""The maximum random delay between a new term and the request for its leader."""
 MIN_SLOW_WRITE_SECONDS: Final = 0.02
 """A write counts as slow after this long, or after several times as long as the fastest write."""
 MAX_USUAL_SECONDS: Final = 0.5

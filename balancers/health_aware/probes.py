@@ -148,8 +148,6 @@ class Prober:
                 schedule.is_postponed = True  # only once, in case the members are always this slow
                 delay = self._options.reprobe_max if health.ejection_reason else interval
                 schedule.probe_at = now + self._jittered(delay)
-            elif actions and not self._members.rotation:
-                self.back_off(member, now)  # one at a time, in case of an overload
             else:
                 actions += self._probe_again(member, now)
         return actions

@@ -23,7 +23,6 @@ from ..api import Endpoint, PickInfo, RequestKind
 from .members import Member, Members
 from .options import (
     BASELINE_MEMORY_SECONDS,
-    FAILURE_WEIGHT,
     FAR_TRIAL_FACTOR,
     REVIEW_SECONDS,
     WINDOW_RATIO,
@@ -109,12 +108,6 @@ class Selector:
         if not candidates:
             return None
         responsive = [each for each in candidates if not each.is_late(now)]
-        if not responsive:
-            # After an election, the member that confirmed the new leader may still be ejected
-            since = max(each.waiting_since for each in candidates)
-            responsive = [
-                each for each in fallback if each.confirmed_at > since and not each.is_late(now)
-            ]
         return self._less_loaded(_fastest(responsive or candidates, kind, self._options, now), now)
 
     def choose_extra(
@@ -161,10 +154,7 @@ class Selector:
             return other
         if now < other.health.warm_at and other.awaits_first_response:
             return one
-        excess = one.in_flight - other.in_flight
-        if one.health.open_failures or other.health.open_failures:
-            excess += FAILURE_WEIGHT * (one.health.open_failures - other.health.open_failures)
-        return other if excess > 0 else one
+        return other if one.in_flight > other.in_flight else one
 
 
 def _may_respond(member: Member, tried: Sequence[Endpoint], now: float) -> bool:
@@ -212,12 +202,11 @@ def _fastest(
 
 
 def _best_latency(members: list[Member], kind: RequestKind, now: float) -> float:
-    """Return the lowest latency. A member in its slow start must not displace the others."""
-    warm = [each for each in members if now >= each.health.warm_at]
-    if measured := [each for each in warm if now < each.latency.by_kind[kind].expires_at]:
+    """Return the lowest latency, or else the latest one that has expired."""
+    if measured := [each for each in members if now < each.latency.by_kind[kind].expires_at]:
         return min(each.expected_seconds(kind, now) for each in measured)
     # Unlike a distance, the last latency includes queueing, which is no reason to exclude anyone
     last = max((each.latency.by_kind[kind] for each in members), key=lambda e: e.measured_at)
     if now - last.measured_at < BASELINE_MEMORY_SECONDS:
         return last.seconds
-    return min((each.latency.distance(now) or inf for each in warm), default=inf)
+    return min((each.latency.distance(now) or inf for each in members), default=inf)

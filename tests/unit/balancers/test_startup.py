@@ -80,6 +80,13 @@ def test_the_other_endpoints_follow_if_no_member_passes_the_cluster_id_check():
     assert start.wait_for_the_rest() == 2
 
 
+def test_the_cluster_id_check_gets_more_time_after_a_slow_handshake():
+    start = Start()
+    start.report(HandshakeCompleted(start.dialed[0]), 0.9)
+    start.report(TimerFired(), 2.5)
+    assert len(start.dialed) == 3
+
+
 def test_the_other_endpoints_follow_a_failure():
     start = Start()
     start.connect_slowly()

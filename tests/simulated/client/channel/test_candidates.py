@@ -38,7 +38,7 @@ def sockets(cluster):
 @faults
 @pytest.mark.parametrize("call", ["get", "get_prefix", "put"])
 async def test_a_call_completes_on_a_new_connection(cluster, connect, member, front, fault, call):
-    client = await warm(connect(front.endpoint, retry="exactly_once"))
+    client = await warm(connect(front.endpoint, retry="exactly_once", timeout=60))
     await fault.inject(cluster, member)
     front.backends = list(cluster)
     async with asyncio.timeout(3):
@@ -131,6 +131,7 @@ async def test_candidates_keep_their_pace_while_no_member_accepts_them(
         cluster.cut(front, member, two_way=True)
         front.backends = [member]
         await asyncio.sleep(30)
+        assert sockets(cluster) < 10
         front.backends = others
         await client.get("k", timeout=2)
 

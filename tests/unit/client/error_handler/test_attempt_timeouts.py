@@ -93,3 +93,9 @@ def test_the_debt_of_the_budget_is_limited(timeouts):
         timeouts.race_was_futile(second, 4, second)
     assert retries(timeouts, KEY, start=90) == []
     assert retries(timeouts, KEY, start=99) == [1, 2]
+
+
+def test_a_write_is_not_raced_before_its_usual_latency(timeouts):
+    for _ in range(2):
+        timeouts.responded(0.9, 0)
+    assert retries(timeouts, WRITE, timeout=0.5) == []
