@@ -35,6 +35,7 @@ from ...runtime.green_threads import check_threads
 from ...runtime.helper_threads import here
 from ...runtime.in_flight import InFlight, Patience
 from ...runtime.interrupts import wait
+from .blocking_reads import BlockingReads
 from .channels import (
     DIAGNOSE_SECONDS,
     ChannelSetup,
@@ -49,10 +50,6 @@ from .green_threads import check_grpc_yields
 from .watched_channel import WatchedChannel, Watcher
 
 _READY: Final = grpc.ChannelConnectivity.READY.value[0]
-STALL_FACTOR: Final = 3.0
-"""A read that takes this multiple of its patience, or half of its cutoff, counts as a stall."""
-STALLED_SECONDS: Final = 30.0
-"""The period after a stall in which all reads on that connection can be hedged and raced."""
 
 
 class GrpcioTransport:
@@ -256,7 +253,7 @@ class GrpcioConnection:
     def __init__(self, channel: grpc.Channel, subchannel: Subchannel) -> None:
         self.channel: Final = channel
         self._subchannel = subchannel
-        self._stalled_until = -math.inf
+        self._blocking_reads = BlockingReads()
         # grpcio's only public way to read the state is a callback on another thread
         core: Any = channel
         while hasattr(core, "_channel"):  # an instrumented channel wraps the real one
@@ -285,7 +282,8 @@ class GrpcioConnection:
                 self._check_connected()
                 if patience is not None:
                     seconds, cutoff = patience
-                    if (cutoff is None or started < self._stalled_until) and _can_start_thread():
+                    may_block = cutoff is not None and self._blocking_reads.are_allowed(started)
+                    if not may_block and _can_start_thread():
                         future = call.future(request, timeout=timeout, metadata=metadata)
                         return _wait_or_detach(future, seconds)
                     if cutoff is not None and cutoff < (math.inf if timeout is None else timeout):
@@ -302,15 +300,9 @@ class GrpcioConnection:
                 raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
             finally:
                 if patience is not None and patience[1] is not None:
-                    self._note_stall(monotonic() - started, patience[0], patience[1])
+                    self._blocking_reads.record(started, monotonic(), patience[0], patience[1])
 
         return send
-
-    def _note_stall(self, seconds: float, patience: float, cutoff: float) -> None:
-        """Use futures for a while after a stall. They cost more CPU time than plain calls."""
-        now = monotonic()
-        if seconds > min(patience * (1 if now < self._stalled_until else STALL_FACTOR), cutoff / 2):
-            self._stalled_until = now + STALLED_SECONDS
 
     def stream(
         self,

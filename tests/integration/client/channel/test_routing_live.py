@@ -107,7 +107,7 @@ def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
         )
         client.put("k", "v")
 
-        def stall_once():  # grpcio's blocking client hedges only after a stall
+        def stall_once():  # a busy blocking client with grpcio hedges only after a stall
             proxy.stall()
             healing = threading.Timer(0.3, proxy.heal)
             healing.start()

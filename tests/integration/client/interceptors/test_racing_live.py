@@ -14,20 +14,22 @@ pytestmark = pytest.mark.process
 IMPATIENT = replace(BUILT_IN["health_aware"], first_attempt_share=0.005)
 
 
+@pytest.mark.parametrize("method", ["get", "get_prefix"])
 @pytest.mark.parametrize("winner", [1, 2])
-def test_either_attempt_of_a_race_can_win(server, connect, winner):
+def test_either_attempt_of_a_race_can_win(server, connect, winner, method):
     class StallLoser(Interceptor):
         per_attempt = True
 
         def before(self, call):
-            if call.request.range_end:
+            if call.request.key == b"raced":
                 used.append(proxies[call.endpoint])
                 used[-1].stall()
                 if call.attempt == 2:
                     used[winner - 1].heal()
 
         def after(self, call, response, error):
-            ends[call.attempt] = type(error).__name__ if error else "OK"
+            if call.request.key == b"raced":
+                ends[call.attempt] = type(error).__name__ if error else "OK"
 
     used, ends = [], {}
     with FaultProxy(server.endpoint) as one, FaultProxy(server.endpoint) as other:
@@ -38,5 +40,5 @@ def test_either_attempt_of_a_race_can_win(server, connect, winner):
             lambda: all(each.standing.connected for each in client.endpoints.values()),
             message="connected",
         )
-        client.get_prefix("k")
+        getattr(client, method)("raced")
         assert ends == {winner: "OK", 3 - winner: "AttemptCancelled"}
