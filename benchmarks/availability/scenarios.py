@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Sequence
 from functools import partial
-from itertools import chain, product
+from itertools import chain, pairwise, product
 from math import inf
 from time import monotonic
 from typing import Any, Final, NamedTuple
@@ -71,11 +71,16 @@ def resume_seconds(spans: Iterable[tuple[float, float | None]], fault_at: float)
     return max([fault_at, *affected]) - fault_at
 
 
+def event_spans(events: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
+    """Time each event from the previous event's write, since a lost write has no late event."""
+    return [(written_at, arrived_at) for (written_at, _), (_, arrived_at) in pairwise(events)]
+
+
 def _failover(app: Application, fault_at: float, healed_at: float) -> tuple[float, float, int]:
     """Return the seconds until requests and the watch resumed, and the number of lost leases."""
     calls = [(each.start, None if each.error else each.end) for each in app.requests]
     is_current = app.events and app.events[-1][0] > healed_at - FAILOVER_TARGET_SECONDS
-    watch_seconds = resume_seconds(app.events, fault_at) if is_current else inf
+    watch_seconds = resume_seconds(event_spans(app.events), fault_at) if is_current else inf
     return resume_seconds(calls, fault_at), watch_seconds, int(app.lease.lost.is_set())
 
 

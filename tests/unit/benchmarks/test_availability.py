@@ -3,7 +3,7 @@
 import pytest
 
 from benchmarks.availability.application import Request
-from benchmarks.availability.scenarios import resume_seconds, was_in_flight
+from benchmarks.availability.scenarios import event_spans, resume_seconds, was_in_flight
 from etcd_pinwheel import NotSent, TimedOut
 from etcd_pinwheel.protos.errors import Code
 
@@ -14,6 +14,11 @@ from etcd_pinwheel.protos.errors import Code
 )
 def test_service_resumes_after_the_last_failed_or_late_request(spans, seconds):
     assert resume_seconds(spans, fault_at=10) == seconds
+
+
+def test_a_watch_without_events_has_not_resumed():
+    events = [(9.8, 9.9), (11.9, 12), (12, 12.1)]
+    assert resume_seconds(event_spans(events), fault_at=10) == 2
 
 
 @pytest.mark.parametrize(
