@@ -12,16 +12,11 @@ from rich.progress import Progress
 
 from benchmarks import pages, report
 from benchmarks.fleet import timelines
-from benchmarks.fleet.run import FAULTS, Fleet, Outcome, Run
+from benchmarks.fleet.run import FAULTS, Fleet, simulate
 from benchmarks.fleet.tables import blocks, callers_table, members_table, title
 from benchmarks.fleet.watchers import watchers_table, watching_fleets
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.client.balancing import BUILT_IN
-
-
-def simulate(policy: str, fault: int, fleet: Fleet) -> Outcome:
-    """Simulate one run. The fault is passed by index, because it cannot be pickled."""
-    return Run(policy, FAULTS[fault], fleet).simulate()
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:

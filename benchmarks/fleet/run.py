@@ -265,3 +265,8 @@ FAULTS = (
     Fault("partition from peers", _partition_from_peers, _heal_peers, 15.0),
     Fault("leader restart", _stop_leader, _start, 5.0, hits_leader=True),
 )
+
+
+def simulate(policy: str, fault: int, fleet: Fleet) -> Outcome:
+    """Simulate one run. The fault is passed by index, because it cannot be pickled."""
+    return Run(policy, FAULTS[fault], fleet).simulate()

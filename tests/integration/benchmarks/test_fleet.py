@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.fleet import __main__ as command
 from benchmarks.fleet import timelines
 from benchmarks.fleet.members import (
     ELECTION_SECONDS,
@@ -232,6 +233,11 @@ def test_tables_have_a_row_for_each_run() -> None:
     assert [len(table(outcomes).rows) for table in (callers_table, members_table)] == [
         len(BUILT_IN)
     ] * 2
+
+
+def test_workers_do_not_need_the_main_module():
+    """Only a forked worker has it, and Python 3.14 no longer forks by default."""
+    assert command.simulate.__module__ != command.__name__
 
 
 def test_pictures_are_drawn(tmp_path: Path) -> None:
