@@ -23,9 +23,9 @@ FALL_WEIGHT: Final = 0.3
 """An average rises slowly and falls quickly, so that one slow response does not send the following
 requests to a distant member."""
 PATIENCE_MEMORY_SECONDS: Final = 8.0
-"""How long a slow response extends time limits. It outlasts a request with the default timeout."""
+"""The time for which a slow response extends time limits. It exceeds the default timeout."""
 BASELINE_MEMORY_SECONDS: Final = 120.0
-"""How long a fastest response counts. It spans several routine probes."""
+"""The lifetime of a fastest response as evidence. It spans several routine probes."""
 SAMPLE_SECONDS: Final = 0.01
 """The minimum interval between latency samples of a member, which saves a busy client CPU time."""
 TRUSTED_SAMPLES: Final = 10
@@ -43,7 +43,7 @@ WINDOW_RATIO: Final = 1.1
 FAR_TRIAL_FACTOR: Final = 4
 """Trials are this many times less frequent for a member that is both slower and farther away."""
 NARROW_SECONDS: Final = 30.0
-"""How long bulky writes avoid a member on which one has timed out."""
+"""The time for which bulky writes avoid a member on which one has timed out."""
 REVIEW_SECONDS: Final = 0.05
 """The minimum interval between passes over all members, which saves a busy client CPU time."""
 

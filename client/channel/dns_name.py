@@ -34,7 +34,7 @@ OUTAGE_REFRESH_SECONDS: Final = 0.5
 JITTER: Final = 0.2
 """The maximum fraction by which an interval is shortened, to spread the lookups of a fleet."""
 DELISTED_SECONDS: Final = 60.0
-"""How long a connected address outlasts its record, which covers a failed readiness probe."""
+"""The time by which a connected address outlasts its record. It covers a failed readiness probe."""
 MAX_ADDRESSES: Final = 9
 """The limit per name and family. It allows seven voting members and two replacements."""
 

@@ -32,7 +32,7 @@ FIRST_BACKOFF_SECONDS: Final = 5.0
 MAX_BACKOFF_SECONDS: Final = 300.0
 """The bounds of the delay between unscheduled logins. Each costs a member a bcrypt comparison."""
 LOGIN_WAIT_SECONDS: Final = 0.5
-"""How long probes wait for a login."""
+"""The maximum time for which probes wait for a login."""
 SETTLE_SECONDS: Final = 0.1
 """The time in which a new token reaches the members of a healthy cluster."""
 
