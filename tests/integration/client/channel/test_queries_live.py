@@ -12,7 +12,7 @@ from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from etcd_pinwheel.testing import LocalMember
 from tests.support.certificates import sign
 from tests.support.client.grpc_proxy import grpc_proxy
-from tests.support.plugins.skips import not_applicable
+from tests.support.plugins.skips import skip_as_not_applicable
 from tests.support.real_etcds import CURRENT, ETCD
 from tests.support.secured.etcds import ALICE, FLAGS, secured
 from tests.support.secured.signing import signing_keys
@@ -82,7 +82,7 @@ def test_no_query_carries_an_expired_jwt(make, tmp_path):
 @pytest.mark.parametrize(("name", "login"), [("alice", {}), ("no-user", ROOT)])
 def test_queries_with_a_client_certificate_succeed(make, tmp_path, name, login):
     if not login and denied_by_etcd_3_4(make):
-        not_applicable("the client cannot look up the permissions of a certificate's user")
+        skip_as_not_applicable("the client cannot look up the permissions of a certificate's user")
     authority = sign(tmp_path, "authority")
     server, own = sign(tmp_path, "server", authority, dns="etcd"), sign(tmp_path, name, authority)
     tls = {"ca": authority.certificate_file, "cert": own.certificate_file, "key": own.key_file}
