@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ..api import Action, Connect, Disconnect, Health, Probe
+from ..api import Action, Connect, Disconnect, Drain, Health, Probe
 from ..budget import Budget
 from .members import Member, Members
 from .options import (
@@ -215,7 +215,9 @@ class Prober:
             self.back_off(member, now)
             return []
         schedule.new_connection_works = False
-        return [Disconnect(member.endpoint), Connect(member.endpoint)]
+        # The member may only be slow, so its writes in flight get the time to finish
+        endpoint = member.endpoint
+        return [Disconnect(endpoint, graceful=True), Connect(endpoint), Drain(endpoint)]
 
     def back_off(self, member: Member, now: float) -> None:
         """Schedule the next probe of an ejected member."""

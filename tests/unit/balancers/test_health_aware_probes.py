@@ -15,6 +15,7 @@ from etcd_pinwheel.balancers.api import (
     Consistency,
     Disconnect,
     Disconnected,
+    Drain,
     EndpointsChanged,
     FailedOver,
     Failure,
@@ -387,8 +388,8 @@ def test_the_ejection_time_stops_doubling_at_hold_max(make_stage):
 
 def test_a_dead_connection_to_a_live_member_is_replaced(stage: Any) -> None:
     stage.send(FailedOver(A, Failure.TIMED_OUT))
-    asked = []
-    while Disconnect(A) not in stage.executed:
+    asked, retire = [], Disconnect(A, graceful=True)
+    while retire not in stage.executed:
         assert stage.now < 110.0
         stage.now += 0.1
         if stage.wake_at is not None and stage.wake_at <= stage.now:
@@ -398,7 +399,7 @@ def test_a_dead_connection_to_a_live_member_is_replaced(stage: Any) -> None:
             asked += [probe.fresh_connection] if probe.endpoint == A else []
             stage.send(Probed(probe.endpoint, NO_RESPONSE if own else HEALTHY))
     assert asked == [False, True, False], "its own connection, a new one, and its own again"
-    assert stage.executed[stage.executed.index(Disconnect(A)) + 1] == Connect(A)
+    assert stage.executed[stage.executed.index(retire) + 1 :][:2] == [Connect(A), Drain(A)]
 
 
 # Options
