@@ -155,7 +155,7 @@ class FailureDetector:
             return self._found_unhealthy(member, report, self._problem(report, now), now)
         if report.has_leader:
             member.on_quorum_response(sent_at, now)
-            self._members.latest.set(now - sent_at, now)
+            self._members.latest.set(self._members.quorum_latency(sent_at, now), now)
             member.health.clear_open_failures()
             self.reached_quorum(member, now)
         return []

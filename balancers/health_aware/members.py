@@ -206,6 +206,14 @@ class Members:
         self.fallback = [each for each in connected if each.health.may_reach_quorum] or connected
         self.version += 1
 
+    def quorum_latency(self, sent_at: float, now: float) -> float:
+        """Return the duration of a check that has just passed, or of a request that overtook it.
+
+        An overtaken check has waited for its own member, which is no sign of an overload.
+        """
+        later = (e.quorum_response_at - e.confirmed_at for e in self if e.confirmed_at > sent_at)
+        return min(later, default=now - sent_at)
+
     def stretched(self, seconds: float, now: float) -> float:
         """Return a time limit that grows while all members are slow."""
         return max(seconds, LATENCY_MULTIPLE * self.latest.get(now))

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from tests.support.search.findings import FINDINGS, attribute
-from tests.support.search.plan import App, Fault, Plan
+from tests.support.search.plan import App, Fault, Plan, draw
 from tests.support.search.properties import PROPERTIES, check
 from tests.support.search.runner import run
 
@@ -333,6 +333,18 @@ def test_shrunk_plan_breaks_no_rule(name):
         assert not [text for (finding, _), text in found.items() if finding is None], seed
         if (name, rule) in found:
             raise Reproduced(found[name, rule])
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(20661, id="reconnect_aborts_slow_writes"),
+        pytest.param(21628, id="lone_member_sets_the_write_baseline"),
+        pytest.param(21638, id="overtaken_check_slows_the_search"),
+    ],
+)
+def test_whole_plan_breaks_no_rule(seed):
+    assert not [str(each) for each in check(run(draw(seed)))]
 
 
 def test_every_finding_has_a_plan():

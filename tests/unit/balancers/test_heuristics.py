@@ -12,6 +12,7 @@ from etcd_pinwheel.balancers import (
     Connected,
     Disconnected,
     DoneInfo,
+    EndpointsChanged,
     FailedOver,
     Failure,
     FindLeader,
@@ -283,6 +284,19 @@ def test_a_search_widens_slowly_after_a_slow_response():
     assert len(targets(client, CheckQuorum)) == 1
 
 
+def test_a_check_that_outlasts_its_members_partition_does_not_slow_the_next_search():
+    client = watching()
+    client.cluster.silent = {B}
+    client.run(5)
+    client.cluster.silent = set()
+    client.run(0.1)
+    client.cluster.silent = set(MEMBERS)
+    client.actions.clear()
+    client.report(Disconnected(A))
+    client.load(WRITE, seconds=0.6, every=0.6)
+    assert set(targets(client, CheckQuorum)) == {B, C}
+
+
 def test_a_member_that_fails_checks_quickly_does_not_hide_an_ejected_one():
     client = warm(READ)
     client.cluster.silent = set(MEMBERS)
@@ -332,6 +346,16 @@ def test_writes_stay_with_a_slow_leader_if_followers_are_no_faster():
         client.run(3)
         finish_write(client, member, 0.1)
     assert leader_share(client) > 0.9
+
+
+def test_the_writes_of_a_lone_member_do_not_make_replicated_ones_look_slow():
+    client = warm(endpoints=[A])
+    client.report(EndpointsChanged(MEMBERS))
+    for member in (B, C):
+        client.report(Connected(member, Identity(1, id_of(member))))
+    slow_down(client, WRITE, 0.06)
+    client.load(WRITE, seconds=3, every=0.5)
+    assert set(spread(client.load(WRITE, seconds=10, every=0.5))) == {A}
 
 
 def test_a_busy_client_returns_to_a_leader_in_another_zone_within_seconds():
