@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.client.errors import InvalidArgument, RequestTooLarge
 from etcd_pinwheel.console import guarded
 from etcd_pinwheel.console.screen import ActionRejected
@@ -22,7 +23,10 @@ async def expire(user, key):
 
 
 async def console_leases(user):
-    return set(filter(is_console_lease, await user.etcd.leases.list()))
+    """A member lists its own leases, so a linearizable read first lets it catch up."""
+    async with AsyncClient(user.etcd.config.endpoints[:1]) as member:
+        await member.get("any")
+        return set(filter(is_console_lease, await member.leases.list()))
 
 
 async def test_an_expired_key_is_not_restored_without_a_choice(user):
