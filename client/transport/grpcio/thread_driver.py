@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterator
@@ -23,6 +24,7 @@ from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
+from ...errors import InvalidArgument
 from ...runtime.clock import monotonic
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
@@ -78,7 +80,12 @@ class GrpcioTransport:
         _instances.add(self)
 
     def begin(self) -> None:
-        """Raise InvalidArgument if gevent or eventlet patched threading but not grpcio."""
+        """Raise InvalidArgument if grpcio's threads cannot run, or would block green threads."""
+        if sys.is_finalizing():
+            raise InvalidArgument(
+                "the grpcio transport cannot connect during interpreter shutdown;"
+                " make the call from an atexit function, or use transport='http2'"
+            )
         check_threads()
         check_grpc_yields()
 

@@ -333,6 +333,25 @@ FLAKY = """
 """
 """A separate module, because the client would keep the program's globals alive through it."""
 
+FINALIZED_WITH_GRPCIO = """
+    import os, sys
+    from etcd_pinwheel import Client, InvalidArgument
+
+    class Job:
+        def __init__(self):
+            self.etcd = Client(sys.argv[1], transport="grpcio")
+            self.lock = self.etcd.lock("job", ttl=10).open()
+
+        def __del__(self, write=os.write):
+            try:
+                self.etcd.get("k")
+            except InvalidArgument as error:
+                write(1, str(error).encode())
+            self.etcd.close()
+
+    job = Job()
+"""
+
 CALLED_BY_C = """
     import _thread, atexit, sys
     from etcd_pinwheel import Client
@@ -384,6 +403,10 @@ def test_a_finalizer_can_resolve_a_name_and_retry_while_python_exits(server, tmp
     (tmp_path / "flaky.py").write_text(textwrap.dedent(FLAKY))
     monkeypatch.chdir(tmp_path)
     assert run(RETRIED_BY_A_FINALIZER, server.endpoint) == "v"
+
+
+def test_grpcio_rejects_a_call_while_python_exits(server):
+    assert "during interpreter shutdown" in run(FINALIZED_WITH_GRPCIO, server.endpoint)
 
 
 def test_a_method_may_be_called_without_a_python_function(server: LocalMember) -> None:
