@@ -82,7 +82,9 @@ class Latencies:
 
     def late_after(self, now: float) -> float:
         """Return the seconds of silence after which picks prefer other members."""
-        seconds = LATENCY_MULTIPLE * (self._slowest_kind.get(now) or self.round_trip.get(now))
+        slowest = self._slowest_kind  # read without get(), because most picks come here
+        usual = slowest.seconds if now < slowest.expires_at else 0.0
+        seconds = LATENCY_MULTIPLE * (usual or self.round_trip.get(now))
         return seconds if seconds > MIN_LATE_SECONDS else MIN_LATE_SECONDS
 
     def distance(self, now: float) -> float:

@@ -119,9 +119,9 @@ class LeaderTracker:
 
     def await_response(self, member: Member, now: float) -> None:
         """Doubt the leader if the request that was just picked turns out to be late."""
-        patience = max(
-            member.latency.late_after(now), SLOWDOWN_MULTIPLE * self._last_write.get(now)
-        )
+        patience, write = member.latency.late_after(now), self._last_write
+        if now < write.expires_at and SLOWDOWN_MULTIPLE * write.seconds > patience:
+            patience = SLOWDOWN_MULTIPLE * write.seconds
         self._awaited_at, self.doubt_at = now, now + patience
 
     def request_ended(self, sent_at: float) -> bool:
@@ -167,8 +167,8 @@ class LeaderTracker:
         self, member: Member, header: ResponseHeader, now: float
     ) -> list[RequestAwareAction]:
         """Learn the term from a write, and ask for its leader if it is new."""
-        is_alone = len(self._members.by_endpoint) < 2
-        if is_alone or (member is self.member and header.raft_term == self._term):
+        is_known = member is self.member and header.raft_term == self._term
+        if is_known or len(self._members.by_endpoint) < 2:
             return []
         if header.cluster_id != self._cluster_id:
             self._cluster_id, self._term = header.cluster_id, 0

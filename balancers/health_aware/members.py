@@ -114,7 +114,13 @@ class Member:
         if self.waiting_since > now:
             self.waiting_since = now
 
-    def on_done(self) -> None:
+    def on_success(self, now: float) -> None:
+        if self.in_flight > 1:
+            self.in_flight, self.waiting_since = self.in_flight - 1, now
+        else:
+            self.in_flight, self.waiting_since = 0, inf
+
+    def on_failure(self) -> None:
         if self.in_flight:
             self.in_flight -= 1
 
@@ -123,7 +129,7 @@ class Member:
         self.waiting_since = min(self.waiting_since, now)
 
     def on_response(self, now: float) -> None:
-        """Record a response of any kind."""
+        """Record a rejection, or the response to a probe or check."""
         self.waiting_since = now if self.in_flight else inf
 
     def on_quorum_response(self, sent_at: float, now: float) -> None:

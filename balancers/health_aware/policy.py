@@ -223,14 +223,14 @@ class Policy:
         member = members.by_endpoint.get(endpoint)
         if member is None:
             return ()
-        member.on_done()
         if failure is not None:
+            member.on_failure()
             if lost_to_hedge:
                 return self._lost_to_hedge(member, kind, seconds, now)
             if failure is Failure.TIMED_OUT and kind is _WRITE and seconds > MAX_USUAL_SECONDS:
                 self._write_timed_out(member, outcome, now)
             return self._failed(member, failure, seconds, now)
-        member.on_response(now)
+        member.on_success(now)
         if now - member.latency.by_kind[kind].measured_at >= SAMPLE_SECONDS:
             self._sample(member, outcome, now)
         if self._prober.budget.spent:

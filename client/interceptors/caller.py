@@ -112,10 +112,15 @@ class Caller:
         self._build_chains()
 
     def _build_chains(self) -> None:
-        self._chain = self._build_chain(None)
-        self._exactly_once_chain = self._build_chain(ExactlyOnceInterceptor(self._keys))
+        reads, exactly_once = self._monotonic, ExactlyOnceInterceptor(self._keys)
+        self._chain = self._build_chain(None, reads)
+        self._exactly_once_chain = self._build_chain(exactly_once, reads)
+        # Only the application's interceptors can turn a quorum call into a serializable read
+        self._quorum_chain = self._chain if self._user_interceptors else self._build_chain()
 
-    def _build_chain(self, exactly_once: Interceptor | None) -> Proceed:
+    def _build_chain(
+        self, exactly_once: Interceptor | None = None, monotonic_reads: Interceptor | None = None
+    ) -> Proceed:
         """Link the interceptors that a call needs, outermost first."""
         interceptors = [
             self.key_prefix,
@@ -124,7 +129,7 @@ class Caller:
             self._telemetry,  # below exactly-once, so that it measures the RPCs that etcd sees
             self._retry,
             self._auth,
-            self._monotonic,
+            monotonic_reads,
             self._pick,  # above the application's interceptors, so that they see the endpoint
             self._user_link(per_attempt=True),
         ]
@@ -215,10 +220,11 @@ class Caller:
         options = self.options
         seconds = options.timeout if timeout is None else to_timeout("timeout", timeout)
         call = Call(rpc, request, options, self._clock, seconds)
+        proceed = self._quorum_chain
         if need or kind or retry != "safe" or ambiguous_failures is not None:
             call.consistency = need or Consistency.QUORUM
             call.idempotency, call.retry, call.ambiguous_failures = kind, retry, ambiguous_failures
-        proceed = self._exactly_once_chain if retry == "exactly_once" else self._chain
+            proceed = self._exactly_once_chain if retry == "exactly_once" else self._chain
         response = yield from proceed(call)
         return response if then is None else then(response)
 

@@ -3,6 +3,7 @@
 import pytest
 
 from etcd_pinwheel import FutureRevision, StaleRead, Txn
+from etcd_pinwheel.client.interceptors import Interceptor
 from etcd_pinwheel.client.operations import kv, txn
 from etcd_pinwheel.client.operations.txn import get as get_op
 from tests.support.client.world import THEIRS, URLS, A, B, C, Member, World
@@ -36,6 +37,15 @@ def test_a_read_finds_the_member_that_is_current(revisions, logged):
 def test_a_serializable_transaction_is_monotonic_too():
     world, reading = world_at(3, 3, 10), Txn().then(get_op("k", serializable=True))
     assert {world.run(txn.commit, reading).header.revision for _ in range(20)} == {10}
+
+
+def test_a_read_that_an_interceptor_makes_serializable_is_monotonic_too():
+    class ReadLocally(Interceptor):
+        def before(self, call):
+            call.request.serializable = True
+
+    world = world_at(3, 3, 10, interceptors=[ReadLocally()])
+    assert {world.run(kv.range_, "k").header.revision for _ in range(20)} == {10}
 
 
 def test_a_client_reads_its_own_writes():
