@@ -6,7 +6,9 @@ share one search.
 
 Rule 1: demand. The search takes a step only when asked to, so an idle client sends nothing.
 
-Rule 2: widening. Each step checks one more member, and leaves the earlier checks in flight.
+Rule 2: widening. Each step checks one more member, and leaves the earlier checks in flight. Two
+silent members suggest an election, so the third step waits twice as long. A fleet's checks would
+otherwise queue up ahead of the writes that they release.
 
 Rule 3: waiting. A check has a long timeout instead of a backoff. That limits the load just as well,
 and the member responds as soon as it recovers.
@@ -108,8 +110,8 @@ class QuorumSearch:
         self._started_at = min(self._started_at, now)
         self._steps += 1
         slowdown = SLOWDOWN_MULTIPLE * min(self._latency.get(now), self._members.latest.get(now))
-        delay = max(2 * self._options.silence, self._members.patience(now), slowdown)
-        self.due_at = now + self._jittered(delay)
+        interval = (4 if self._steps == 2 else 2) * self._options.silence
+        self.due_at = now + self._jittered(max(interval, self._members.patience(now), slowdown))
         idle = [each for each in self._members.fallback if self._checks[each].lost_at <= now]
         if not idle:
             return []

@@ -232,6 +232,16 @@ def test_held_writes_all_go_to_the_member_that_confirms_if_the_leader_is_unknown
     assert spread(held) == {checked: 20}
 
 
+def test_the_search_waits_for_an_election_after_two_silent_members():
+    client = warm()
+    client.cluster.silent = {A, B, C}
+    client.actions.clear()
+    client.load(WRITE, seconds=2, every=0.05)
+    first, second, third = client.times_of(CheckQuorum)
+    assert second - first <= 0.5
+    assert 0.8 <= third - second <= 1
+
+
 def test_the_search_widens_slowly_after_a_late_check():
     client = warm()
     client.cluster.extra.update({(e, kind): 4 for e in (A, B, C) for kind in RequestKind})
