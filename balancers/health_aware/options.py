@@ -43,7 +43,7 @@ WINDOW_RATIO: Final = 1.1
 FAR_TRIAL_FACTOR: Final = 4
 """Trials are this many times less frequent for a member that is both slower and farther away."""
 NARROW_SECONDS: Final = 30.0
-"""The time for which bulky writes avoid a member on which one has timed out."""
+"""The time for which bulky writes and candidates avoid a member whose link may be congested."""
 REVIEW_SECONDS: Final = 0.05
 """The minimum interval between passes over all members, which saves a busy client CPU time."""
 

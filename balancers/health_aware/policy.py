@@ -91,6 +91,7 @@ class Policy:
             case Disconnected(endpoint) if member := known.get(endpoint):
                 if member.health.is_connected:
                     leader.disconnected(member, now)
+                    self._redialer.disconnected(member, now)
                 detector.disconnected(member, now)
             case Probed(endpoint, report) if member := known.get(endpoint):
                 actions = detector.probed(member, report, now)
@@ -130,7 +131,7 @@ class Policy:
             case QuorumChecked(endpoint, report) if member := known.get(endpoint):
                 actions = self._quorum_checked(member, report, now)
             case CandidateConnected(endpoint, identity) if member := known.get(endpoint):
-                self._redialer.candidate_connected(member, identity.member_id, now)
+                actions = self._redialer.candidate_connected(member, identity.member_id, now)
             case StreamsChanged(endpoint, streams) if member := known.get(endpoint):
                 member.set_streams(streams)
             case ProposalDropped(endpoint) if member := known.get(endpoint):

@@ -8,6 +8,9 @@ Rule 2: pace. A candidate may land on the same member, so the first few follow e
 Later ones are rarer and wait longer, especially while members accept them. A candidate that has
 reached another member gets the time for an election before the next one, so that an election does
 not cause a reconnect storm.
+
+Rule 3: memory. A member behind a congested link passes a check on every new connection. The first
+few candidates are therefore closed if they lead back to a member that the client has recently left.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from .members import Member, Members
 from .options import (
     ELECTION_SECONDS,
     JITTER,
+    NARROW_SECONDS,
     QUICK_CANDIDATES,
     REDIAL_GROWTH,
     ROUNDING_SECONDS,
@@ -44,6 +48,7 @@ class Redialer:
         self._opened = self._accepted = 0
         self._reached: set[int] = set()
         """The IDs of the members that the candidates have reached."""
+        self._avoided_until: dict[int, float] = {}
 
     @property
     def is_needed(self) -> bool:
@@ -83,13 +88,25 @@ class Redialer:
         growth = REDIAL_GROWTH ** min(max(candidates - QUICK_CANDIDATES, 0), 30)
         return min(self._options.silence * growth, max_seconds)
 
-    def candidate_connected(self, member: Member, member_id: int, now: float) -> None:
-        """Give a candidate time if it is the first to reach another member."""
+    def candidate_connected(
+        self, member: Member, member_id: int, now: float
+    ) -> list[RequestAwareAction]:
+        """Apply rule 3, or give a candidate time if it is the first to reach another member."""
+        is_avoided = now < self._avoided_until.get(member_id, -inf)
+        if is_avoided and not self._reached and self._opened <= QUICK_CANDIDATES // 2:
+            return [CloseCandidates(member.endpoint)]
         known = (self._reached | {member.member_id}) - {0}  # a new client knows no member
         self._reached.add(member_id)
         self._accepted += 1
         if known and member_id not in known:
             self.due_at = max(self.due_at, now + ELECTION_SECONDS)
+        return []
+
+    def disconnected(self, member: Member, now: float) -> None:
+        """Remember a member whose connection has ended in favor of a candidate."""
+        if self.due_at < inf and self._reached and member.member_id:
+            self._avoided_until = {e: t for e, t in self._avoided_until.items() if t > now}
+            self._avoided_until[member.member_id] = now + NARROW_SECONDS
 
     def confirm(self, sent_at: float) -> list[RequestAwareAction]:
         """End the suspicion, if a request that was sent since its start has reached a quorum."""

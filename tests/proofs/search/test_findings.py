@@ -341,6 +341,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(20661, id="reconnect_aborts_slow_writes"),
         pytest.param(21628, id="lone_member_sets_the_write_baseline"),
         pytest.param(21638, id="overtaken_check_slows_the_search"),
+        pytest.param(26014, id="candidates_return_to_a_congested_member"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

@@ -9,6 +9,7 @@ from etcd_pinwheel.balancers import (
     CallOverdue,
     CandidateConnected,
     CheckQuorum,
+    CloseCandidates,
     Connected,
     Disconnected,
     DoneInfo,
@@ -459,6 +460,37 @@ def test_an_election_behind_a_load_balancer_costs_one_candidate():
         client.report(CandidateConnected(A, Identity(1, id_of(B))))
 
     assert stalled(1.5, reach_another_member) == 1
+
+
+def is_candidate_closed(client, member):
+    """Let a call stall until the next candidate, which reaches that member."""
+    client.actions.clear()
+    for _ in range(100):
+        client.run(0.05)
+        client.report(CallOverdue(A))
+        if targets(client, OpenCandidate):
+            break
+    client.report(CandidateConnected(A, Identity(1, id_of(member))))
+    return bool(targets(client, CloseCandidates))
+
+
+@pytest.mark.parametrize(
+    ("seconds", "reached", "closed"),
+    [
+        pytest.param(1, [A, C], [True, False], id="another_member"),
+        pytest.param(1, [A, A, A, A], [True, True, True, False], id="no_other_member"),
+        pytest.param(1, [C, A], [False, False], id="earlier_candidate_is_waiting"),
+        pytest.param(31, [A], [False], id="expired"),
+    ],
+)
+def test_candidates_avoid_a_member_that_was_recently_left(seconds, reached, closed):
+    client = Routing([A])
+    client.cluster.silent.add(A)
+    assert not is_candidate_closed(client, B)
+    client.report(Disconnected(A))
+    client.report(Connected(A, Identity(1, id_of(B))))
+    client.run(seconds)
+    assert [is_candidate_closed(client, each) for each in reached] == closed
 
 
 def test_a_slow_link_causes_no_candidates():
