@@ -8,6 +8,7 @@ import socket
 from collections import deque
 from collections.abc import Callable, Generator
 from contextlib import suppress
+from functools import partial
 from typing import Any, Protocol
 
 from ....http2.client import PATIENCE_SECONDS, GoAway
@@ -40,6 +41,7 @@ class Wire(asyncio.Protocol):
         self.on_lost: Callable[[str], None] | None = None
         """Called once when the connection is lost, before its calls fail."""
         self.on_goaway: Callable[[GoAway], None] | None = None
+        self._goaway_reports: list[Callable[[], None]] = []
         self._opening: Generator[bytes, bytes, None] | None = self.session.opening()
         self._transport: asyncio.Transport | None = None
         self._flush_scheduled = False
@@ -242,7 +244,13 @@ class Wire(asyncio.Protocol):
 
     def _on_goaway_frame(self, goaway: GoAway) -> None:
         if self.on_goaway is not None:
-            self.loop.call_soon(self.on_goaway, goaway)  # its frames are still being read
+            self._goaway_reports.append(partial(self.on_goaway, goaway))
+            self.loop.call_soon(self.report_goaway)  # its frames are still being read
+
+    def report_goaway(self) -> None:
+        """Report the GOAWAY frames that have not been reported yet."""
+        while self._goaway_reports:
+            self._goaway_reports.pop(0)()
 
     def _check_alive(self) -> None:
         """Ping a silent server, or fail the connection if the ping has timed out."""

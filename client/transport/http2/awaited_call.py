@@ -52,6 +52,8 @@ class AwaitedCall(UnaryCall):
             self._in_flight = InFlight(self._give_way, self.advanced_at)
             return self._in_flight
         if self.failed is not None:
+            # Or immediate retries would pick this connection again, and never yield to the loop
+            self._wire.report_goaway()
             raise self.failed
         return parsed(self._parse, self.message)
 

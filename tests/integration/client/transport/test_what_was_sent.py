@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import CallError, Client, NotSent, OutcomeUnknown, Refused, TimedOut
+from etcd_pinwheel import AsyncClient, CallError, Client, NotSent, OutcomeUnknown, Refused, TimedOut
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.error_handler.classification import (
     AttemptError,
@@ -339,3 +339,14 @@ def test_no_policy_applies_a_write_twice(
     else:
         assert not received
         assert isinstance(caught.value, NotSent)
+
+
+@pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin"])
+@pytest.mark.parametrize("first", [(goaway(None), answer), (goaway(0),)], ids=["served", "dropped"])
+async def test_retries_leave_a_connection_in_the_read_that_brings_its_goaway(serve, policy, first):
+    server = serve(Script((answer,), except_first=first))
+    async with AsyncClient(server.endpoint, balancer=policy, transport="http2", **PATIENT) as etcd:
+        await etcd.get("k")
+        await etcd.get("k")
+        (view,) = etcd.endpoints.values()
+        assert view.failures <= 1
