@@ -9,7 +9,7 @@ from typing import Final
 
 from ... import environment
 from ...protos import rpcs
-from ...protos.errors import Refusal, Refused
+from ...protos.errors import Code, Refusal, Refused
 from ...protos.etcdserverpb import (
     WatchCancelRequest,
     WatchCreateRequest,
@@ -146,6 +146,8 @@ class _Stream:
                         if self._access.is_on:
                             await self._check(request.create_request)
                     except Refused as refused:
+                        if refused.refusal.code is Code.UNAVAILABLE:
+                            raise  # clients resume a broken stream, but not a canceled watch
                         self._reject_create(_format_as_grpc_go(refused.refusal))
                     else:
                         self._create(request.create_request)
