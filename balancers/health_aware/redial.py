@@ -23,6 +23,7 @@ from .members import Member, Members
 from .options import (
     ELECTION_SECONDS,
     JITTER,
+    LATENCY_MULTIPLE,
     NARROW_SECONDS,
     QUICK_CANDIDATES,
     REDIAL_GROWTH,
@@ -75,14 +76,16 @@ class Redialer:
         if now < self.due_at:
             return []
         self._opened += 1
+        member = pool[self._opened % len(pool)]
+        # A handshake does not wait for Raft or a disk, so only an overload makes it slow
+        round_trip = inf if members.are_slow(now) else member.latency.round_trip.get(now, inf)
         delay = max(
-            members.patience(now),
+            min(members.patience(now), LATENCY_MULTIPLE * round_trip),
             self._backoff(self._opened, self._options.probe_timeout),
             self._backoff(self._accepted, self._options.probe_interval),
         )
         self.due_at = now + delay * self._random.uniform(1.0 - JITTER, 1.0)
-        endpoint = pool[self._opened % len(pool)].endpoint
-        return [OpenCandidate(endpoint, max(timeout, QUICK_CANDIDATES * delay))]
+        return [OpenCandidate(member.endpoint, max(timeout, QUICK_CANDIDATES * delay))]
 
     def _backoff(self, candidates: int, max_seconds: float) -> float:
         growth = REDIAL_GROWTH ** min(max(candidates - QUICK_CANDIDATES, 0), 30)

@@ -342,6 +342,8 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(21628, id="lone_member_sets_the_write_baseline"),
         pytest.param(21638, id="overtaken_check_slows_the_search"),
         pytest.param(26014, id="candidates_return_to_a_congested_member"),
+        pytest.param(34010, id="election_cancels_a_watch_with_a_new_token"),
+        pytest.param(34062, id="write_latency_slows_candidates"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

@@ -513,6 +513,16 @@ def rejected(client, seconds):
     return len(targets(client, OpenCandidate))
 
 
+@pytest.mark.parametrize(("write_seconds", "are_quick"), [(0.15, True), (0.3, False)])
+def test_only_an_overload_slows_the_candidates_of_a_near_member(write_seconds, are_quick):
+    client = Routing([A])
+    client.load(READ)
+    pick_at(client, A, WRITE)
+    client.run(write_seconds)
+    end(client, A, DoneInfo(WRITE, None, write_seconds))
+    assert (rejected(client, 2) >= 5) is are_quick
+
+
 def test_candidates_are_quick_again_after_the_client_has_been_idle():
     client = Routing([A])
     rejected(client, 10)
