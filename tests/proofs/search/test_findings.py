@@ -344,6 +344,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(26014, id="candidates_return_to_a_congested_member"),
         pytest.param(34010, id="election_cancels_a_watch_with_a_new_token"),
         pytest.param(34062, id="write_latency_slows_candidates"),
+        pytest.param(36049, id="twin_keeps_its_quorum_longer"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

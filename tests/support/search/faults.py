@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from itertools import pairwise
 from typing import NamedTuple
 
 from etcd_pinwheel.testing import LocalMemberError
@@ -57,9 +58,15 @@ async def kill(world, fault, members):
 
 @kind()
 async def stop(world, fault, members):
+    """Stop the members in turn. A twin keeps the original's pace, although its stops are slower."""
+    original, starts = world.record.original, world.record.stop_starts.setdefault(fault, [])
+    gaps = (b - a for a, b in pairwise(original.stop_starts.get(fault, ()) if original else ()))
     async with _launched_afterward(world, members):
-        for member in members:
-            await _stop(world, member)
+        async with asyncio.TaskGroup() as stops:
+            for member in members:
+                starts.append(world.now)
+                stopping = stops.create_task(_stop(world, member))
+                await asyncio.wait([stopping], timeout=next(gaps, None))
         await asyncio.sleep(fault.seconds)
 
 

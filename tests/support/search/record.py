@@ -101,13 +101,17 @@ class AppRecord:
 class Record:
     """The observations of a run. Its phases end at ``repaired_at`` and ``finished_at``."""
 
-    def __init__(self, plan):
+    def __init__(self, plan, original=None):
         self.plan = plan
+        self.original = original
+        """The run that this one repeats with another policy, if any."""
         self.apps = defaultdict(AppRecord)
         self.ledger = Ledger(plan.namespace.encode())
         self.oracle = Oracle(plan)
         self.faults = []
         self.stops = []
+        self.stop_starts = {}
+        """When each ``stop`` fault began to stop each of its members."""
         self.repaired_at = self.finished_at = inf
         self.crash = None
         self.timeline = None

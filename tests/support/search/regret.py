@@ -35,7 +35,7 @@ def _regrets(record, min_calls):
     ]
     if not suspects:  # even a perfect twin would not be materially better
         return {}
-    twin = run(replace(record.plan, policy="round_robin"), faults_only=True)
+    twin = run(replace(record.plan, policy="round_robin"), faults_only=True, original=record)
     served = {(c.app, c.number) for c in twin.calls if c.header and not twin.is_from_stray(c)}
     found = {}
     for group in suspects:

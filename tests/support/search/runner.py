@@ -29,9 +29,9 @@ _DEADLINE_SECONDS = 400
 _MAX_DRILL_SECONDS = 20
 
 
-def run(plan, *, faults_only=False):
+def run(plan, *, faults_only=False, original=None):
     """Simulate a plan, and return its record. ``faults_only`` omits the phases after the repair."""
-    record = Record(plan)
+    record = Record(plan, original=original)
 
     async def scenario(cluster):
         record.timeline = cluster.timeline
