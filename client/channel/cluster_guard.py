@@ -135,6 +135,8 @@ class ClusterGuard:
         """Why the only candidate may not serve yet, or empty."""
         self._obstacle = ""
         """Why every endpoint that responds is excluded, or empty. Others may still connect."""
+        self._obstacle_until = inf
+        """When the last of them stopped responding. The obstacle still explains earlier calls."""
 
     def checks(self, endpoints: int) -> bool:
         """Return whether a new connection must report its cluster ID before it serves."""
@@ -164,9 +166,10 @@ class ClusterGuard:
         elif isinstance(result, Identity) and task.subchannel.identity is not None:
             self.identified(task.subchannel, result)
 
-    def explain(self, error: CallError) -> CallError:
+    def explain(self, error: CallError, now: float) -> CallError:
         """Turn NotSent into WrongCluster if the check is the cause. This needs no lock."""
-        if type(error) is not NotSent or not (obstacle := self._obstacle):
+        obstacle = self._obstacle if now - error.elapsed_seconds < self._obstacle_until else ""
+        if type(error) is not NotSent or not obstacle:
             return error
         return WrongCluster(
             f"nothing was sent: {obstacle}",
@@ -221,11 +224,9 @@ class ClusterGuard:
             self.conflict = f"no endpoint belongs to cluster {self.cluster_id:x}"
         else:
             self.conflict = ""
-        self._obstacle = self.conflict or self._suspicion
+        self._update_obstacle(reports, now)
         if any(each.state is ConnectivityState.CLOSED for each in subchannels):
             self.conflict = ""  # the balancer has yet to ask that endpoint
-        if not self._obstacle and reports and self.cluster_id not in (0, *reports.values()):
-            self._obstacle = f"no reachable endpoint belongs to cluster {self.cluster_id:x}"
         identified = [(each, each.identity) for each in subchannels if each.identity is not None]
         changes = []
         for subchannel, identity in sorted(identified, key=lambda pair: pair[1].is_learner):
@@ -241,6 +242,15 @@ class ClusterGuard:
                     ids = identity.cluster_id, self.cluster_id
                     self._log(partial(events.wrong_cluster, subchannel.url, *ids))
         return changes
+
+    def _update_obstacle(self, reports: dict[Subchannel, int], now: float) -> None:
+        obstacle = self.conflict or self._suspicion
+        if not obstacle and not reports:
+            self._obstacle_until = min(self._obstacle_until, now)
+            return
+        if not obstacle and self.cluster_id not in (0, *reports.values()):
+            obstacle = f"no reachable endpoint belongs to cluster {self.cluster_id:x}"
+        self._obstacle, self._obstacle_until = obstacle, inf
 
     def _problem(self, found: int) -> str | None:
         """Return why an ID is excluded, an empty string if it is not, or None if undecided."""

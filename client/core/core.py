@@ -23,6 +23,7 @@ from ..errors import CallError, EtcdError, LeaseNotFound, NotSent, TimedOut
 from ..interceptors.caller import Caller
 from ..interceptors.options import CallOptions
 from ..metadata import override
+from ..runtime.clock import monotonic
 from ..runtime.flow import REQUIRE_LEADER, Metadata
 
 if TYPE_CHECKING:  # imported on first use, because many applications open no stream
@@ -224,7 +225,7 @@ class ClientCore(Generic[AnyPump]):
             elapsed_seconds=waited_seconds,
             reasons={} if machine.phase is Phase.OPEN else self.caller.channel.reasons(),
         )
-        error = self.caller.channel.guard.explain(error)
+        error = self.caller.channel.guard.explain(error, monotonic())
         error.__cause__ = machine.last_error
         return error
 

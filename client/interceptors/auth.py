@@ -69,7 +69,7 @@ class AuthInterceptor(Interceptor):
                 raise
             attempts = state.attempts if state else 0
             not_sent = error.not_sent(call.rpc, attempts, call.elapsed)
-            raise self._tracker.channel.guard.explain(not_sent) from error.cause
+            raise self._tracker.channel.guard.explain(not_sent, call.clock()) from error.cause
 
     def invalidate(self, token: Token, endpoint: str, text: str, now: float) -> None:
         """Invalidate a rejected token, unless it may not have replicated to that member yet.

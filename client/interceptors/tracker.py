@@ -87,7 +87,7 @@ class AttemptTracker:
     def error(self, state: CallState, now: float) -> EtcdError:
         """Return the error that ends a call, or ClientClosed if the client was closed meanwhile."""
         channel = self.channel
-        error = channel.closed or channel.guard.explain(state.error(now, channel.reasons()))
+        error = channel.closed or channel.guard.explain(state.error(now, channel.reasons()), now)
         if isinstance(error, NotSent) and self.channel.balancer_error is not None:
             error.__cause__ = self.channel.balancer_error
         return error

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcd_pinwheel import HistoryLost, LossReason, WrongCluster
+from etcd_pinwheel import HistoryLost, LossReason, NotSent, WrongCluster
 from tests.support.faults.simulated import PROMPT, RECONNECT, simulated, until, warm
 from tests.support.secured.simulated import ROOT, enable_auth
 
@@ -94,3 +94,16 @@ async def test_a_dead_connection_does_not_vouch_for_the_old_cluster(cluster, etc
         await asyncio.sleep(RECONNECT + 2)
         with pytest.raises(WrongCluster, match="no reachable endpoint belongs to cluster"):
             await etcd.get("k", timeout=1)
+
+
+async def test_a_blocked_call_names_the_check_although_the_other_cluster_has_gone(cluster, etcd):
+    await warm(etcd)
+    await cluster.restore(await cluster.snapshot(), [cluster[0]], new_cluster_id=True)
+    await asyncio.sleep(RECONNECT)
+    blocked = asyncio.create_task(etcd.get("k"))
+    await asyncio.sleep(1)
+    cluster[0].kill()
+    with pytest.raises(WrongCluster):
+        await blocked
+    with pytest.raises(NotSent, match="no endpoint could be reached"):
+        await etcd.get("k")
