@@ -1,4 +1,4 @@
-"""An operator's changes to a cluster. Each runs on the leader and is idempotent."""
+"""An operator's changes to a cluster. Each change runs on the leader and is idempotent."""
 
 from __future__ import annotations
 
@@ -43,6 +43,14 @@ async def add(peer_url: str, is_learner: bool, leader: Member) -> list[str]:
     if await _find(peer_url, leader) is None:
         await leader.reconfiguration.add([peer_url], is_learner=is_learner)
     return [url for each in leader.membership.cluster.members for url in each.peer_urls]
+
+
+def find_added(peer_url: str, server: Member) -> list[str] | None:
+    """Return the result of :func:`add` if a server is waiting for that member to start."""
+    members = server.membership.cluster.members
+    if any(peer_url in each.peer_urls and not each.name for each in members):
+        return [url for each in members for url in each.peer_urls]
+    return None
 
 
 async def promote(peer_url: str, leader: Member) -> None:

@@ -246,7 +246,8 @@ class SimulatedCluster(Topology):
     ) -> SimulatedMember:
         text = f"add_{'learner' if is_learner else 'member'} {member.name}"
         add = partial(administration.add, member.peer_url, is_learner)
-        urls = await self._on_leader(text, add, timeout_seconds)
+        find_added = partial(administration.find_added, member.peer_url)
+        urls = await self._on_leader(text, add, timeout_seconds, find_added)
         if member not in self.members:
             self.members.append(member)
         member._configure([each for each in self._created if each.peer_url in urls], "existing")
@@ -327,9 +328,16 @@ class SimulatedCluster(Topology):
         await self.start()
 
     async def _on_leader(
-        self, text: str, change: Callable[[Member], Coroutine[Any, Any, T]], timeout_seconds: float
+        self,
+        text: str,
+        change: Callable[[Member], Coroutine[Any, Any, T]],
+        timeout_seconds: float,
+        find_result: Callable[[Member], T | None] = lambda _: None,
     ) -> T:
-        """Run an idempotent change in the leader's process, and retry it until it succeeds."""
+        """Run an idempotent change in the leader's process, and retry it until it succeeds.
+
+        ``find_result`` recognizes an attempt that was applied late and has cost the quorum.
+        """
         self._record(text)
         deadline, problem = self._loop.now + timeout_seconds, "there is no leader"
         while (left_seconds := deadline - self._loop.now) > 0:
@@ -349,5 +357,9 @@ class SimulatedCluster(Topology):
                         break
                 finally:
                     attempt.cancel()
+            else:
+                for member in self:
+                    if member._serving and (found := find_result(member._serving)):
+                        return found
             await asyncio.sleep(_RETRY_SECONDS)
         raise LocalMemberError(f"{text} failed: {problem}")

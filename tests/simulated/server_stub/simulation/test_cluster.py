@@ -131,6 +131,16 @@ async def test_membership_changes_need_no_password(etcd_cluster, etcd_async_clie
         assert sorted(each.name for each in await root.members.list()) == ["m2", "m3", "m4"]
 
 
+@pytest.mark.etcd_simulation(size=1)
+async def test_a_second_voter_starts_if_its_late_addition_costs_the_quorum(etcd_cluster):
+    (first,) = etcd_cluster
+    first.slow_disk(1000)
+    asyncio.get_running_loop().call_later(9, first.slow_disk, 0)
+    added = await etcd_cluster.add_member()
+    async with AsyncClient(added.endpoint) as etcd:
+        assert sorted(each.name for each in await etcd.members.list()) == ["m1", "m2"]
+
+
 async def test_membership_changes_succeed_if_an_attempt_is_applied_after_its_timeout(etcd_cluster):
     async def with_stalled_disks(change):
         await asyncio.sleep(6)
