@@ -125,7 +125,8 @@ def test_a_snapshot_needs_the_root_role(guarded: Secured, alice: Any, tmp_path: 
 def test_tokens_that_expire(connect: Connect, make: str, tmp_path: Path) -> None:
     """python-etcd3's 580 and 1315: after five minutes (here: seconds) every call fails."""
     with secured("--auth-token-ttl", str(TOKEN_TTL), make=make) as etcd:
-        alice = connect(etcd.endpoints, **ALICE)
+        # Stream checks and probes would keep the token in use
+        alice = connect(etcd.endpoints, **ALICE, balancer="round_robin")
         root = connect(etcd.endpoints, **ROOT)
         root.maintenance.snapshot(tmp_path / "before")
         with alice.lease(ttl=TTL) as lease, alice.watch("a", prefix=True) as watch:
