@@ -308,6 +308,25 @@ PLANS = {
             ),
         ),
     ),
+    "checks_miss_a_narrow_peer_link": (
+        "liveness.call",
+        Plan(
+            36521,
+            access="load_balancer",
+            apps=(
+                App(
+                    "c2",
+                    interval_seconds=5.0,
+                    mix="writes",
+                    large_bytes=200000,
+                    retry="exactly_once",
+                    view_timeout_seconds=3.0,
+                    recipes=("watch",),
+                ),
+            ),
+            faults=(Fault("bandwidth", 9.6, 22.2, targets=(2,), variant="peers", amount=60000.0),),
+        ),
+    ),
 }
 
 

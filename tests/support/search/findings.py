@@ -4,6 +4,7 @@ The first matching finding gets a violation. Keep each condition narrow, because
 new bug that matches. tests/proofs/search/test_findings.py has a shrunk plan for each finding.
 """
 
+from .ledger import LARGE
 from .limits import DETECTION_SECONDS
 
 FINDINGS = {}
@@ -50,3 +51,11 @@ def cluster_id_check_delays_first_call(case):
         for fault in case.faults
     )
     return is_slow and case.app.is_new and case.record.plan.size > 1
+
+
+@finding("liveness.call")
+def checks_miss_a_narrow_peer_link(case):
+    """Behind a load balancer, a member passes quorum checks while a large write is stuck in it."""
+    is_narrow = any((fault.kind, fault.variant) == ("bandwidth", "peers") for fault in case.faults)
+    is_large_write = case.call.is_write and case.call.prefix == LARGE
+    return is_narrow and is_large_write and case.record.plan.has_load_balancer
