@@ -225,8 +225,8 @@ class ClusterGuard:
         else:
             self.conflict = ""
         self._update_obstacle(reports, now)
-        if any(each.state is ConnectivityState.CLOSED for each in subchannels):
-            self.conflict = ""  # the balancer has yet to ask that endpoint
+        if any(each not in reports and _is_connecting(each) for each in subchannels):
+            self.conflict = ""  # that endpoint may break the tie
         identified = [(each, each.identity) for each in subchannels if each.identity is not None]
         changes = []
         for subchannel, identity in sorted(identified, key=lambda pair: pair[1].is_learner):
@@ -284,7 +284,9 @@ class ClusterGuard:
             return
         (best, count), *others = votes.most_common()
         is_majority, is_tie = 2 * count > voters, bool(others) and others[0][1] == count
-        is_incomplete = any(each not in reports and _is_connecting(each) for each in subchannels)
+        awaited = [each for each in subchannels if each not in reports and _is_connecting(each)]
+        # The balancer dials a postponed endpoint only once the tie has excluded the others
+        is_incomplete = any(not is_tie or e.state is not ConnectivityState.CLOSED for e in awaited)
         if self._trust is Trust.CONFIRMED:
             if self.cluster_id in votes:
                 self._recheck(reports, is_outvoted=is_majority and best != self.cluster_id)

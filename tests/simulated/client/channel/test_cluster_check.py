@@ -107,3 +107,15 @@ async def test_a_blocked_call_names_the_check_although_the_other_cluster_has_gon
         await blocked
     with pytest.raises(NotSent, match="no endpoint could be reached"):
         await etcd.get("k")
+
+
+@pytest.mark.parametrize("delays", [(0.2, 0.2, 0.2), (0, 0, 0.2)], ids=["all_far", "one_far"])
+async def test_a_new_client_lets_the_third_endpoint_break_a_tie(cluster, connect, delays):
+    await cluster.move_leader(cluster[1])
+    cluster[0].wipe(standalone=True)
+    await cluster[0].start()
+    for member, seconds in zip(cluster, delays, strict=True):
+        cluster.delay(cluster.app, member, seconds)
+    for _ in range(6):  # each client postpones a random endpoint
+        response = await connect().range("k", timeout=3)
+        assert response.header.member_id in (cluster[1].id, cluster[2].id)

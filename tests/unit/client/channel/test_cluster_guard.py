@@ -60,7 +60,8 @@ def test_a_tie_is_an_error_that_names_the_clusters(letters):
         world.run(kv.put, "k", "v")
     assert caught.value.reasons[A] == "belongs to cluster aaa"
     assert caught.value.reasons[B] == "belongs to cluster bbb"
-    assert caught.value.elapsed_seconds < 1
+    # An endpoint that has not responded yet may break the tie, so the call waits for it
+    assert (caught.value.elapsed_seconds < 1) is ("h" not in letters)
     assert world.served == []
 
 
