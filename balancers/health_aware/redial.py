@@ -9,8 +9,8 @@ Later ones are rarer and wait longer, especially while members accept them. A ca
 reached another member gets the time for an election before the next one, so that an election does
 not cause a reconnect storm.
 
-Rule 3: memory. A member behind a congested link passes a check on every new connection. The first
-few candidates are therefore closed if they lead back to a member that the client has recently left.
+Rule 3: memory. A member behind a congested link passes a check on every new connection. If the
+client has to move again soon, its first few candidates therefore count only at a third member.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Redialer:
         self._opened = self._accepted = 0
         self._reached: set[int] = set()
         """The IDs of the members that the candidates have reached."""
-        self._avoided_until: dict[int, float] = {}
+        self._left_id, self._left_at = 0, -inf
 
     @property
     def is_needed(self) -> bool:
@@ -95,7 +95,8 @@ class Redialer:
         self, member: Member, member_id: int, now: float
     ) -> list[RequestAwareAction]:
         """Apply rule 3, or give a candidate time if it is the first to reach another member."""
-        is_avoided = now < self._avoided_until.get(member_id, -inf)
+        is_repeated = now < self._left_at + NARROW_SECONDS
+        is_avoided = is_repeated and member_id in (self._left_id, member.member_id)
         if is_avoided and not self._reached and self._opened <= QUICK_CANDIDATES // 2:
             return [CloseCandidates(member.endpoint)]
         known = (self._reached | {member.member_id}) - {0}  # a new client knows no member
@@ -108,8 +109,7 @@ class Redialer:
     def disconnected(self, member: Member, now: float) -> None:
         """Remember a member whose connection has ended in favor of a candidate."""
         if self.due_at < inf and self._reached and member.member_id:
-            self._avoided_until = {e: t for e, t in self._avoided_until.items() if t > now}
-            self._avoided_until[member.member_id] = now + NARROW_SECONDS
+            self._left_id, self._left_at = member.member_id, now
 
     def confirm(self, sent_at: float) -> list[RequestAwareAction]:
         """End the suspicion, if a request that was sent since its start has reached a quorum."""

@@ -364,6 +364,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(34010, id="election_cancels_a_watch_with_a_new_token"),
         pytest.param(34062, id="write_latency_slows_candidates"),
         pytest.param(36049, id="twin_keeps_its_quorum_longer"),
+        pytest.param(36823, id="candidates_avoid_every_member"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

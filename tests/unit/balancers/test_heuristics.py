@@ -477,7 +477,7 @@ def is_candidate_closed(client, member):
 @pytest.mark.parametrize(
     ("seconds", "reached", "closed"),
     [
-        pytest.param(1, [A, C], [True, False], id="another_member"),
+        pytest.param(1, [A, B, C], [True, True, False], id="third_member"),
         pytest.param(1, [A, A, A, A], [True, True, True, False], id="no_other_member"),
         pytest.param(1, [C, A], [False, False], id="earlier_candidate_is_waiting"),
         pytest.param(31, [A], [False], id="expired"),
