@@ -64,7 +64,8 @@ class StreamChecks:
         """When :meth:`advance` must run next, unless an event comes first."""
         self._check_at = self._slow_at = -inf
         self._last_goaway = "", -inf
-        self._may_gather = True
+        self._gathered: set[Member] = set()
+        """The hosts that the client has tried to gather since it last had only one."""
         self._host: Member | None = None
         """The member that is being checked."""
         self._started_at = self._suspect_at = self._move_at = inf
@@ -106,13 +107,14 @@ class StreamChecks:
         self._check_at = max(host.confirmed_at + self._interval(now), now)
 
     def _gather(self, host: Member, now: float) -> list[RequestAwareAction]:
-        """Move the other streams to a host. Try only once, since a subclass may spread them."""
+        """Move the other streams to a host. A subclass may spread them, so try each host once."""
         others = [each for each in self._members if each.streams and each is not host]
         is_usable = host.streams and host.health.in_rotation and not self._members.are_slow(now)
+        is_new = not self._gathered.issuperset((host, *others))
         if not others:
-            self._may_gather = True
-        elif self._may_gather and is_usable and all(host.is_local >= e.is_local for e in others):
-            self._may_gather = False
+            self._gathered.clear()
+        elif is_new and is_usable and all(host.is_local >= e.is_local for e in others):
+            self._gathered.update((host, *others))
             return [Drain(each.endpoint) for each in others]
         return []
 

@@ -45,6 +45,14 @@ def test_streams_gather_in_the_clients_zone():
     assert client.drained == [A, B]
 
 
+def test_streams_gather_again_if_one_has_moved_into_the_clients_zone():
+    client = watching(A, B, zones={C: "here"}, zone="here")
+    client.run(1.3)
+    client.report(StreamsChanged(C, 1))
+    client.run(5)
+    assert sorted(client.drained) == [A, B]
+
+
 def test_checks_can_be_turned_off():
     client = watching(stream_check_interval=0)
     client.run(30)
