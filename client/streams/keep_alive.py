@@ -15,7 +15,9 @@ Rule 3: silence. A stream that owes a response and is silent for a sixth of the 
 canceled. The main stream is reopened, on another endpoint if possible, and all leases are renewed.
 This detects a half-open connection while there is still time to retry, instead of when TCP gives up
 after 15 minutes. A slow stream that keeps responding is never canceled, but a lease that has waited
-on it for a sixth of its TTL is due again, for another stream.
+on it for a sixth of its TTL is due again, for another stream. After two silent main streams,
+the link may only be slow. An extra stream with twice the limit then races the next ones. If it
+responds late, all streams get that limit until a response is fast again.
 
 Rule 4: probes. An extra stream may be on a hung member, or held back by a limit on concurrent
 streams. Until it responds, it gets only one request, for a lease that stays in the backlog.
@@ -237,6 +239,9 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         """The response timeouts of all renewals."""
         self._timeout_seconds = _NEVER
         """The shortest of them, which applies to every stream."""
+        self._silent_streams = 0
+        """The number of main streams that were canceled as silent since the last response."""
+        self._is_slow = False
         self._silence_check_at = _NEVER
         """No stream times out before this. Responses do not move it, which saves timer updates."""
         self._checked_at = 0.0
@@ -454,7 +459,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             if not is_probe:
                 renewal.sent_at = now
         stream.sent(Request(lease_id, now, renewals))
-        self._silence_check_at = min(self._silence_check_at, stream.check_at(self._timeout_seconds))
+        self._silence_check_at = min(self._silence_check_at, self._check_at(stream))
         message = LeaseKeepAliveRequest(ID=lease_id)
         if stream.number:
             self._do(OnExtraStream(stream.number, SendMessage(message)))
@@ -470,6 +475,10 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         request = stream.responded(message.ID, now)
         if request is not None:
             self._demand.record_response(busy_seconds)
+            if self._silent_streams or self._is_slow:
+                self._is_slow = now - request.sent_at > self._timeout_seconds
+                self._silent_streams = 0
+                self._schedule_silence_check()
         if stream.is_retiring and not stream.in_flight:
             self._cancel(stream)
         self._denied.pop(message.ID, None)
@@ -510,15 +519,16 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     # Failures
 
+    def _check_at(self, stream: _Stream) -> float:
+        is_patient = self._is_slow or (stream.number and self._silent_streams >= 2)
+        return stream.check_at(self._timeout_seconds * (2 if is_patient else 1))
+
     def _schedule_silence_check(self) -> None:
-        timeout_seconds = self._timeout_seconds
-        self._silence_check_at = min(
-            each.check_at(timeout_seconds) for each in self._streams.values()
-        )
+        self._silence_check_at = min(map(self._check_at, self._streams.values()))
 
     def _cancel_silent_streams(self, now: float) -> None:
         for stream in list(self._streams.values()):
-            if stream.check_at(self._timeout_seconds) > now:
+            if self._check_at(stream) > now:
                 continue
             if stream.suspected_at == _NEVER:
                 stream.suspected_at = now
@@ -527,6 +537,10 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 self._on_failure(stream, None, now)
             else:
                 self._abandon_stream(_unanswered(), now)
+                self._silent_streams += 1
+                if self._silent_streams >= 2 and self._renewals and len(self._streams) == 1:
+                    self._demand.start_period(now)
+                    self._open_extra()
         self._schedule_silence_check()
 
     def _on_failure(self, stream: _Stream, error: Exception | None, now: float) -> None:
@@ -586,9 +600,12 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         responsive = sum(stream.is_responsive for stream in self._streams.values())
         missing = self._demand.target(needed, responsive) - len(self._streams)
         for _ in range(min(missing, len(self._backlog))):
-            number = next(self._numbers)
-            self._streams[number] = RenewalStream(number)
-            self._do(OnExtraStream(number, OpenStream()))
+            self._open_extra()
+
+    def _open_extra(self) -> None:
+        number = next(self._numbers)
+        self._streams[number] = RenewalStream(number)
+        self._do(OnExtraStream(number, OpenStream()))
 
     def _shrink(self, needed: int) -> None:
         """Close the streams beyond ``needed``, each after its last response."""

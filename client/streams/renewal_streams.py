@@ -8,7 +8,7 @@ requests as it has recently responded to, plus a few. The others wait in the cli
 
 Rule 2: growth. While renewals wait, the time per response is sampled. Streams are added if the
 current ones would not work off the backlog in time. Only responses cause growth, so an outage or
-an election opens no streams.
+an election does not multiply the streams.
 
 Rule 3: shrinking. The streams that a whole review period did not need are closed.
 """

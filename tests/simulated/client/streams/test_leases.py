@@ -35,6 +35,13 @@ async def test_renewals_leave_a_stalled_endpoint_in_time(cluster, connect, direc
         assert (await direct.leases.time_to_live(lease.id)).ttl >= TTL / 2
 
 
+async def test_a_lease_survives_a_round_trip_of_a_quarter_of_its_ttl(cluster, etcd):
+    async with etcd.lease(TTL) as lease:
+        await asyncio.sleep(1)
+        cluster.delay(cluster.app, cluster[0], TTL / 8)
+        assert not await lease.lost.wait(5 * TTL)
+
+
 async def test_a_lease_survives_connection_resets_and_a_restart(cluster, etcd):
     async with etcd.lease(TTL) as lease:
         await etcd.put("k", "v", lease=lease)
