@@ -8,6 +8,7 @@ from etcd_pinwheel import WatchInterrupted
 from etcd_pinwheel.protos import errors
 from etcd_pinwheel.server_stub.services.authentication import Authenticator
 from tests.support.faults.simulated import RECONNECT, Fault, outage, raises_after, simulated
+from tests.support.secured.simulated import ROOT, enable_auth
 
 pytestmark = simulated(size=1)
 
@@ -65,15 +66,15 @@ async def test_only_a_watch_with_max_outage_ends_during_an_outage(cluster, etcd,
 
 
 @pytest.mark.parametrize("failure", ["LEADER_CHANGED", "TIMEOUT", "STOPPED"])
-async def test_a_watch_outlasts_a_failure_to_verify_its_token(etcd, connect, monkeypatch, failure):
+async def test_a_watch_outlasts_a_failure_to_verify_its_token(
+    cluster, connect, monkeypatch, failure
+):
     async def fail_once(*_):
         monkeypatch.setattr(Authenticator, "user_of", user_of)
         raise errors.Refused(getattr(errors, failure))
 
-    await etcd.auth.add_user("root", "secret")
-    await etcd.auth.grant_role("root", "root")
-    await etcd.auth.enable()
-    client, user_of = connect(username="root", password="secret"), Authenticator.user_of
+    await enable_auth(cluster)
+    client, user_of = connect(**ROOT), Authenticator.user_of
     revision = (await client.put("w", "v")).revision
     await asyncio.sleep(1)
     monkeypatch.setattr(Authenticator, "user_of", fail_once)
