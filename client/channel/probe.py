@@ -25,6 +25,7 @@ from .quorum_read import (
     UNREACHABLE_CODES,
     effective_code,
     is_from_learner,
+    is_status_denied,
     read_quorum,
     read_status,
 )
@@ -154,14 +155,22 @@ def check_quorum(
 def find_leader(
     subchannel: Subchannel, timeout_seconds: float, auth: QueryAuth
 ) -> Flow[LeaderFound]:
-    """Ask a member which member leads."""
+    """Ask a member which member leads. Only the user's lack of permission counts as denied."""
+    yield from auth.await_login()
+    if auth.lacks_token(subchannel):
+        return LeaderFound()
     try:
         status = yield from read_status(subchannel, timeout_seconds, auth)
     except AttemptFailed:
         return LeaderFound()
-    return (
-        LeaderFound(denied=True) if status is None else LeaderFound(status.leader, status.raftTerm)
-    )
+    if status is not None:
+        return LeaderFound(status.leader, status.raftTerm)
+    return LeaderFound(denied=is_status_denied(subchannel, auth.token_for(subchannel)))
+
+
+def empty_txn(metadata: Metadata) -> EarlyRequest:
+    """Return the empty transaction of :func:`identify` as an early request."""
+    return EarlyRequest(KV_TXN, TxnRequest().SerializeToString(), metadata)
 
 
 def identify(

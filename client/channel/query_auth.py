@@ -57,6 +57,10 @@ class QueryAuth:
         """Return the token, unless the member is known to reject it."""
         return None
 
+    def lacks_token(self, subchannel: Subchannel) -> bool:
+        """Return whether the client needs a token, and has none for this member."""
+        return False
+
     def await_login(self) -> Flow[None]:
         """Log in if there is no valid token, and wait briefly for the result."""
         yield from ()
@@ -110,6 +114,9 @@ class TokenQueryAuth(QueryAuth):
         token = self._valid_token()
         return None if token is subchannel.access.rejected_token else token
 
+    def lacks_token(self, subchannel: Subchannel) -> bool:
+        return self.token_for(subchannel) is None
+
     def await_login(self) -> Flow[None]:
         if self._valid_token() is not None:
             return
@@ -130,7 +137,7 @@ class TokenQueryAuth(QueryAuth):
             subchannel.access.rejected_token = token
 
     def renew_if_rejected(self, subchannel: Subchannel) -> None:
-        if self.token_for(subchannel) is None:
+        if self.lacks_token(subchannel):
             self._renew()
 
     def key_denied(self) -> None:

@@ -88,7 +88,7 @@ def read_status(
     yield from auth.await_replication(subchannel)
     access, token = subchannel.access, auth.token_for(subchannel)
     metadata = token.metadata if token else ()
-    if metadata == access.status_denied_for:
+    if is_status_denied(subchannel, token):
         return None
     try:
         status: StatusResponse = yield Send(
@@ -107,6 +107,11 @@ def read_status(
         version = tuple(map(int, re.findall(r"\d{1,9}", status.version)[:2]))
         access.lists_members = version >= _LINEARIZABLE_LIST_SINCE
     return status
+
+
+def is_status_denied(subchannel: Subchannel, token: Token | None) -> bool:
+    """Return whether the member has denied Status to the user of this token."""
+    return subchannel.access.status_denied_for == (token.metadata if token else ())
 
 
 def is_from_learner(failed: AttemptFailed) -> bool:

@@ -10,7 +10,7 @@ from etcd_pinwheel.client.channel import queries
 from etcd_pinwheel.client.interceptors import Interceptor
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Sleep, wrap_steps
 from etcd_pinwheel.protos.errors import INVALID_AUTH_TOKEN
-from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE
+from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE, KV_PUT
 from etcd_pinwheel.testing import simulate
 from tests.support.faults.simulated import followers, simulated, streaming, until, view_of
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
@@ -136,3 +136,28 @@ async def test_a_learner_gets_only_status_until_it_is_promoted(cluster, connect,
     assert not failures
     await cluster.promote(learner)
     await until(lambda: view_of(etcd, learner).standing.eligible, 20)
+
+
+@simulated
+async def test_a_rejected_token_only_postpones_the_leader_lookup(cluster, connect):
+    await enable_auth(cluster)
+    changes = []
+
+    class ChangeTheToken(Interceptor):
+        """Invalidate the token between the first write and its leader lookup."""
+
+        per_attempt = True
+
+        def intercept(self, call, proceed):
+            response = yield from proceed(call)
+            if call.rpc is KV_PUT and not changes:
+                changes.append(asyncio.ensure_future(admin.auth.set_password(*ROOT.values())))
+                yield Sleep(0.4)
+            return response
+
+    admin = connect(**ROOT, balancer="round_robin")
+    etcd = connect(**ROOT, interceptors=[ChangeTheToken()])
+    for _ in range(10):
+        await etcd.put("k", "v")
+        await asyncio.sleep(1)
+    assert view_of(etcd, cluster.leader()).standing.leader
