@@ -171,12 +171,14 @@ def _untried(
     if fresh := [each for each in pool if each.endpoint not in tried]:
         return fresh
     earlier = [each for each in pool if each.endpoint != tried[-1]]
+    # Members that have all failed take turns, or the nearest would get every retry
+    turns = {endpoint: turn for turn, endpoint in enumerate(tried)}
     return (
         [each for each in earlier if not (each.is_late(now) or each.health.open_failures)]
         or [each for each in fallback if each.endpoint not in tried]
-        or earlier
-        or pool
-        or fallback
+        or sorted(earlier or pool or fallback, key=lambda e: (e.is_late(now), turns[e.endpoint]))[
+            :1
+        ]
     )
 
 

@@ -94,6 +94,17 @@ def test_a_hung_member_does_not_stay_the_fastest_while_the_others_are_slow():
     assert spread(client.load(READ, seconds=0.24))[B] <= 2
 
 
+def test_retries_take_turns_while_no_member_has_a_leader():
+    client = warm(zones={A: "here", B: "there", C: "there"}, zone="here")
+    for each in MEMBERS:
+        client.report(Probed(each, LEADERLESS))
+    tried = []
+    for _ in range(9):
+        tried.append(client.balancer.pick_for(RANGE, client.now, tried))
+        end(client, tried[-1], DoneInfo(RANGE, Failure.UNAVAILABLE, 0.001))
+    assert tried == tried[:3] * 3
+
+
 def test_a_quiet_client_gives_up_on_a_far_member_after_a_few_reads():
     client = Routing(round_trips={C: 0.03})
     assert spread(client.load(READ, seconds=90, every=3))[C] <= 2
