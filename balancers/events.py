@@ -157,6 +157,8 @@ class CallOverdue(NamedTuple):
     """Event: a call that is safe to retry is still waiting for this endpoint. It may repeat."""
 
     endpoint: Endpoint
+    is_bulky: bool = False
+    """Whether the call is a large write; see :class:`PickInfo`."""
 
 
 class GoingAway(NamedTuple):

@@ -120,8 +120,10 @@ class Policy:
                 actions = self._redialer.step(now)
             case CallWaiting(request):
                 is_held = request.kind is _WRITE and self._leader.holds_writes(now)
-            case CallOverdue(endpoint) if member := known.get(endpoint):
+            case CallOverdue(endpoint, is_bulky) if member := known.get(endpoint):
                 actions += self._startup.request_stalled(now)
+                if is_bulky and not self.members.are_slow(now):
+                    self._redialer.escape(member, now)
                 actions += self._redialer.stalled(member, now)
             case Connected(endpoint) if endpoint in known:
                 actions = self._redialer.confirm(now)
@@ -145,6 +147,8 @@ class Policy:
             actions += self._search.step(self._leader.member if is_held else None, now)
             actions += self._redialer.step(now)
             actions += self._startup.request_stalled(now)
+        elif self._redialer.is_escaping:
+            actions += self._redialer.step(now)
         return [*self._startup.pace(event, [*earlier, *actions], now), *self._timer(now)]
 
     def _quorum_checked(
@@ -274,6 +278,7 @@ class Policy:
     def _write_timed_out(self, member: Member, outcome: DoneInfo, now: float) -> None:
         if outcome.request.is_bulky:
             member.on_bulky_timeout(now)
+            self._redialer.escape(member, now)
         if member is self._leader.member:
             self._leader.measure_write(member, outcome.seconds, now)
 

@@ -11,6 +11,10 @@ not cause a reconnect storm.
 
 Rule 3: memory. A member behind a congested link passes a check on every new connection. If the
 client has to move again soon, its first few candidates therefore count only at a third member.
+
+Rule 4: escape. A check is too small to clear a member on which a bulky write is stuck. The first
+few candidates then look for another member anyway. The whole cluster may be that slow, so the
+client tries this at most every few seconds.
 """
 
 from __future__ import annotations
@@ -50,6 +54,9 @@ class Redialer:
         self._reached: set[int] = set()
         """The IDs of the members that the candidates have reached."""
         self._left_id, self._left_at = 0, -inf
+        self.is_escaping = False
+        """Whether rule 4 applies. Its steps follow the timer, since no call may be waiting."""
+        self._escape_allowed_at = -inf
 
     @property
     def is_needed(self) -> bool:
@@ -62,19 +69,32 @@ class Redialer:
             return []
         return self._search.check(member, now) + self.step(now)
 
+    def escape(self, member: Member, now: float) -> None:
+        """Apply rule 4 to the member of a bulky write that is overdue or has timed out."""
+        if self.is_needed and member.member_id and now >= self._escape_allowed_at:
+            self._begin(now, now)
+            self.is_escaping, self._escape_allowed_at = True, now + self._search.timeout(now)
+
+    def _begin(self, started_at: float, due_at: float) -> None:
+        self._started_at, self.due_at = started_at, due_at
+        self._opened = self._accepted = 0
+        self._reached.clear()
+
     def step(self, now: float) -> list[RequestAwareAction]:
         """Open a candidate if one is due. Call this while a request or stream is not served."""
         members = self._members
         if not self.is_needed:
+            self.is_escaping = False
             return []
         pool, timeout = members.fallback or list(members), self._search.timeout(now)
         if self.due_at == inf or now > self.due_at + timeout:  # the last suspicion has lapsed
-            self._started_at = min(now, *(self._search.pending_since(each, now) for each in pool))
-            self.due_at = self._started_at + members.patience(now)
-            self._opened = self._accepted = 0
-            self._reached.clear()
+            started_at = min(now, *(self._search.pending_since(each, now) for each in pool))
+            self._begin(started_at, started_at + members.patience(now))
         if now < self.due_at:
             return []
+        if self.is_escaping and self._opened >= QUICK_CANDIDATES:
+            self.is_escaping = False
+            return self.confirm(max(each.confirmed_at for each in pool))
         self._opened += 1
         member = pool[self._opened % len(pool)]
         # A handshake does not wait for Raft or a disk, so only an overload makes it slow
@@ -94,10 +114,8 @@ class Redialer:
     def candidate_connected(
         self, member: Member, member_id: int, now: float
     ) -> list[RequestAwareAction]:
-        """Apply rule 3, or give a candidate time if it is the first to reach another member."""
-        is_repeated = now < self._left_at + NARROW_SECONDS
-        is_avoided = is_repeated and member_id in (self._left_id, member.member_id)
-        if is_avoided and not self._reached and self._opened <= QUICK_CANDIDATES // 2:
+        """Close a useless candidate, or give it time if it is the first to reach another member."""
+        if member_id in self._avoided(member, now) and not self._reached:
             return [CloseCandidates(member.endpoint)]
         known = (self._reached | {member.member_id}) - {0}  # a new client knows no member
         self._reached.add(member_id)
@@ -106,14 +124,22 @@ class Redialer:
             self.due_at = max(self.due_at, now + ELECTION_SECONDS)
         return []
 
+    def _avoided(self, member: Member, now: float) -> tuple[int, ...]:
+        """Return the IDs of the members at which a candidate does not count, by rules 3 and 4."""
+        if self.is_escaping:
+            return (member.member_id,)
+        is_repeated = now < self._left_at + NARROW_SECONDS and self._opened <= QUICK_CANDIDATES // 2
+        return (self._left_id, member.member_id) if is_repeated else ()
+
     def disconnected(self, member: Member, now: float) -> None:
         """Remember a member whose connection has ended in favor of a candidate."""
+        self.is_escaping = False
         if self.due_at < inf and self._reached and member.member_id:
             self._left_id, self._left_at = member.member_id, now
 
     def confirm(self, sent_at: float) -> list[RequestAwareAction]:
         """End the suspicion, if a request that was sent since its start has reached a quorum."""
-        if sent_at + ROUNDING_SECONDS < self._started_at:
+        if self.is_escaping or sent_at + ROUNDING_SECONDS < self._started_at:
             return []
         self.due_at = self._started_at = inf
         return [CloseCandidates(each.endpoint) for each in self._members if self._opened]

@@ -66,6 +66,7 @@ class Race:
         self._state = self._tracker.state_of(call)
         self._template = copy(call)
         self._template.headers, self._template.pick_info = headers, request
+        self._request = request
         self._info = RaceInfo.of(call.rpc, call.request, call.deadline - call.started)
         self._retry_state = self._retry.new_state(call)
         self._racers = [first]
@@ -204,8 +205,10 @@ class Race:
             return inf
         advanced_at = max(each.advanced_at(call.deadline) for each in requests)
         used = [each.call.subchannel for each in racers]
-        if now + MIN_ATTEMPT_SECONDS >= max(advanced_at, racers[-1].sent_at) + STALL_SECONDS:
-            self._channel.call_overdue(used[-1])
+        stalls_at = max(advanced_at, racers[-1].sent_at) + STALL_SECONDS
+        if now + MIN_ATTEMPT_SECONDS >= stalls_at:
+            self._channel.call_overdue(used[-1], self._request)
+            stalls_at = inf
         if self._not_before == inf:
             return inf
         if advanced_at == -inf and self._start_hedge(used, now):
@@ -216,7 +219,7 @@ class Race:
             self._ask_policy(now)
         due_at = max(due_at, self._not_before)
         if now < due_at:  # a prompt response to another call can bring it forward
-            return min(due_at, now + RECHECK_SECONDS)
+            return min(due_at, stalls_at, now + RECHECK_SECONDS)
         self._has_permit = self._has_permit or self._retry.try_permit(call)
         if not self._has_permit or call.deadline - now < MIN_ATTEMPT_SECONDS:
             return now + RECHECK_SECONDS

@@ -539,3 +539,31 @@ def test_candidates_are_quick_again_after_the_client_has_been_idle():
     rejected(client, 10)
     client.run(60)
     assert rejected(client, 1.5) >= 4
+
+
+def escape(client, seconds, reached=A):
+    """Let a bulky write stall on a member that passes checks. Return the number of candidates."""
+    client.actions.clear()
+    for _ in range(round(seconds / 0.05)):
+        before = len(targets(client, OpenCandidate))
+        client.report(CallOverdue(A, is_bulky=True))
+        if len(targets(client, OpenCandidate)) > before:
+            client.report(CandidateConnected(A, Identity(1, id_of(reached))))
+        client.run(0.05)
+    return len(targets(client, OpenCandidate))
+
+
+def test_a_stalled_bulky_write_keeps_a_candidate_although_checks_pass():
+    client = Routing([A])
+    assert escape(client, 1, reached=B) == 1
+    assert not targets(client, CloseCandidates)
+
+
+def test_stalled_bulky_writes_cause_six_candidates_in_three_seconds():
+    assert escape(Routing([A]), 2.9) == 6
+
+
+def test_a_stalled_bulky_write_causes_no_candidate_on_a_slow_cluster():
+    client = Routing([A], round_trips={A: 0.6})
+    client.load(READ, seconds=2, every=1)
+    assert escape(client, 0.5) == 0

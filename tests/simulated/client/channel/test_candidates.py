@@ -147,3 +147,19 @@ async def test_closing_the_client_closes_its_candidates(cluster, connect, member
         await client.close()
     await asyncio.sleep(0.01)
     assert cluster.app.resources() == before
+
+
+@pytest.mark.parametrize("retry", ["exactly_once", "safe"])
+async def test_large_writes_leave_a_member_with_narrow_peer_links(
+    cluster, connect, member, front, retry
+):
+    client = await warm(connect(front.endpoint, retry=retry, timeout=3))
+    for peer in cluster:
+        if peer is not member:
+            cluster.limit_bandwidth(member, peer, 60_000)
+    front.backends = list(cluster)
+    if retry == "safe":
+        with pytest.raises(TimedOut):
+            await client.put("k", bytes(200_000))
+        await asyncio.sleep(10)  # the link is idle again, so the member passes every check
+    assert (await client.put("k", bytes(200_000))).header.member_id != member.id
