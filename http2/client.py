@@ -77,7 +77,7 @@ class ClientStream(Stream, Generic[Head]):
 class ClientSide(Http2[Head, ClientStream[Head]]):
     """The frames, streams and flow control of a connection to a server.
 
-    Streams open once the server's SETTINGS have arrived (``is_ready``). Streams beyond the
+    The server's limits are known once its SETTINGS have arrived (``is_ready``). Streams beyond the
     concurrency limit wait in FIFO order.
     """
 

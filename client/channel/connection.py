@@ -7,11 +7,30 @@ are iterators. In the second, calls are awaited and streams are asynchronous ite
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, Protocol
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple, Protocol
 
 from ...protos.rpc import Rpc
 from ..runtime.flow import Metadata
+
+
+class EarlyRequest(NamedTuple):
+    """A unary request to send along with the connection preface, which saves a round trip.
+
+    A transport may ignore it, or send it to several addresses of the endpoint.
+    """
+
+    rpc: Rpc[Any, Any]
+    message: bytes
+    metadata: Metadata
+
+
+class EarlyCall(NamedTuple):
+    """An :class:`EarlyRequest` that was sent. A :class:`.Send` to it waits for the response."""
+
+    url: str
+    callables: Mapping[Rpc[Any, Any], Callable[..., Any]]
+    sent_at: float
 
 
 class MessageStream(Protocol):

@@ -53,6 +53,7 @@ from ..runtime.clock import monotonic
 from ..runtime.flow import Flow, T
 from .actions import ActionQueue, NoTimer, Pending
 from .cluster_guard import CHECKING, ClusterGuard, LeaveCluster, ListMembers, Recheck
+from .connection import EarlyCall
 from .endpoint_view import ConnectivityState
 from .failure_reason import cause
 from .member_list import MemberList
@@ -243,6 +244,7 @@ class BalancerDriver:
                 return
             if not is_draining and not subchannel.has_begun:
                 return
+            early_call, subchannel.early_call = subchannel.early_call, None
             must_identify = state is ConnectivityState.READY and self.guard.checks(self.size)
             if is_draining:
                 subchannel.is_identifying = must_identify = False
@@ -257,12 +259,13 @@ class BalancerDriver:
             else:
                 self._change_state(subchannel, state, reason)
         if must_identify:
-            self._identify(subchannel)
+            self._identify(subchannel, early_call)
         self._publish()
 
-    def _identify(self, subchannel: Subchannel) -> None:
-        """Start the cluster ID check of a subchannel that has ``is_identifying`` set."""
-        self.queries.identify(subchannel, partial(self._identified, subchannel))
+    def _identify(self, subchannel: Subchannel, early_call: EarlyCall | None = None) -> None:
+        """Run the cluster ID check of a subchannel that has ``is_identifying`` set."""
+        then = partial(self._identified, subchannel)
+        self.queries.identify(subchannel, then, early_call=early_call)
 
     def _identified(self, subchannel: Subchannel, result: Identity | str) -> None:
         """Handle the result of a cluster ID check, which is an identity or a failure's reason."""
@@ -442,6 +445,8 @@ class BalancerDriver:
         if subchannel.handle is None:
             if subchannel.state is ConnectivityState.CLOSED:
                 subchannel.state = ConnectivityState.CONNECTING
+            if self.guard.checks(self.size):
+                subchannel.early_request = self.queries.early_check(subchannel)
             subchannel.attempts.begin(self._clock())
             self._open(subchannel)
 

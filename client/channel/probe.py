@@ -19,6 +19,7 @@ from ...protos.etcdserverpb import MemberListRequest, StatusResponse, TxnRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import CLUSTER_MEMBER_LIST, KV_TXN
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata, Send
+from .connection import EarlyCall, EarlyRequest
 from .member_list import MemberList
 from .query_auth import QueryAuth
 from .quorum_read import (
@@ -174,23 +175,28 @@ def empty_txn(metadata: Metadata) -> EarlyRequest:
 
 
 def identify(
-    subchannel: Subchannel, timeout_seconds: float, auth: QueryAuth, clock: Callable[[], float]
+    subchannel: Subchannel,
+    timeout_seconds: float,
+    auth: QueryAuth,
+    clock: Callable[[], float],
+    early_call: EarlyCall | None = None,
 ) -> Flow[Identity | str]:
     """Ask a connection for its cluster ID. Return the identity, or why there is none.
 
     etcd serves an empty transaction locally and to anyone, even without a leader or a token, while
     most other RPCs require a user. A learner rejects it, and is asked for its Status instead.
+    ``early_call`` is that transaction, if it has been sent already.
     """
     tally = subchannel.tally
     if tally.is_learner:
         yield from auth.await_login()
-    started = clock()
+    started, stub = early_call.sent_at if early_call else clock(), early_call or subchannel
     for uses_status in (tally.is_learner, not tally.is_learner):
         try:
             if uses_status:
                 response = yield from read_status(subchannel, timeout_seconds, auth)
             else:
-                response = yield Send(subchannel, KV_TXN, TxnRequest(), timeout_seconds, None)
+                response = yield Send(stub, KV_TXN, TxnRequest(), timeout_seconds, None)
                 tally.is_learner = False
         except AttemptFailed as failed:
             if _is_unanswered(failed):

@@ -10,6 +10,7 @@ from ..errors import ClientClosed
 from ..runtime.flow import Flow, Metadata, T, with_metadata
 from . import probe
 from .cluster_guard import CHECK_TIMEOUT_SECONDS
+from .connection import EarlyCall, EarlyRequest
 from .failure_reason import cause
 from .member_list import MemberList
 from .query_auth import QueryAuth
@@ -46,14 +47,19 @@ class Queries:
         self.on_response: Callable[[float, float], None] = lambda _seconds, _now: None
         """Gets the duration and end time of each probe or check that a member responded to."""
 
+    def early_check(self, subchannel: Subchannel) -> EarlyRequest | None:
+        """Return the request that :meth:`identify` starts with, if it needs no token."""
+        return None if subchannel.tally.is_learner else probe.empty_txn(self.metadata)
+
     def identify(
         self,
         subchannel: Subchannel,
         then: Then[Identity | str],
         seconds: float = CHECK_TIMEOUT_SECONDS,
+        early_call: EarlyCall | None = None,
     ) -> None:
         """Ask a connection for its identity. The result of a failure is its reason."""
-        flow = probe.identify(subchannel, seconds, self.auth, self._clock)
+        flow = probe.identify(subchannel, seconds, self.auth, self._clock, early_call)
         self._spawn(flow, then, str)
 
     def check_health(self, subchannel: Subchannel, action: Probe, then: Then[Health]) -> None:
@@ -107,8 +113,10 @@ class Queries:
         started = self._clock()
 
         def finish(result: T) -> None:
-            if isinstance(result, Identity) or (isinstance(result, Health) and result.answered):
-                now = self._clock()
+            now = self._clock()
+            if isinstance(result, Identity):
+                self.on_response(result.seconds, now)
+            elif isinstance(result, Health) and result.answered:
                 self.on_response(now - started, now)
             then(result)
 

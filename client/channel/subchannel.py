@@ -14,7 +14,7 @@ from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
 from ..runtime.addresses import Address
 from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed, Metadata
-from .connection import Connection
+from .connection import Connection, EarlyCall, EarlyRequest
 from .credentials import Token
 from .endpoint_view import ConnectivityState, EndpointView
 from .reconnect_backoff import ReconnectBackoff
@@ -43,6 +43,8 @@ class Subchannel:
         "addresses",
         "attempts",
         "callables",
+        "early_call",
+        "early_request",
         "endpoint",
         "gone",
         "handle",
@@ -70,6 +72,9 @@ class Subchannel:
         """The balancer's key: the endpoint's URL, or the URL of one of its addresses."""
         self.addresses: tuple[Address, ...] = ()
         """The addresses to dial. If there are none, the transport resolves the endpoint's host."""
+        self.early_request: EarlyRequest | None = None
+        self.early_call: EarlyCall | None = None
+        """Set before the transport reports READY, if it has sent the early request."""
         self.handle: Any = None
         """The transport's :class:`.Connection`, or None if there is none."""
         self.unopened = ""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from functools import partial
 
 from .... import environment
 from ...channel.failure_reason import cause, lookup_failed
@@ -17,6 +18,7 @@ from ...runtime.addresses import (
 )
 from ...runtime.async_resolver import resolve
 from .async_socket import Wire
+from .awaited_call import AwaitedCall
 from .reasons import connect_reason
 from .setup import ConnectionSetup
 
@@ -93,6 +95,7 @@ async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
         raise ConnectionError(f"{format_address(address)}: {cause(error)}") from None
     wire = Wire(setup, connecting)
     try:
+        wire.session.send_early(partial(AwaitedCall, wire, parse=bytes))
         async with asyncio.timeout(setup.connect_seconds):
             connecting.setblocking(False)
             if not setup.is_unix:

@@ -6,6 +6,7 @@ import asyncio
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final, Self
 
 from ....http2.client import GoAway
@@ -121,7 +122,7 @@ class Http2Connection:
         self._patience_timer.wires[wire] = None
         wire.on_lost, wire.on_goaway = self._on_lost, self._on_goaway
         self._settle(None)
-        self._report(ConnectivityState.READY, "")
+        self._report.connected(wire.session, partial(_await_early_call, wire))
         if wire.http2.goaway is not None:
             self._on_goaway(wire.http2.goaway)
 
@@ -232,6 +233,14 @@ class Http2Connection:
             call.send(only.SerializeToString())
             call.end_requests()
         return stream
+
+
+async def _await_early_call(wire: Wire, timeout_seconds: float, parse: Callable[[Any], Any]) -> Any:
+    call: AwaitedCall = wire.session.early_call
+    call.deadline = monotonic() + timeout_seconds
+    if not call.ended and call.deadline < wire.expires_at:
+        wire.expire_at(call.deadline)
+    return parsed(parse, await call)
 
 
 class _Stream(StreamCall):

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
-from typing import Final
+from math import inf
+from typing import Any, Final
 
 from ....http2 import frames
 from ....http2.client import ClientSide, GoAway
 from ....http2.connection import ConnectionFailed
 from ....http2.frames import ErrorCode
 from ...channel.failure_reason import NOT_HTTP2, TLS_REQUIRED
+from .calls import UnaryCall
 from .keep_alive import KeepAlive, KeepAliveAction
 from .proxy import connect_through
 from .response_head import ResponseHead, parse
@@ -38,6 +40,19 @@ class Http2Session:
         self._keep_alive = KeepAlive(setup.keepalive_seconds, setup.keepalive_timeout_seconds)
         self.received_at = clock()
         """When the last byte arrived."""
+        self.preface_sent_at = inf
+        self.early_call: Any = None
+        """The call that :meth:`send_early` has started, if any."""
+
+    def send_early(self, new_call: Callable[[bytes, int, bytes], UnaryCall]) -> None:
+        """Queue the setup's early request, if there is one, behind the preface.
+
+        ``new_call`` takes the header block, the size limit of the response, and the message.
+        """
+        if (request := self.setup.early_request) is not None:
+            block = self.setup.heads(request.rpc).block(None, request.metadata)
+            self.early_call = new_call(block, self.setup.max_receive_bytes, request.message)
+            self.http2.start(self.early_call)
 
     def opening(self) -> Generator[bytes, bytes, None]:
         """Run all handshakes as a generator that yields output and is sent input.
@@ -53,7 +68,7 @@ class Http2Session:
             if self._tls.protocol != "h2":
                 raise CannotConnect("the server does not offer HTTP/2 (ALPN), so it is not etcd")
             received = self._tls.decrypt(b"")
-        started = received
+        started, self.preface_sent_at = received, self._clock()
         try:
             self.http2.receive(received)  # bytes that arrived with the end of the last handshake
             while not self.http2.is_ready:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from .... import environment
 from ....protos.rpc import Rpc
+from ...channel.connection import EarlyRequest
 from ...config import Config
 from ...config_sources.proxy import Proxy, parse_proxy
 from ...endpoints import Endpoint
@@ -44,6 +45,7 @@ class ConnectionSetup:
     max_receive_bytes: int
     addresses: tuple[Address, ...] = ()
     """The addresses to dial. If there are none, the dialer resolves the host."""
+    early_request: EarlyRequest | None = None
 
     def tls_layer(self) -> Tls | None:
         """Return the TLS layer for a new connection, or None for plaintext."""

@@ -79,7 +79,7 @@ class SharedSocket:
         """``on_lost`` and ``on_goaway`` are each called at most once, without the lock."""
         self.lock: Final = threading.Lock()
         self.http2: Final = session.http2
-        self._session = session
+        self.session: Final = session
         self._socket = connected
         self._on_lost = on_lost
         self._on_goaway = on_goaway
@@ -112,7 +112,7 @@ class SharedSocket:
 
         If the server has closed the connection, that is detected before the request is written.
         """
-        if self._reader is None and real_monotonic() - self._session.received_at > FRESH_SECONDS:
+        if self._reader is None and real_monotonic() - self.session.received_at > FRESH_SECONDS:
             self._read_available()
         with self.lock:
             self.http2.start(call)
@@ -235,7 +235,7 @@ class SharedSocket:
                 return
             self._has_ended = True
             with suppress(Exception):  # the failure may be in the TLS layer
-                self._unsent += self._session.closing_bytes(error)
+                self._unsent += self.session.closing_bytes(error)
             if not self._is_writing:
                 with suppress(OSError):
                     self._socket.send(self._unsent)
@@ -288,12 +288,12 @@ class SharedSocket:
             return
         try:
             with self.lock:
-                self._session.receive(data)
+                self.session.receive(data)
                 goaway = None if self._is_draining else self.http2.goaway
                 self._is_draining = self.http2.goaway is not None
                 if can_wait := self.http2.can_wait or self._can_wait_for_a_call():
                     self._check_at = min(
-                        self._check_at, self._session.received_at + PATIENCE_SECONDS
+                        self._check_at, self.session.received_at + PATIENCE_SECONDS
                     )
                 unsent = b"" if can_wait else self._take()
         except Exception as error:  # HTTP/2 or TLS error, or a bug: the calls fail with its message
@@ -309,14 +309,14 @@ class SharedSocket:
 
         If no call follows, the acknowledgment is delayed by at most ``BUSY_SECONDS``.
         """
-        is_soon = self._watcher_wakes_at - self._session.received_at <= BUSY_SECONDS
+        is_soon = self._watcher_wakes_at - self.session.received_at <= BUSY_SECONDS
         return is_soon and self.http2.can_wait_for_a_call
 
     def _take(self) -> bytes:
         """Claim the pending output, unless another thread is writing. Requires the lock."""
         if self._is_writing or self._has_ended:
             return b""
-        data = self._unsent or self._session.take()
+        data = self._unsent or self.session.take()
         self._is_writing = bool(data)
         return data
 
@@ -356,7 +356,7 @@ class SharedSocket:
 
         def check() -> None:
             nonlocal is_alive
-            is_alive, self._check_at = self._session.check_alive(now)
+            is_alive, self._check_at = self.session.check_alive(now)
 
         self.send(check)
         if not is_alive:

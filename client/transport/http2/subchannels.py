@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import weakref
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from ....http2.client import ClientSide, GoAway
+from ...channel.connection import EarlyCall
 from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from .keep_alive import PingThrottle
+from .session import Http2Session
 from .setup import ConnectionSetup
 
 
@@ -32,6 +35,15 @@ class SubchannelReport:
     def __call__(self, state: ConnectivityState, reason: str, *, is_draining: bool = False) -> None:
         if (changed := self._changed()) is not None:
             changed(self._subchannel, state, reason, is_draining=is_draining)
+
+    def connected(self, session: Http2Session, await_early_call: Callable[..., Any]) -> None:
+        """Report READY. ``await_early_call`` takes a timeout in seconds and a response parser."""
+        if (request := session.setup.early_request) is not None:
+            parse = request.rpc.reply.FromString
+            callables = {request.rpc: lambda _, seconds, *__: await_early_call(seconds, parse)}
+            url = self._subchannel.url
+            self._subchannel.early_call = EarlyCall(url, callables, session.preface_sent_at)
+        self(ConnectivityState.READY, "")
 
     def of_goaway(self, goaway: GoAway, http2: ClientSide[Any]) -> partial[None]:
         """Return a callback that reports a GOAWAY, so that the channel replaces the connection.
@@ -61,7 +73,12 @@ class Http2Subchannels:
             subchannel.endpoint.url, setup.keepalive_seconds
         )
         report = SubchannelReport(subchannel, changed, self._ping_throttle)
-        setup = replace(setup, keepalive_seconds=every_seconds, addresses=subchannel.addresses)
+        setup = replace(
+            setup,
+            keepalive_seconds=every_seconds,
+            addresses=subchannel.addresses,
+            early_request=subchannel.early_request,
+        )
         return setup, report
 
     def discard_all(self) -> None:

@@ -11,7 +11,6 @@ import socket
 from collections.abc import Callable
 from typing import Any, Final, cast
 
-from ....http2.client import GoAway
 from ...channel.failure_reason import SERVER_CLOSED, lookup_failed
 from ...platforms import unix_family
 from ...runtime.addresses import (
@@ -49,11 +48,9 @@ def addresses_of(setup: ConnectionSetup) -> list[Address]:
 class DialAttempt:
     """An attempt to connect to one address."""
 
-    def __init__(
-        self, address: Address, setup: ConnectionSetup, on_goaway: Callable[[GoAway], None]
-    ) -> None:
+    def __init__(self, address: Address, session: Http2Session) -> None:
         self.address = address
-        self.session = Http2Session(setup, real_monotonic, on_goaway)
+        self.session, setup = session, session.setup
         self.until = real_monotonic() + setup.connect_seconds
         self.events = selectors.EVENT_WRITE
         """The selector events to wait for."""
@@ -98,7 +95,7 @@ class DialAttempt:
 def connect(
     addresses: list[Address],
     setup: ConnectionSetup,
-    on_goaway: Callable[[GoAway], None],
+    new_session: Callable[[], Http2Session],
     is_wanted: Callable[[], bool],
 ) -> DialAttempt:
     """Return the first successful attempt. Raises ConnectionError with each address's reason."""
@@ -122,7 +119,7 @@ def connect(
                     address = waiting.pop()
                     next_at = now + ATTEMPT_DELAY_SECONDS
                     try:
-                        attempt = DialAttempt(address, setup, on_goaway)
+                        attempt = DialAttempt(address, new_session())
                     except OSError as error:
                         reason = connect_reason(error, setup, is_connected=False)
                         reasons.append(f"{format_address(address)}: {reason}")

@@ -31,6 +31,7 @@ from ...runtime.in_flight import InFlight, Patience
 from ...runtime.threads import check_daemon_threads
 from ...runtime.waiting import Event
 from .calls import StreamCall, UnaryCall, parsed
+from .session import Http2Session
 from .setup import ConnectionSetup
 from .shared_socket import SharedSocket, lost, release
 from .subchannels import Http2Subchannels, SubchannelReport
@@ -132,14 +133,17 @@ class Http2Connection:
 
     def _connect(self) -> SharedSocket:
         addresses = self._look_up(addresses_of, self._setup)
-        attempt = connect(
-            addresses, self._setup, self._on_goaway_frame, lambda: self._failed is None
-        )
+        attempt = connect(addresses, self._setup, self._new_session, lambda: self._failed is None)
         try:
             return SharedSocket(attempt.socket, attempt.session, self._on_lost, self._on_goaway)
         except BaseException:
             attempt.socket.close()
             raise
+
+    def _new_session(self) -> Http2Session:
+        session = Http2Session(self._setup, real_monotonic, self._on_goaway_frame)
+        session.send_early(partial(_Unary, session.http2))
+        return session
 
     def _serve(self, shared: SharedSocket) -> None:
         """Report READY, then read while no caller does."""
@@ -147,7 +151,7 @@ class Http2Connection:
             shared.close()
         else:
             self._settle(None)
-            self._report(ConnectivityState.READY, "")
+            self._report.connected(shared.session, partial(_await_early_call, shared))
             with shared.lock:
                 self._is_reported, early = True, self._early
             if early is not None:
@@ -253,12 +257,7 @@ class Http2Connection:
         self, shared: SharedSocket, call: _Unary, deadline: float, parse: Callable[[Any], Any]
     ) -> InFlight:
         """Leave the wait for a call to another thread."""
-
-        def response() -> Any:
-            if not shared.await_settled(call, deadline):
-                shared.send(call.expire)
-            return call.response(parse)
-
+        response = partial(_await_response, shared, call, deadline, parse)
         abort = partial(call.abort, AttemptFailed(Code.CANCELLED, AttemptCancelled.text))
         in_flight = InFlight(partial(shared.end, call, abort), call.advanced_at)
         self._in_background(partial(in_flight.end, response))
@@ -284,6 +283,18 @@ class Http2Connection:
             call.send(only.SerializeToString())
             call.end_requests()
         return Http2Stream(self._socket, call, rpc)
+
+
+def _await_response(
+    shared: SharedSocket, call: _Unary, deadline: float, parse: Callable[[Any], Any]
+) -> Any:
+    if not shared.await_settled(call, deadline):
+        shared.send(call.expire)
+    return call.response(parse)
+
+
+def _await_early_call(shared: SharedSocket, seconds: float, parse: Callable[[Any], Any]) -> Any:
+    return _await_response(shared, shared.session.early_call, real_monotonic() + seconds, parse)
 
 
 class _Unary(UnaryCall):

@@ -58,7 +58,7 @@ def test_a_ping_is_answered_though_no_call_follows(
     thread = threading.Thread(target=shared.watch)
     thread.start()
     for _ in range(8):
-        call = Hears(shared._session)
+        call = Hears(shared.session)
         server.sendall(PING)
         if is_calling:
             assert shared.await_settled(call, time.monotonic() + 30)
