@@ -191,6 +191,9 @@ def _fastest(
         return members
     latency = {each: each.latency.by_kind[kind] for each in members}
     limit = _best_latency(members, kind, now) * WINDOW_RATIO + options.latency_window
+    if limit == inf:  # a new client has one round trip per member, so only a wide gap counts
+        slack = min(each.latency.round_trip.get(now) for each in members) + options.silence
+        return [each for each in members if each.latency.round_trip.get(now) <= slack]
     within = [each for each in members if each.expected_seconds(kind, now) <= limit]
     nearest = min((each.latency.round_trip.get(now, inf) for each in within), default=inf)
     recently = now - FAR_TRIAL_FACTOR * options.latency_memory

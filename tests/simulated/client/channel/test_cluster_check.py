@@ -119,3 +119,19 @@ async def test_a_new_client_lets_the_third_endpoint_break_a_tie(cluster, connect
     for _ in range(6):  # each client postpones a random endpoint
         response = await connect().range("k", timeout=3)
         assert response.header.member_id in (cluster[1].id, cluster[2].id)
+
+
+async def test_a_new_client_sends_nothing_to_the_far_member_that_broke_a_tie(cluster, connect):
+    await cluster.move_leader(cluster[1])
+    cluster[0].wipe(standalone=True)
+    await cluster[0].start()
+    cluster.delay(cluster.app, cluster[2], 0.3)
+    for _ in range(8):
+        assert (await connect().range("k")).header.member_id == cluster[1].id
+
+
+async def test_the_check_adds_no_round_trip_to_the_first_call(cluster, connect):
+    for member in cluster:
+        cluster.delay(cluster.app, member, 0.2)
+    etcd = connect()
+    await etcd.get("k", timeout=3.5 * 0.4)  # TCP, HTTP/2 and the call
