@@ -365,6 +365,9 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(34062, id="write_latency_slows_candidates"),
         pytest.param(36049, id="twin_keeps_its_quorum_longer"),
         pytest.param(36823, id="candidates_avoid_every_member"),
+        pytest.param(36926, id="cluster_id_check_costs_a_round_trip"),
+        pytest.param(38199, id="missing_token_ends_the_leader_lookup"),
+        pytest.param(38308, id="retries_stay_in_a_leaderless_zone"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

@@ -4,7 +4,6 @@ The first matching finding gets a violation. Keep each condition narrow, because
 new bug that matches. tests/proofs/search/test_findings.py has a shrunk plan for each finding.
 """
 
-from .ledger import LARGE
 from .limits import DETECTION_SECONDS
 
 FINDINGS = {}
@@ -45,17 +44,13 @@ class Case:
 
 @finding("regret.calls")
 def cluster_id_check_delays_first_call(case):
-    """On a slow link, the check's round trips use up the timeout of a new client's first call."""
+    """Without a majority, a slow link makes the member list use up a new client's first call."""
     is_slow = any(
         (fault.kind, fault.variant) == ("latency", "clients") and fault.amount >= 0.25
         for fault in case.faults
     )
-    return is_slow and case.app.is_new and case.record.plan.size > 1
-
-
-@finding("liveness.call")
-def checks_miss_a_narrow_peer_link(case):
-    """Behind a load balancer, a member passes quorum checks while a large write is stuck in it."""
-    is_narrow = any((fault.kind, fault.variant) == ("bandwidth", "peers") for fault in case.faults)
-    is_large_write = case.call.is_write and case.call.prefix == LARGE
-    return is_narrow and is_large_write and case.record.plan.has_load_balancer
+    is_partitioned = any(
+        fault.kind == "partition_clients" and 2 * len(fault.targets) > case.record.plan.size
+        for fault in case.faults
+    )
+    return is_slow and is_partitioned and case.app.is_new
