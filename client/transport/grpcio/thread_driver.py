@@ -37,6 +37,7 @@ from ...runtime.green_threads import check_threads
 from ...runtime.helper_threads import here
 from ...runtime.in_flight import InFlight, Patience
 from ...runtime.interrupts import wait
+from ...runtime.threads import ClientThread
 from .blocking_reads import BlockingReads
 from .channels import (
     DIAGNOSE_SECONDS,
@@ -333,7 +334,7 @@ class GrpcioConnection:
 
 def _can_start_thread() -> bool:
     """Return whether a future is safe. If grpcio cannot start its thread, the channel hangs."""
-    trial = threading.Thread(name="etcd-pinwheel trial", daemon=True)
+    trial = ClientThread(lambda: None, "trial")
     try:
         trial.start()
     except RuntimeError:
