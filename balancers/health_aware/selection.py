@@ -171,15 +171,17 @@ def _untried(
     if fresh := [each for each in pool if each.endpoint not in tried]:
         return fresh
     earlier = [each for each in pool if each.endpoint != tried[-1]]
-    # Members that have all failed take turns, or the nearest would get every retry
-    turns = {endpoint: turn for turn, endpoint in enumerate(tried)}
     return (
         [each for each in earlier if not (each.is_late(now) or each.health.open_failures)]
         or [each for each in fallback if each.endpoint not in tried]
-        or sorted(earlier or pool or fallback, key=lambda e: (e.is_late(now), turns[e.endpoint]))[
-            :1
-        ]
+        or _next_in_turn(earlier or pool or fallback, tried, now)
     )
+
+
+def _next_in_turn(members: list[Member], tried: Sequence[Endpoint], now: float) -> list[Member]:
+    """Return the member that failed longest ago, if any. The nearest must not get every retry."""
+    turns = {endpoint: turn for turn, endpoint in enumerate(tried)}
+    return sorted(members, key=lambda each: (each.is_late(now), turns[each.endpoint]))[:1]
 
 
 def _fastest(
@@ -192,8 +194,8 @@ def _fastest(
     latency = {each: each.latency.by_kind[kind] for each in members}
     limit = _best_latency(members, kind, now) * WINDOW_RATIO + options.latency_window
     if limit == inf:  # a new client has one round trip per member, so only a wide gap counts
-        slack = min(each.latency.round_trip.get(now) for each in members) + options.silence
-        return [each for each in members if each.latency.round_trip.get(now) <= slack]
+        limit = min(each.latency.round_trip.get(now) for each in members) + options.silence
+        return [each for each in members if each.latency.round_trip.get(now) <= limit]
     within = [each for each in members if each.expected_seconds(kind, now) <= limit]
     nearest = min((each.latency.round_trip.get(now, inf) for each in within), default=inf)
     recently = now - FAR_TRIAL_FACTOR * options.latency_memory
