@@ -57,6 +57,7 @@ from .connection import EarlyCall
 from .endpoint_view import ConnectivityState
 from .failure_reason import cause
 from .member_list import MemberList
+from .probe import early_check
 from .queries import Queries
 from .reconnect_backoff import ReconnectBackoff
 from .runtime import Runtime
@@ -446,7 +447,7 @@ class BalancerDriver:
             if subchannel.state is ConnectivityState.CLOSED:
                 subchannel.state = ConnectivityState.CONNECTING
             if self.guard.checks(self.size):
-                subchannel.early_request = self.queries.early_check(subchannel)
+                subchannel.early_request = early_check(subchannel, self.queries.metadata)
             subchannel.attempts.begin(self._clock())
             self._open(subchannel)
 

@@ -169,8 +169,14 @@ def find_leader(
     return LeaderFound(denied=is_status_denied(subchannel, auth.token_for(subchannel)))
 
 
-def empty_txn(metadata: Metadata) -> EarlyRequest:
-    """Return the empty transaction of :func:`identify` as an early request."""
+def early_check(subchannel: Subchannel, metadata: Metadata) -> EarlyRequest | None:
+    """Return the empty transaction of :func:`identify` as an early request, if that is safe.
+
+    A proxy may reject early requests, as nginx does with a small ``http2_body_preread_size``. An
+    endpoint therefore gets none after a failed attempt.
+    """
+    if subchannel.tally.is_learner or subchannel.attempts.has_ever_failed:
+        return None
     return EarlyRequest(KV_TXN, TxnRequest().SerializeToString(), metadata)
 
 
@@ -190,7 +196,8 @@ def identify(
     tally = subchannel.tally
     if tally.is_learner:
         yield from auth.await_login()
-    started, stub = early_call.sent_at if early_call else clock(), early_call or subchannel
+    started = early_call.sent_at if early_call else clock()
+    stub = early_call or subchannel
     for uses_status in (tally.is_learner, not tally.is_learner):
         try:
             if uses_status:

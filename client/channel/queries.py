@@ -10,7 +10,7 @@ from ..errors import ClientClosed
 from ..runtime.flow import Flow, Metadata, T, with_metadata
 from . import probe
 from .cluster_guard import CHECK_TIMEOUT_SECONDS
-from .connection import EarlyCall, EarlyRequest
+from .connection import EarlyCall
 from .failure_reason import cause
 from .member_list import MemberList
 from .query_auth import QueryAuth
@@ -46,10 +46,6 @@ class Queries:
         """The client's ``metadata`` setting, which every query carries."""
         self.on_response: Callable[[float, float], None] = lambda _seconds, _now: None
         """Gets the duration and end time of each probe or check that a member responded to."""
-
-    def early_check(self, subchannel: Subchannel) -> EarlyRequest | None:
-        """Return the request that :meth:`identify` starts with, if it needs no token."""
-        return None if subchannel.tally.is_learner else probe.empty_txn(self.metadata)
 
     def identify(
         self,

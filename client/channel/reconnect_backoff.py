@@ -75,6 +75,11 @@ class ReconnectBackoff:
         self.deadline = math.inf
         """The deadline of the attempt in progress, or ``math.inf`` if there is none."""
 
+    @property
+    def has_ever_failed(self) -> bool:
+        """Whether any attempt has failed, or any connection was lost right away."""
+        return self._ended > -math.inf
+
     def begin(self, now: float) -> None:
         """Record the start of an attempt."""
         self.due = None

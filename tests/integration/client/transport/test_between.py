@@ -31,13 +31,15 @@ http {{
     uwsgi_temp_path {folder}; scgi_temp_path {folder};
     server {{
         listen 127.0.0.1:{port} http2;
+        http2_body_preread_size 16k;
         keepalive_requests 50;
         keepalive_timeout {idle_seconds}s;
         location / {{ grpc_pass grpc://{endpoint}; }}
     }}
 }}
 """
-"""nginx sends GOAWAY after 50 requests, and after ``idle_seconds`` without any."""
+"""nginx sends GOAWAY after 50 requests, and after ``idle_seconds`` without any. With a preread size
+below 64k, it refuses the streams that precede the acknowledgment of its SETTINGS."""
 
 HAPROXY = """
 defaults
@@ -96,6 +98,12 @@ def test_calls_go_on_while_a_proxy_closes_its_connections(between: str, connect:
 
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(work, range(8)))
+
+
+@pytest.mark.parametrize("idle_seconds", [60])
+def test_the_cluster_id_check_passes_through_a_proxy(between, server, connect):
+    cluster_id = connect([server.endpoint]).put("k", "v").header.cluster_id
+    assert connect([between], cluster_id=cluster_id).get("k").text == "v"
 
 
 @pytest.mark.timing

@@ -130,8 +130,9 @@ async def test_a_new_client_sends_nothing_to_the_far_member_that_broke_a_tie(clu
         assert (await connect().range("k")).header.member_id == cluster[1].id
 
 
-async def test_the_check_adds_no_round_trip_to_the_first_call(cluster, connect):
+@pytest.mark.parametrize("has_name", [False, True], ids=["addresses", "dns_name"])
+async def test_the_check_adds_no_round_trip_to_the_first_call(cluster, connect, has_name):
     for member in cluster:
         cluster.delay(cluster.app, member, 0.2)
-    etcd = connect()
+    etcd = connect(cluster.dns_name()) if has_name else connect()
     await etcd.get("k", timeout=3.5 * 0.4)  # TCP, HTTP/2 and the call
