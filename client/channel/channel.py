@@ -274,11 +274,11 @@ class Channel(CandidateDriver):
             others = (each for each in self._subchannels.values() if each not in besides)
             return sum(each.state is ConnectivityState.READY for each in others)
 
-    def call_overdue(self, subchannel: Subchannel, request: PickInfo) -> None:
+    def call_overdue(self, subchannel: Subchannel, *, is_bulky: bool) -> None:
         """Report to the balancer that an attempt makes no progress. This wakes no call."""
         with self._lock:
             if not subchannel.retired:
-                self._report(CallOverdue(subchannel.url, request.is_bulky))
+                self._report(CallOverdue(subchannel.url, is_bulky))
         self._execute_pending()
 
     def proposal_dropped(self, subchannel: Subchannel) -> None:

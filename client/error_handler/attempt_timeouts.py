@@ -8,6 +8,8 @@ Rule 3: a member serves a waiting read when it can, but may have dropped a propo
 proposals are therefore sent again on a connection that already has an attempt, at doubling
 intervals.
 Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
+Rule 5: every copy of a bulky proposal crosses the peer links, ahead of all later writes. It gets
+one raced retry, and none soon after a futile one.
 """
 
 from __future__ import annotations
@@ -55,19 +57,31 @@ class RaceInfo(NamedTuple):
     """Whether it is a login, or a read that may cover any number of keys."""
     is_proposal: bool = False
     """Whether it goes through the Raft log."""
+    is_bulky: bool = False
+    """Whether it is a large write."""
 
     @classmethod
-    def of(cls, rpc: Rpc[Any, Any], request: Any, timeout: float) -> RaceInfo:
+    def of(
+        cls, rpc: Rpc[Any, Any], request: Any, timeout: float, *, is_bulky: bool = False
+    ) -> RaceInfo:
         """Describe a call."""
         if rpc is rpcs.AUTH_AUTHENTICATE:  # password hashing is deliberately slow
             return cls(min(timeout, LOGIN_SECONDS / LATE_SHARE), True, True)
-        return cls(timeout, _may_be_large(rpc, request), is_write(rpc, request))
+        return cls(timeout, _may_be_large(rpc, request), is_write(rpc, request), is_bulky)
 
 
 class AttemptTimeouts:
     """The retry schedule and budget of one client. An update lost between threads is harmless."""
 
-    __slots__ = ("_latency", "_previous", "_refilled_at", "_spent_at", "first_share", "is_strained")
+    __slots__ = (
+        "_bulky_at",
+        "_latency",
+        "_previous",
+        "_refilled_at",
+        "_spent_at",
+        "first_share",
+        "is_strained",
+    )
 
     def __init__(self, first_share: float) -> None:
         """Make attempts overdue after at most ``first_share`` of the timeout. 1 means never."""
@@ -75,6 +89,8 @@ class AttemptTimeouts:
         self._latency = Estimate(MEMORY_SECONDS)
         self._previous = inf
         self._spent_at = self._refilled_at = -inf
+        self._bulky_at = -inf
+        """When bulky proposals may be raced again. Prompt responses are too small to tell."""
         self.is_strained = False
         """Whether a prompt response would change anything. If not, it need not be recorded."""
 
@@ -93,8 +109,12 @@ class AttemptTimeouts:
         if seconds <= SLOW_SECONDS or self._previous == inf:
             self.responded(seconds, now)
 
-    def race_was_futile(self, raced_at: float, retries: int, now: float) -> None:
+    def race_was_futile(
+        self, raced_at: float, retries: int, now: float, *, is_bulky: bool = False
+    ) -> None:
         """Record a race that no retry won. Races that ran together count as one."""
+        if is_bulky:
+            self._bulky_at = now + MEMORY_SECONDS
         if raced_at >= self._spent_at:
             self._spent_at, self.is_strained = now, True
             owed = max(self._refilled_at - now, 0.0) + retries * REFILL_SECONDS
@@ -123,6 +143,8 @@ class AttemptTimeouts:
             now: Monotonic time in seconds.
         """
         if not (unused or call.is_proposal):
+            return inf
+        if call.is_bulky and (len(sent_at) > 1 or now < self._bulky_at):
             return inf
         delay, first, last = self.delay(call, now), sent_at[0], sent_at[-1]
         budget_at = self._refilled_at - REFILL_SECONDS

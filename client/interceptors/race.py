@@ -66,8 +66,9 @@ class Race:
         self._state = self._tracker.state_of(call)
         self._template = copy(call)
         self._template.headers, self._template.pick_info = headers, request
-        self._request = request
-        self._info = RaceInfo.of(call.rpc, call.request, call.deadline - call.started)
+        self._info = RaceInfo.of(
+            call.rpc, call.request, call.deadline - call.started, is_bulky=request.is_bulky
+        )
         self._retry_state = self._retry.new_state(call)
         self._racers = [first]
         """The attempts that have not ended, oldest first."""
@@ -207,7 +208,7 @@ class Race:
         used = [each.call.subchannel for each in racers]
         stalls_at = max(advanced_at, racers[-1].sent_at) + STALL_SECONDS
         if now + MIN_ATTEMPT_SECONDS >= stalls_at:
-            self._channel.call_overdue(used[-1], self._request)
+            self._channel.call_overdue(used[-1], is_bulky=self._info.is_bulky)
             stalls_at = inf
         if self._not_before == inf:
             return inf
@@ -283,7 +284,9 @@ class Race:
         self._release_permit()
         won_from = -inf if winner is None else winner.sent_at
         if won_from < self._raced_at < inf:
-            self._timeouts.race_was_futile(self._raced_at, self._raced_retries, now)
+            self._timeouts.race_was_futile(
+                self._raced_at, self._raced_retries, now, is_bulky=self._info.is_bulky
+            )
         overtaken = Code.DEADLINE_EXCEEDED
         if winner is not None and winner.is_hedge:
             self._hedges.won()
