@@ -276,9 +276,9 @@ class Policy:
                 self._leader.measure_write(member, seconds, now)
 
     def _write_timed_out(self, member: Member, outcome: DoneInfo, now: float) -> None:
-        if outcome.request.is_bulky:
+        if is_bulky := outcome.request.is_bulky:
             member.on_bulky_timeout(now)
-            self._redialer.escape(member, now)
+        self._redialer.write_timed_out(member, now - outcome.seconds, now, is_bulky=is_bulky)
         if member is self._leader.member:
             self._leader.measure_write(member, outcome.seconds, now)
 

@@ -74,6 +74,10 @@ class QuorumSearch:
         """Return the seconds that a leader lookup or a candidate connection may take."""
         return self._members.stretched(LOOKUP_TIMEOUT_FACTOR * self._options.probe_timeout, now)
 
+    def are_checks_fast(self, now: float) -> bool:
+        """Return whether a recent check shows that the members are not overloaded."""
+        return self._latency.get(now, inf) <= self._options.silence
+
     def pending_since(self, member: Member, now: float) -> float:
         """Return when a member's pending check was sent, or ``inf``."""
         check = self._checks[member]

@@ -12,9 +12,9 @@ not cause a reconnect storm.
 Rule 3: memory. A member behind a congested link passes a check on every new connection. If the
 client has to move again soon, its first few candidates therefore count only at a third member.
 
-Rule 4: escape. A check is too small to clear a member on which a bulky write is stuck. The first
-few candidates then look for another member anyway. The whole cluster may be that slow, so the
-client tries this at most every few seconds.
+Rule 4: escape. A check needs neither bandwidth nor a disk, so it cannot clear a member on which
+writes are stuck. The first few candidates then look for another member anyway. The whole cluster
+may be that slow, so the client tries this at most every few seconds.
 """
 
 from __future__ import annotations
@@ -69,8 +69,15 @@ class Redialer:
             return []
         return self._search.check(member, now) + self.step(now)
 
+    def write_timed_out(
+        self, member: Member, sent_at: float, now: float, *, is_bulky: bool
+    ) -> None:
+        """Apply rule 4, unless the client has moved since or the cluster may be overloaded."""
+        if sent_at > self._left_at and (is_bulky or self._search.are_checks_fast(now)):
+            self.escape(member, now)
+
     def escape(self, member: Member, now: float) -> None:
-        """Apply rule 4 to the member of a bulky write that is overdue or has timed out."""
+        """Start looking for another member, whatever the checks say."""
         if self.is_needed and member.member_id and now >= self._escape_allowed_at:
             self._begin(now, now)
             self.is_escaping, self._escape_allowed_at = True, now + self._search.timeout(now)

@@ -567,3 +567,30 @@ def test_a_stalled_bulky_write_causes_no_candidate_on_a_slow_cluster():
     client = Routing([A], round_trips={A: 0.6})
     client.load(READ, seconds=2, every=1)
     assert escape(client, 0.5) == 0
+
+
+@pytest.mark.parametrize(
+    ("check_seconds", "has_moved", "is_kept"),
+    [(0.001, False, True), (0.6, False, False), (0.001, True, False)],
+    ids=["slow_disk", "overload", "earlier_member"],
+)
+def test_a_timed_out_write_keeps_a_candidate_although_checks_pass(
+    check_seconds, has_moved, is_kept
+):
+    client = Routing([A], round_trips={A: check_seconds})
+    pick_at(client, A, WRITE)
+    client.run(2)
+    if has_moved:
+        escape(client, 0.1, reached=B)
+        client.report(Disconnected(A))
+        client.report(Connected(A, Identity(1, id_of(B))))
+    client.run(2)
+    client.report(CallOverdue(A))
+    client.run(1)
+    client.actions.clear()
+    end(client, A, DoneInfo(WRITE, Failure.TIMED_OUT, 5))
+    client.report(CandidateConnected(A, Identity(1, id_of(C))))
+    client.load(READ, seconds=1)
+    assert (
+        targets(client, OpenCandidate) == [A] and not targets(client, CloseCandidates)
+    ) is is_kept

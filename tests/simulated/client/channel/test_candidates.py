@@ -163,3 +163,14 @@ async def test_large_writes_leave_a_member_with_narrow_peer_links(
             await client.put("k", bytes(200_000))
         await asyncio.sleep(10)  # the link is idle again, so the member passes every check
     assert (await client.put("k", bytes(200_000))).header.member_id != member.id
+
+
+async def test_writes_leave_a_member_with_a_slow_disk(cluster, connect, member, front):
+    client = await warm(connect(front.endpoint, timeout=3))
+    member.slow_disk(4)
+    front.backends = list(cluster)
+    for _ in range(2):
+        with suppress(TimedOut):
+            await client.put("k", "v")
+        await asyncio.sleep(2)
+    assert (await client.put("k", "v")).header.member_id != member.id
