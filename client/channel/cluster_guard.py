@@ -136,7 +136,7 @@ class ClusterGuard:
         self._obstacle = ""
         """Why every endpoint that responds is excluded, or empty. Others may still connect."""
         self._obstacle_until = inf
-        """When the last of them stopped responding. The obstacle still explains earlier calls."""
+        """When the obstacle ended. It still explains earlier calls."""
 
     def checks(self, endpoints: int) -> bool:
         """Return whether a new connection must report its cluster ID before it serves."""
@@ -167,12 +167,14 @@ class ClusterGuard:
             self.identified(task.subchannel, result)
 
     def explain(self, error: CallError, now: float) -> CallError:
-        """Turn NotSent into WrongCluster if the check is the cause. This needs no lock."""
-        obstacle = self._obstacle if now - error.elapsed_seconds < self._obstacle_until else ""
-        if type(error) is not NotSent or not obstacle:
+        """Turn NotSent into WrongCluster if the check has blocked the call. This needs no lock."""
+        obstacle, until = self._obstacle, self._obstacle_until
+        was_blocked = obstacle and now - error.elapsed_seconds + GRACE_SECONDS < until
+        if type(error) is not NotSent or not was_blocked:
             return error
+        lead = "nothing was sent:" if until == inf else f"{error.text}; before that,"
         return WrongCluster(
-            f"nothing was sent: {obstacle}",
+            f"{lead} {obstacle}",
             code=Code.FAILED_PRECONDITION,
             rpc=error.rpc,
             attempts=error.attempts,
@@ -245,12 +247,10 @@ class ClusterGuard:
 
     def _update_obstacle(self, reports: dict[Subchannel, int], now: float) -> None:
         obstacle = self.conflict or self._suspicion
-        if not obstacle and not reports:
-            self._obstacle_until = min(self._obstacle_until, now)
-            return
-        if not obstacle and self.cluster_id not in (0, *reports.values()):
+        if not obstacle and reports and self.cluster_id not in (0, *reports.values()):
             obstacle = f"no reachable endpoint belongs to cluster {self.cluster_id:x}"
-        self._obstacle, self._obstacle_until = obstacle, inf
+        self._obstacle = obstacle or self._obstacle
+        self._obstacle_until = inf if obstacle else min(self._obstacle_until, now)
 
     def _problem(self, found: int) -> str | None:
         """Return why an ID is excluded, an empty string if it is not, or None if undecided."""

@@ -4,11 +4,12 @@ import pickle
 
 import pytest
 
-from etcd_pinwheel import Config, ConfigError, ConnectionLost, Endpoint, WrongCluster
+from etcd_pinwheel import Config, ConfigError, ConnectionLost, Endpoint, NotSent, WrongCluster
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.member_list import MemberList
 from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.protos import rpcs
+from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import StatusRequest
 from tests.support.client.world import OURS, THEIRS, URLS, A, B, C, Member, World
 
@@ -261,3 +262,17 @@ def test_a_lone_endpoint_that_has_not_served_is_checked_when_others_are_added():
     world.use(A, B, C)
     assert clusters(world) == {OURS}
     assert A not in dict(world.served)
+
+
+@pytest.mark.parametrize(("blocked_seconds", "error_type"), [(2, WrongCluster), (0.1, NotSent)])
+def test_a_call_names_a_tie_that_has_ended_if_it_waited_for_it(blocked_seconds, error_type):
+    world = world_of("ot-")
+    world.wait(1)
+    world.members[C].is_up = True
+    while not world.ready:
+        world.wait(0.01)
+    error = NotSent("no token", code=Code.UNAVAILABLE, elapsed_seconds=3 + blocked_seconds)
+    explained = world.channel.guard.explain(error, world.now + 3)
+    assert type(explained) is error_type
+    assert explained.text.startswith("no token")
+    assert ("different clusters" in explained.text) is (error_type is WrongCluster)
