@@ -368,6 +368,10 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(36926, id="cluster_id_check_costs_a_round_trip"),
         pytest.param(38199, id="missing_token_ends_the_leader_lookup"),
         pytest.param(38308, id="retries_stay_in_a_leaderless_zone"),
+        pytest.param(43104, id="bulky_duplicates_delay_other_clients"),
+        pytest.param(44114, id="bulky_duplicates_fill_the_peer_links"),
+        pytest.param(44131, id="later_outage_hides_wrong_cluster"),
+        pytest.param(44579, id="checks_miss_a_slow_disk"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
