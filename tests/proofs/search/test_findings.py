@@ -372,6 +372,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(44114, id="bulky_duplicates_fill_the_peer_links"),
         pytest.param(44131, id="later_outage_hides_wrong_cluster"),
         pytest.param(44579, id="checks_miss_a_slow_disk"),
+        pytest.param(46081, id="new_connections_multiply_a_bulky_write"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
