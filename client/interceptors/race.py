@@ -235,7 +235,7 @@ class Race:
         if delay == inf:
             return inf
         sent_at = sorted(each.sent_at for each in self._racers if not each.call.subchannel.gone)
-        if self._info.is_bulky and len(self._racers) > (1 if sent_at else 2):
+        if self._info.is_bulky and sent_at and len(self._racers) > 1:
             return inf  # the copies on connections that were left are replicated too
         due_at = now  # the channel has left these members, which is evidence enough
         if sent_at:
