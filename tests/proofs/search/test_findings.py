@@ -379,5 +379,16 @@ def test_whole_plan_breaks_no_rule(seed):
     assert not [str(each) for each in check(run(draw(seed)))]
 
 
+@pytest.mark.timeout(600)
+@pytest.mark.xfail(reason="open seed", raises=Reproduced, strict=True)
+@pytest.mark.parametrize(
+    "seed", [38288, 41036, 44125, 45201, 45330, 45975, 45983, 46120, 46337, 46673]
+)
+def test_open_seed_breaks_no_rule(seed):
+    """These seeds have no condition in findings.py, so they hide no other bug."""
+    if violations := check(run(draw(seed))):
+        raise Reproduced(violations[0])
+
+
 def test_every_finding_has_a_plan():
     assert FINDINGS.keys() <= PLANS.keys()
