@@ -124,7 +124,7 @@ def _member_views(world, client):
     """Return a client's view of each member or of the load balancer, or None if it has none."""
     views = client.endpoints
     if world.plan.lists_members:
-        return {member: views[member.client_url] for member in world.members}
+        return {member: views.get(member.client_url) for member in world.members}
     (view,) = views.values()
     if world.load_balancer or (world.plan.size == 1 and not view.addresses):
         return {world.load_balancer or world.members[0]: view}
