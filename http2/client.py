@@ -105,6 +105,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         """The large requests that the server has not acknowledged yet, by stream ID."""
         self._pings = 0
         self._completed_at_pong = 0
+        self._awaits_pong = False
         self.goaway: GoAway | None = None
         """The server's latest GOAWAY, if any."""
         self.busy_since = clock()
@@ -373,13 +374,22 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         if self._pings % _PINGS_AT_ONCE == 0:
             self._spend("too many pings", _PINGS_AT_ONCE)
 
+    def ping(self, payload: bytes) -> None:
+        """Send a ping, unless the last one is still unacknowledged.
+
+        Pings that wait behind an upload arrive together, and the server then disconnects.
+        """
+        if not self._awaits_pong:
+            self._awaits_pong = True
+            self.outbox.send_frame(frames.ping(payload))
+
     def _on_ping_ack(self, data: bytes) -> None:
-        self._completed_at_pong = self.outbox.completed
+        self._completed_at_pong, self._awaits_pong = self.outbox.completed, False
 
     @property
     def may_ping(self) -> bool:
         """Whether a ping is free: servers do not count the first one after a response."""
-        return self.outbox.completed > self._completed_at_pong
+        return self.outbox.completed > self._completed_at_pong and not self._awaits_pong
 
     def _stream(self, stream_id: int, *, free: bool = False) -> ClientStream[Head] | None:
         """Return a stream, or None if it has ended. Late frames for a canceled one are normal."""

@@ -97,7 +97,7 @@ class Http2Session:
             now, self.received_at, busy_since, is_free=self.http2.may_ping
         )
         if action is KeepAliveAction.PING:
-            self.http2.outbox.send_frame(frames.ping(_PING))
+            self.http2.ping(_PING)
         return action is not KeepAliveAction.DEAD, next_check_at
 
     def closing_bytes(self, error: Exception | None = None) -> bytes:

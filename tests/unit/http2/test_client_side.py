@@ -185,6 +185,21 @@ def test_large_requests_wait_for_the_windows() -> None:
     assert request.events == ANSWERED
 
 
+def test_only_one_ping_is_in_flight():
+    pair = Pair().exchange()
+    (request,) = pair.start()
+    pair.answer(request.id)
+    assert pair.client.may_ping
+    for _ in range(2):
+        pair.client.ping(b"are you?")
+        pair.client.ping(b"are you?")
+        assert not pair.client.may_ping
+        sent = pair.client.take()
+        assert sent.count(frames.ping(b"are you?")) == 1
+        pair.server.receive_data(sent)
+        pair.exchange()
+
+
 @pytest.mark.parametrize(("size", "can_wait"), [(1_000, True), (60_000, False)])
 def test_the_answer_to_a_ping_can_wait_for_a_call_unless_much_was_sent(
     size: int, can_wait: bool
