@@ -9,7 +9,7 @@ proposals are therefore sent again on a connection that already has an attempt, 
 intervals.
 Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
 Rule 5: every copy of a bulky proposal crosses the peer links, ahead of all later writes. It gets
-one raced retry, and none soon after a futile one.
+one raced retry, and none soon after a futile one. Only a new connection justifies a further copy.
 """
 
 from __future__ import annotations
@@ -131,7 +131,13 @@ class AttemptTimeouts:
         return min(delay, max(late, latency)) if call.is_proposal else delay
 
     def retry_at(
-        self, call: RaceInfo, sent_at: Sequence[float], endpoints: int, unused: int, now: float
+        self,
+        call: RaceInfo,
+        sent_at: Sequence[float],
+        endpoints: int,
+        unused: int,
+        now: float,
+        left: int = 0,
     ) -> float:
         """Return when the next retry is due, or ``math.inf`` if none is.
 
@@ -141,10 +147,11 @@ class AttemptTimeouts:
             endpoints: The number of endpoints.
             unused: The number of ready connections that have none of these attempts.
             now: Monotonic time in seconds.
+            left: The number of further attempts, on connections that the channel has left.
         """
         if not (unused or call.is_proposal):
             return inf
-        if call.is_bulky and (len(sent_at) > 1 or now < self._bulky_at):
+        if call.is_bulky and (len(sent_at) + left > 1 or now < self._bulky_at):
             return inf
         delay, first, last = self.delay(call, now), sent_at[0], sent_at[-1]
         budget_at = self._refilled_at - REFILL_SECONDS

@@ -235,12 +235,10 @@ class Race:
         if delay == inf:
             return inf
         sent_at = sorted(each.sent_at for each in self._racers if not each.call.subchannel.gone)
-        if self._info.is_bulky and sent_at and len(self._racers) > 1:
-            return inf  # the copies on connections that were left are replicated too
         due_at = now  # the channel has left these members, which is evidence enough
         if sent_at:
-            unused = channel.count_ready(besides=used)
-            due_at = self._timeouts.retry_at(self._info, sent_at, channel.size, unused, now)
+            unused, left = channel.count_ready(besides=used), len(used) - len(sent_at)
+            due_at = self._timeouts.retry_at(self._info, sent_at, channel.size, unused, now, left)
         return max(due_at, advanced_at + delay)
 
     def _start_hedge(self, used: list[Subchannel], now: float) -> bool:
