@@ -60,7 +60,9 @@ def _recording_commits(world):
     def record_and_publish(store, changes):
         process = environment.current()
         is_stray = any(each._is_standalone and each._process is process for each in world.members)
-        if not (is_stray or process.is_killed):
+        # A killed member still applies its queued entries, but a restore discards them
+        is_discarded = process.is_killed and world.record.ledger.was_restored(world.now - 1)
+        if not (is_stray or is_discarded):
             world.record.ledger.add(world.now, store.revision, changes)
         publish(store, changes)
 
