@@ -299,13 +299,16 @@ class StreamMachine(Generic[Q, R]):
     # Internals
 
     def _linger(self, now: float) -> None:
-        """Cancel the stream once it has been unused for ``linger_seconds``."""
+        """Cancel the stream once it has been unused for ``linger_seconds``.
+
+        A stream without requests ends at once, because the balancer awaits its first response.
+        """
         if self._wanted():
             self._idle_since = None
             return
         if self._idle_since is None:
             self._idle_since = now
-        if now - self._idle_since >= self._linger_seconds:
+        if now - self._idle_since >= self._linger_seconds or not self._requests:
             self._idle_since = None
             self._do(CancelStream())
             self.phase = Phase.IDLE

@@ -419,3 +419,11 @@ def test_a_lease_is_lost_here_before_it_expires_on_the_server(
     else:
         return
     assert renewal.deadline <= server_expiry
+
+
+def test_a_stream_that_is_unwanted_when_it_opens_ends_at_once():
+    """It would never get a response, so the balancer would take its member for silent."""
+    machine, renewal = KeepAliveMachine(Random(1)), Renewal.granted(1, 10, 0.0)
+    assert OpenStream() in machine.add(renewal, 0.0)
+    machine.remove(renewal, LossReason.EXPIRED, 0.0)
+    assert CancelStream() in machine.opened(0.0)
