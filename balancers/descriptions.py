@@ -111,7 +111,8 @@ class DoneInfo(NamedTuple):
     """The response header, if there is one. It keeps the whole response alive, so do not store it.
     """
     lost_to_hedge: bool = False
-    """Whether the attempt was canceled because another member responded to its hedge first."""
+    """Whether the attempt was canceled because another member responded first, to its hedge or to a
+    duplicate of a large read. The connection may stay busy for a while."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,6 +16,8 @@ from functools import partial
 from math import inf
 from typing import Any, Final, NamedTuple
 
+from google.protobuf.message import Message
+
 from ...balancers.api import PickInfo
 from ...protos.errors import Code
 from ...protos.rpcs import LEASE_LEASE_GRANT
@@ -23,7 +25,7 @@ from ..channel.subchannel import Subchannel
 from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts, RaceInfo
 from ..error_handler.classification import Cause
 from ..error_handler.hedge_policy import HedgePolicy
-from ..error_handler.request_kinds import is_write
+from ..error_handler.request_kinds import BULKY_BYTES, is_write
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError
 from ..metadata import Metadata
@@ -291,12 +293,15 @@ class Race:
         if winner is not None and winner.is_hedge:
             self._hedges.won()
             overtaken = Code.CANCELLED
+        was_large = bool(self._racers and winner and _is_large(winner.outcome))
         while self._racers:
             loser = self._racers.pop(0)
             if loser.sent_at < inf:
                 self._tracker.record_loser(loser.call)
             is_overtaken = loser.sent_at < won_from
-            reason = AttemptCancelled(overtaken if is_overtaken else Code.CANCELLED, is_overtaken)
+            code = overtaken if is_overtaken else Code.CANCELLED
+            # The bytes of a large response keep a loser's connection busy after the cancellation
+            reason = AttemptCancelled(code, is_overtaken or was_large)
             loser.stop(interruption or reason, keep_request=self._clean_up_after(loser, winner))
         call.attempt = self._template.attempt
         call.endpoint = self._template.endpoint if winner is None else winner.call.endpoint
@@ -313,3 +318,8 @@ class Race:
         except (RuntimeError, MemoryError):  # no thread could be started
             return False
         return True
+
+
+def _is_large(response: Any) -> bool:
+    """Return whether a response is large. An interceptor may have replaced it with anything."""
+    return isinstance(response, Message) and response.ByteSize() > BULKY_BYTES

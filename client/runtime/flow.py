@@ -143,7 +143,8 @@ class AttemptCancelled(BaseException):
 
     Args:
         code: ``DEADLINE_EXCEEDED`` if a retry overtook the attempt, or else ``CANCELLED``.
-        was_overtaken: Whether a later attempt got a response first.
+        was_overtaken: Whether a later attempt got a response first, or the attempt lost while it
+            was waiting for a large response.
     """
 
     text: Final = "another attempt ended the call"

@@ -2,12 +2,14 @@
 
 import asyncio
 from contextvars import ContextVar
+from math import inf
 
 import pytest
 from tenacity import stop_after_attempt
 
 from etcd_pinwheel import Interceptor, OutcomeUnknown, RetryPolicy, TimedOut
 from etcd_pinwheel.client.interceptors import AttemptFailed, Delivery
+from etcd_pinwheel.client.transport.http2.calls import UnaryCall
 from etcd_pinwheel.protos import errors
 from tests.support.faults.simulated import (
     ELECTION,
@@ -220,3 +222,19 @@ async def test_a_read_fails_over_after_an_outage_has_drained_the_budget(cluster,
     heal()
     await cluster.wait_for_leader(ELECTION)
     assert await client.get("k")
+
+
+async def test_calls_avoid_connections_that_still_carry_a_large_duplicate(
+    cluster, connect, direct, monkeypatch
+):
+    monkeypatch.setattr(UnaryCall, "advanced_at", lambda *_: -inf)  # as with grpcio
+    await direct.put("large", bytes(1_000_000))
+    client = await warm(connect())
+    for member in cluster:
+        cluster.limit_bandwidth(cluster.app, member, 300_000)
+    for _ in range(10):
+        await client.get("large")
+        started = now()
+        await client.put("k", "v")
+        assert now() - started < 0.5
+        await asyncio.sleep(15)
