@@ -274,6 +274,13 @@ class Channel(CandidateDriver):
             others = (each for each in self._subchannels.values() if each not in besides)
             return sum(each.state is ConnectivityState.READY for each in others)
 
+    def has_ejected(self, subchannels: Sequence[Subchannel]) -> bool:
+        """Return whether the balancer has ejected the endpoints of all these subchannels."""
+        with self._lock:
+            statuses = self._balancer.standings(self._clock())
+        ejected = {url for url, each in statuses.items() if each.ejected_until is not None}
+        return all(each.url in ejected for each in subchannels)
+
     def call_overdue(self, subchannel: Subchannel, *, is_bulky: bool) -> None:
         """Report to the balancer that an attempt makes no progress. This wakes no call."""
         with self._lock:

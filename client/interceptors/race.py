@@ -233,14 +233,16 @@ class Race:
 
     def _retry_at(self, used: list[Subchannel], advanced_at: float, now: float) -> float:
         """Return when the running attempts are overdue, given when bytes last arrived."""
-        channel, delay = self._channel, self._timeouts.delay(self._info, now)
-        if delay == inf:
+        channel, info = self._channel, self._info
+        if info.is_expensive and channel.has_ejected(used):  # it is the member that is slow
+            info = info._replace(is_expensive=False)
+        if (delay := self._timeouts.delay(info, now)) == inf:
             return inf
         sent_at = sorted(each.sent_at for each in self._racers if not each.call.subchannel.gone)
         due_at = now  # the channel has left these members, which is evidence enough
         if sent_at:
             unused, left = channel.count_ready(besides=used), len(used) - len(sent_at)
-            due_at = self._timeouts.retry_at(self._info, sent_at, channel.size, unused, now, left)
+            due_at = self._timeouts.retry_at(info, sent_at, channel.size, unused, now, left)
         return max(due_at, advanced_at + delay)
 
     def _start_hedge(self, used: list[Subchannel], now: float) -> bool:

@@ -238,3 +238,13 @@ async def test_calls_avoid_connections_that_still_carry_a_large_duplicate(
         await client.put("k", "v")
         assert now() - started < 0.5
         await asyncio.sleep(15)
+
+
+async def test_an_expensive_read_is_raced_early_once_its_member_is_ejected(cluster, connect):
+    near = followers(cluster)[0]
+    client = await warm(connect(**preferring(cluster, near), timeout=40))
+    async with client.watch("k"):
+        cluster.cut(cluster.app, near, two_way=True)
+        started = now()
+        await client.get_prefix("k")
+        assert now() - started < 3
