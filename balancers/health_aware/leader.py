@@ -93,6 +93,8 @@ class LeaderTracker:
         self._fastest_write = Estimate(BASELINE_MEMORY_SECONDS)
         self._spill_until = -inf
         """When the leader's share of the writes is whole again."""
+        self._credit = 0.0
+        """Accumulates that share. Unlike random draws, it never passes the leader over for long."""
 
     def state(self, now: float) -> LeaderState:
         """Return the state. It depends on the time, so that no request has to set a timer."""
@@ -153,8 +155,9 @@ class LeaderTracker:
             return member
         if member.health.ejection_reason or member.is_late(now) or member.endpoint in tried:
             return None
-        if now < self._spill_until and self._random.random() >= self._share(now):
-            return None
+        if now < self._spill_until:
+            is_due, self._credit = divmod(self._credit + self._share(now), 1.0)
+            return member if is_due else None
         return member
 
     def proposal_dropped(self, member: Member, now: float) -> None:
@@ -222,6 +225,8 @@ class LeaderTracker:
             share += SHARE_STEP
         elif gap < BUSY_GAP_SECONDS:
             share += SHARE_STEP * gap
+        if share < 1.0 and now >= self._spill_until:  # a fleet must not return in step
+            self._credit = self._random.random()
         self._spill_until = now + (1.0 - share) * SPILL_SECONDS
 
     def _share(self, now: float) -> float:

@@ -193,6 +193,15 @@ def test_writes_spill_from_an_overloaded_leader_and_return():
     assert set(spread(client.load(WRITE))) == {A}
 
 
+def test_the_leader_gets_its_share_of_the_writes_at_even_intervals():
+    client = warm()
+    client.cluster.extra[A, WRITE.kind] = 0.6
+    client.load(WRITE, seconds=10, every=1)
+    client.run(100)  # a third of the share returns
+    picks = [client.start(WRITE).endpoint for _ in range(200)]
+    assert all(A in picks[start : start + 4] for start in range(len(picks) - 3))
+
+
 def test_a_quiet_client_returns_slowly_to_an_overloaded_leader():
     client = warm()
     client.cluster.extra[A, WRITE.kind] = 0.6
