@@ -9,7 +9,8 @@ proposals are therefore sent again on a connection that already has an attempt, 
 intervals.
 Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
 Rule 5: every copy of a bulky proposal crosses the peer links, ahead of all later writes. It gets
-one raced retry, and none soon after a futile one. Only a new connection justifies a further copy.
+one raced retry, and none soon after a first attempt has beaten its copy. Only a new connection
+justifies a further copy.
 """
 
 from __future__ import annotations

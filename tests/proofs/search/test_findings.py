@@ -372,7 +372,12 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(44114, id="bulky_duplicates_fill_the_peer_links"),
         pytest.param(44131, id="later_outage_hides_wrong_cluster"),
         pytest.param(44579, id="checks_miss_a_slow_disk"),
+        pytest.param(45201, id="unused_stream_keeps_the_leader_silent"),
+        pytest.param(45330, id="failed_race_stops_bulky_retries"),
+        pytest.param(45975, id="killed_member_applies_its_queue"),
         pytest.param(46081, id="new_connections_multiply_a_bulky_write"),
+        pytest.param(46337, id="login_waits_for_an_ejected_member"),
+        pytest.param(47611, id="random_draws_pass_the_leader_over"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
@@ -382,7 +387,7 @@ def test_whole_plan_breaks_no_rule(seed):
 @pytest.mark.timeout(600)
 @pytest.mark.xfail(reason="open seed", raises=Reproduced, strict=True)
 @pytest.mark.parametrize(
-    "seed", [38288, 41036, 44125, 45201, 45330, 45975, 45983, 46120, 46337, 46673]
+    "seed", [38288, 41036, 44125, 45983, 46120, 46673]
 )
 def test_open_seed_breaks_no_rule(seed):
     """These seeds have no condition in findings.py, so they hide no other bug."""
