@@ -116,10 +116,10 @@ class Policy:
         actions: list[RequestAwareAction] = []
         is_held = False
         match event:
-            case CallWaiting() if not self.members.fallback:  # the handshake may be hanging
-                actions = self._redialer.step(now)
             case CallWaiting(request):
                 is_held = request.kind is _WRITE and self._leader.holds_writes(now)
+                if not is_held:  # a new or replacement connection may hang in its handshake
+                    actions = self._redialer.step(now)
             case CallOverdue(endpoint, is_bulky) if member := known.get(endpoint):
                 actions += self._startup.request_stalled(now)
                 if is_bulky and not self.members.are_slow(now):

@@ -174,3 +174,15 @@ async def test_writes_leave_a_member_with_a_slow_disk(cluster, connect, member, 
             await client.put("k", "v")
         await asyncio.sleep(2)
     assert (await client.put("k", "v")).header.member_id != member.id
+
+
+async def test_a_call_bypasses_a_replacement_connection_that_hangs(cluster, connect, member, front):
+    client = await warm(connect(front.endpoint))
+    unreachable = followers(cluster)[1]
+    cluster.cut(unreachable, front)
+    front.backends = [unreachable]
+    await member.stop()
+    await asyncio.sleep(0.1)
+    front.backends = [cluster.leader()]
+    async with asyncio.timeout(1):
+        await client.get("k")
