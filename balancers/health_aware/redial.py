@@ -135,8 +135,12 @@ class Redialer:
         """Return the IDs of the members at which a candidate does not count, by rules 3 and 4."""
         if self.is_escaping:
             return (member.member_id,)
-        is_repeated = now < self._left_at + NARROW_SECONDS and self._opened <= QUICK_CANDIDATES // 2
-        return (self._left_id, member.member_id) if is_repeated else ()
+        is_repeated = now < self._left_at + NARROW_SECONDS
+        # On a slow link, a search may end before it has opened that many
+        is_early = (
+            self._opened <= QUICK_CANDIDATES // 2 and now < self._started_at + ELECTION_SECONDS
+        )
+        return (self._left_id, member.member_id) if is_repeated and is_early else ()
 
     def disconnected(self, member: Member, now: float) -> None:
         """Remember a member whose connection has ended in favor of a candidate."""
