@@ -11,8 +11,8 @@ Rule 2: moving. While the host is silent, the client searches for another member
 election or an overload, all members are slow, and nothing moves.
 
 Rule 3: backoff. The interval and the patience follow from the faster of the last two checks. One
-slow check therefore changes little, and one fast check ends most of the backoff. The interval then
-eases from twice its usual length.
+slow check therefore changes little, and one fast check ends most of the backoff. So does a fast
+request that overtakes a check. The interval then eases from twice its usual length.
 
 Rule 4: gathering. Several hosts take turns, which delays the detection. So after a fast check, the
 streams on the other members move to that host.
@@ -100,7 +100,8 @@ class StreamChecks:
     def _confirmed(self, host: Member, now: float) -> None:
         """Schedule the next check after a check, or after a request that replaces it."""
         seconds = host.quorum_response_at - host.confirmed_at
-        self._latency.sustain(seconds, now)
+        shared = min(seconds, self._members.quorum_latency(host.confirmed_at, now))
+        self._latency.sustain(shared, now)
         self._last_check.set(seconds, now)
         if seconds > self._options.silence:
             self._slow_at = now
@@ -109,7 +110,8 @@ class StreamChecks:
     def _gather(self, host: Member, now: float) -> list[RequestAwareAction]:
         """Move the other streams to a host. A subclass may spread them, so try each host once."""
         others = [each for each in self._members if each.streams and each is not host]
-        is_usable = host.streams and host.health.in_rotation and not self._members.are_slow(now)
+        is_fast = self._last_check.get(now) <= self._options.silence
+        is_usable = host.streams and host.health.in_rotation and is_fast
         is_new = not self._gathered.issuperset((host, *others))
         if not others:
             self._gathered.clear()

@@ -53,6 +53,19 @@ def test_streams_gather_again_if_one_has_moved_into_the_clients_zone():
     assert sorted(client.drained) == [A, B]
 
 
+def test_an_overtaken_check_ends_the_backoff_and_gathers_no_streams():
+    client = watching(A, B)
+    client.cluster.round_trips = dict.fromkeys((A, B, C), 2)
+    client.run(20)
+    client.actions.clear()
+    while not client.times_of(CheckQuorum):
+        client.run(0.1)
+    client.balancer.done_for(C, DoneInfo(WRITE, None, 0), client.now)
+    client.run(2.5)
+    assert len(client.times_of(CheckQuorum)) == 2
+    assert not client.drained
+
+
 def test_checks_can_be_turned_off():
     client = watching(stream_check_interval=0)
     client.run(30)
