@@ -80,6 +80,7 @@ class AttemptTimeouts:
         "_previous",
         "_refilled_at",
         "_spent_at",
+        "_strained_at",
         "first_share",
         "is_strained",
     )
@@ -89,7 +90,7 @@ class AttemptTimeouts:
         self.first_share = first_share
         self._latency = Estimate(MEMORY_SECONDS)
         self._previous = inf
-        self._spent_at = self._refilled_at = -inf
+        self._spent_at = self._refilled_at = self._strained_at = -inf
         self._bulky_at = -inf
         """When bulky proposals may be raced again. Prompt responses are too small to tell."""
         self.is_strained = False
@@ -117,6 +118,8 @@ class AttemptTimeouts:
         if is_bulky:
             self._bulky_at = now + MEMORY_SECONDS
         if raced_at >= self._spent_at:
+            if not self.is_strained:
+                self._strained_at = now
             self._spent_at, self.is_strained = now, True
             owed = max(self._refilled_at - now, 0.0) + retries * REFILL_SECONDS
             self._refilled_at = now + min(owed, MAX_OWED_RETRIES * REFILL_SECONDS)
@@ -162,8 +165,10 @@ class AttemptTimeouts:
         else:
             latest = first + call.timeout - (unused + 1) * MIN_TURN_SHARE * delay
             due_at = max(first + delay, min(last + delay, latest))
-        # Without a retry, a dropped proposal fails even on a healthy cluster
-        return due_at if call.is_proposal and len(sent_at) == 1 else max(due_at, budget_at)
+        # Without a retry, a dropped proposal fails even on a healthy cluster. So does a read that
+        # was sent before the strain, and therefore waits at a member without a leader.
+        needs_retry = call.is_proposal or first < self._strained_at
+        return due_at if needs_retry and len(sent_at) == 1 else max(due_at, budget_at)
 
 
 def _may_be_large(rpc: Rpc[Any, Any], request: Any) -> bool:

@@ -88,6 +88,12 @@ def test_futile_retries_drain_the_budget_until_a_response_is_prompt(timeouts):
     assert retries(timeouts, KEY, 3, 5) == [1, 2, 2.25, 2.5]
 
 
+def test_a_read_that_was_sent_before_the_strain_gets_one_retry(timeouts):
+    timeouts.race_was_futile(-3, 2, 0.5)
+    assert retries(timeouts, KEY) == [1]
+    assert retries(timeouts, KEY, start=0.6) == []
+
+
 def test_the_debt_of_the_budget_is_limited(timeouts):
     for second in range(10):
         timeouts.race_was_futile(second, 4, second)
