@@ -193,7 +193,9 @@ def _fastest(
         return members
     latency = {each: each.latency.by_kind[kind] for each in members}
     limit = _best_latency(members, kind, now) * WINDOW_RATIO + options.latency_window
-    if limit == inf:  # a new client has one round trip per member, so only a wide gap counts
+    # A new client has one round trip per member, so only a wide gap counts. Under load, even that
+    # is noise, which would pile a fleet's streams onto a few members.
+    if limit == inf and kind is not RequestKind.STREAM:
         limit = min(each.latency.round_trip.get(now) for each in members) + options.silence
         return [each for each in members if each.latency.round_trip.get(now) <= limit]
     within = [each for each in members if each.expected_seconds(kind, now) <= limit]

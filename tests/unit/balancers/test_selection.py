@@ -187,3 +187,10 @@ def test_the_search_for_newer_data_starts_at_a_member_known_to_have_it():
 def test_invalid_routing_options_are_named(option, value, message):
     with pytest.raises(ValueError, match=message):
         HealthAwareOptions.of({option: value})
+
+
+def test_one_slow_handshake_keeps_the_first_calls_off_a_member_but_not_streams():
+    client = Routing(round_trips={C: 0.5})
+    assert C not in spread([client.start(READ) for _ in range(30)])
+    client = Routing(round_trips={C: 0.5})
+    assert C in spread([client.start(STREAM) for _ in range(30)])
