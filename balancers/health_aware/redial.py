@@ -27,11 +27,11 @@ from .members import Member, Members
 from .options import (
     ELECTION_SECONDS,
     JITTER,
-    LATENCY_MULTIPLE,
     NARROW_SECONDS,
     QUICK_CANDIDATES,
     REDIAL_GROWTH,
     ROUNDING_SECONDS,
+    SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
 from .quorum import QuorumSearch
@@ -107,7 +107,7 @@ class Redialer:
         # A handshake does not wait for Raft or a disk, so only an overload makes it slow
         round_trip = inf if members.are_slow(now) else member.latency.round_trip.get(now, inf)
         delay = max(
-            min(members.patience(now), LATENCY_MULTIPLE * round_trip),
+            min(members.patience(now), SLOWDOWN_MULTIPLE * round_trip),
             self._backoff(self._opened, self._options.probe_timeout),
             self._backoff(self._accepted, self._options.probe_interval),
         )
