@@ -220,6 +220,10 @@ class Members:
         later = (e.quorum_response_at - e.confirmed_at for e in self if e.confirmed_at > sent_at)
         return min(later, default=now - sent_at)
 
+    def best_write_latency(self, now: float) -> float:
+        """Return the lowest current write latency of any member, or ``inf``."""
+        return min(each.latency.by_kind[RequestKind.WRITE].get(now, inf) for each in self)
+
     def stretched(self, seconds: float, now: float) -> float:
         """Return a time limit that grows while all members are slow."""
         return max(seconds, LATENCY_MULTIPLE * self.latest.get(now))

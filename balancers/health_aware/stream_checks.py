@@ -11,8 +11,8 @@ Rule 2: moving. While the host is silent, the client searches for another member
 election or an overload, all members are slow, and nothing moves.
 
 Rule 3: backoff. The interval and the patience follow from the faster of the last two checks. One
-slow check therefore changes little, and one fast check ends most of the backoff. So does a fast
-request that overtakes a check. The interval then eases from twice its usual length.
+slow check therefore changes little, and one fast check ends most of the backoff. So do fast writes
+to any member. The interval then eases from twice its usual length.
 
 Rule 4: gathering. Several hosts take turns, which delays the detection. So after a fast check, the
 streams on the other members move to that host.
@@ -100,8 +100,7 @@ class StreamChecks:
     def _confirmed(self, host: Member, now: float) -> None:
         """Schedule the next check after a check, or after a request that replaces it."""
         seconds = host.quorum_response_at - host.confirmed_at
-        shared = min(seconds, self._members.quorum_latency(host.confirmed_at, now))
-        self._latency.sustain(shared, now)
+        self._latency.sustain(min(seconds, self._members.best_write_latency(now)), now)
         self._last_check.set(seconds, now)
         if seconds > self._options.silence:
             self._slow_at = now

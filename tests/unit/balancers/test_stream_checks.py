@@ -53,15 +53,16 @@ def test_streams_gather_again_if_one_has_moved_into_the_clients_zone():
     assert sorted(client.drained) == [A, B]
 
 
-def test_an_overtaken_check_ends_the_backoff_and_gathers_no_streams():
+def test_a_fast_write_ends_the_backoff_but_no_streams_gather_on_a_slow_host():
     client = watching(A, B)
     client.cluster.round_trips = dict.fromkeys((A, B, C), 2)
     client.run(20)
     client.actions.clear()
     while not client.times_of(CheckQuorum):
         client.run(0.1)
-    client.balancer.done_for(C, DoneInfo(WRITE, None, 0), client.now)
-    client.run(2.5)
+    client.run(1)
+    client.balancer.done_for(C, DoneInfo(WRITE, None, 0.001), client.now)
+    client.run(1.5)
     assert len(client.times_of(CheckQuorum)) == 2
     assert not client.drained
 
