@@ -381,6 +381,8 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(49118, id="replacement_connection_hangs"),
         pytest.param(50022, id="streams_gather_on_a_slow_member"),
         pytest.param(51095, id="short_searches_always_avoid_the_last_member"),
+        pytest.param(51365, id="read_waits_after_the_budget_runs_out"),
+        pytest.param(52581, id="restore_between_two_samples"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

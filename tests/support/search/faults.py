@@ -252,6 +252,7 @@ async def restore(world, fault, members):
         snapshot = await cluster.snapshot(PATIENCE_SECONDS)
         await asyncio.sleep(fault.amount)
         world.record.ledger.begin_epoch(world.now, bump)
+        world.record.oracle.interrupt(world.now)  # a lone member is back within milliseconds
         with suppress(LocalMemberError):  # another fault may delay the start
             await cluster.restore(
                 snapshot, members, bump_revision=bump, new_cluster_id=fault.variant == "new_id"
