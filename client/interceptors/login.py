@@ -14,6 +14,7 @@ from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
 from ..channel.channel import Channel
 from ..channel.credentials import Credentials, Fetch, Token
 from ..channel.preissued_token import PreissuedToken
+from ..error_handler.attempt_timeouts import LOGIN_SECONDS
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
 from ..runtime.flow import AwaitChange, CallBlocking, Flow
 
@@ -93,13 +94,16 @@ class Login:
                 raise _copy(outcome)
             if isinstance(outcome, Fetch):
                 if credentials.is_external:
-                    return (yield from self._fetch_in_background(deadline))
+                    return (yield from self._fetch_in_background(deadline, math.inf))
+                # Waiting calls take over oldest first, so each login would be cut short in turn
+                if awaited_login and left < LOGIN_SECONDS:
+                    return (yield from self._fetch_in_background(deadline, LOGIN_SECONDS))
                 return (yield from self._fetch(left))
             awaited_login = awaited_login or outcome.login
             yield AwaitChange(seen, None if left == math.inf else left)
 
-    def _fetch_in_background(self, deadline: float) -> Flow[Token]:
-        """Call the application's token function in the background, because it may block.
+    def _fetch_in_background(self, deadline: float, timeout_seconds: float) -> Flow[Token]:
+        """Fetch a token in the background, because that may block or outlast this call.
 
         This call then meets its deadline, and a late token serves the next calls.
         """
@@ -111,7 +115,7 @@ class Login:
             channel.announce()
 
         try:
-            channel.spawn(_outcome(self._fetch(math.inf)), end)
+            channel.spawn(_outcome(self._fetch(timeout_seconds)), end)
         except BaseException:  # no thread could be started
             self._credentials.failed()
             channel.announce()

@@ -383,6 +383,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(51095, id="short_searches_always_avoid_the_last_member"),
         pytest.param(51365, id="read_waits_after_the_budget_runs_out"),
         pytest.param(52581, id="restore_between_two_samples"),
+        pytest.param(52882, id="expiring_calls_cut_every_login_short"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

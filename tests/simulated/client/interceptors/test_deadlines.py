@@ -1,10 +1,11 @@
-"""Calls to the only member while it is paused or down."""
+"""Calls to the only member while it is paused, slow or down."""
 
 import asyncio
 
 from etcd_pinwheel import OutcomeUnknown, TimedOut
 from etcd_pinwheel.client.error_handler.classification import MAY_HAVE_BEEN_APPLIED
 from tests.support.faults.simulated import PROMPT, RECONNECT, raises_after, simulated, warm
+from tests.support.secured.simulated import ROOT, enable_auth
 
 pytestmark = simulated(size=1)
 
@@ -38,3 +39,12 @@ async def test_a_call_waits_for_a_member_to_restart(cluster, connect):
     await cluster.start()
     assert (await asyncio.wait_for(read, RECONNECT)).text == "v"
     await client.put("k", "w", timeout=PROMPT)
+
+
+async def test_a_backlog_of_calls_does_not_cut_every_login_short(cluster, connect, policy):
+    await enable_auth(cluster)
+    client = connect(**ROOT, balancer=policy)
+    cluster.delay(cluster.app, cluster[0], 0.25)
+    # Each call has 0.2 s left when the previous one times out
+    calls = [client.get("k", timeout=0.2 * number) for number in range(1, 20)]
+    assert (await asyncio.gather(*calls, return_exceptions=True))[-1] is None
