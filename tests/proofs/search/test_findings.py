@@ -12,6 +12,7 @@ from tests.support.search.findings import FINDINGS, attribute
 from tests.support.search.plan import App, Fault, Plan, draw
 from tests.support.search.properties import PROPERTIES, check
 from tests.support.search.runner import run
+from tests.support.search.tradeoffs import without
 
 TIMINGS = 40
 """Some findings need a race or an unlucky choice of member, so each plan gets many seeds."""
@@ -390,15 +391,29 @@ def test_whole_plan_breaks_no_rule(seed):
     assert not [str(each) for each in check(run(draw(seed)))]
 
 
+OPEN_SEEDS = {
+    **dict.fromkeys([44125, 47077, 47861, 51224, 53799], "holding"),
+    **dict.fromkeys([41036, 46673, 47354, 47717], "draining"),
+    47249: "bulky_failover",
+    **dict.fromkeys([38288, 45983, 46120, 47134]),
+}
+"""The seeds that still break a rule, and the trade-off that causes it, if any."""
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.xfail(reason="open seed", raises=Reproduced, strict=True)
-@pytest.mark.parametrize(
-    "seed", [38288, 41036, 44125, 45983, 46120, 46673]
-)
+@pytest.mark.parametrize("seed", OPEN_SEEDS)
 def test_open_seed_breaks_no_rule(seed):
     """These seeds have no condition in findings.py, so they hide no other bug."""
     if violations := check(run(draw(seed))):
         raise Reproduced(violations[0])
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("seed", [seed for seed, tradeoff in OPEN_SEEDS.items() if tradeoff])
+def test_open_seed_breaks_no_rule_without_its_tradeoff(seed):
+    with without(OPEN_SEEDS[seed]):
+        assert not [str(each) for each in check(run(draw(seed)))]
 
 
 def test_every_finding_has_a_plan():

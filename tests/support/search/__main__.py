@@ -6,6 +6,7 @@ import textwrap
 import time
 import traceback
 from collections import Counter
+from contextlib import nullcontext
 from dataclasses import MISSING, fields
 
 from .findings import attribute
@@ -13,6 +14,7 @@ from .plan import draw
 from .properties import check
 from .runner import COMMAND, run
 from .shrink import shrink
+from .tradeoffs import TRADEOFFS, without
 
 NEW = "NEW"
 _WIDTH = 80
@@ -27,11 +29,17 @@ def main(arguments=None):
     add("--only", metavar="NAME", help="with --seed: the rule or finding to shrink for")
     add("--timeline", action="store_true", help="with --seed: print the events and failed calls")
     add("--digests", action="store_true", help="print each seed's hashes, and check nothing")
+    add("--without", choices=TRADEOFFS, metavar="FEATURE", help="disable one of: %(choices)s")
     options = parser.parse_args(arguments)
     if options.seeds < 1:
         parser.error(f"--seeds must be at least 1; got {options.seeds}")
     if options.seed is None and (options.only or options.timeline):
         parser.error("--only and --timeline require --seed")
+    with without(options.without) if options.without else nullcontext():
+        return _run(options)
+
+
+def _run(options):
     seeds = range(options.first, options.first + options.seeds)
     if options.digests:
         return _print_digests(seeds if options.seed is None else [options.seed])
