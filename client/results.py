@@ -9,7 +9,6 @@ from typing import Any, overload
 
 from ..protos import etcdserverpb as pb
 from ..protos import mvccpb
-from .revision_check import track_store_revisions
 
 _new = object.__new__
 
@@ -133,7 +132,6 @@ class KeyValue:
 
 
 _KeyValueDraft = _draft_of(KeyValue)
-track_store_revisions(KeyValue)
 
 
 @dataclass(frozen=True, slots=True)

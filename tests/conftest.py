@@ -10,7 +10,6 @@ from hypothesis import HealthCheck, settings
 
 pytest.register_assert_rewrite("tests.support")
 
-from etcd_pinwheel.client.revision_check import forget_store_revision  # noqa: E402
 from tests.support.effort import THOROUGH, scaled  # noqa: E402
 from tests.support.real_etcds import CURRENT  # noqa: E402
 
@@ -68,7 +67,6 @@ def pytest_itemcollected(item):
 
 
 def pytest_runtest_setup(item):
-    forget_store_revision()  # A revision of an earlier test's store could cause a false warning.
     if item.get_closest_marker("real_etcd") and not CURRENT.etcd.exists():
         pytest.skip("no etcd is installed: run `make etcds`")
 

@@ -25,7 +25,6 @@ from ..interceptors.caller import Caller
 from ..interceptors.idempotency_keys import IdempotencyKeys
 from ..interceptors.options import CallOptions, updated
 from ..operations.endpoint_discovery import Discovery
-from ..revision_check import forget_store_revision
 from ..runtime.clock import request_clock
 from ..telemetry.choice import select_metrics, select_tracing
 from ..telemetry.observer import Observer
@@ -43,7 +42,6 @@ class ClientRuntime(Runtime, Protocol):
 
 def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     """Build the client's channel and interceptor chain, without connecting."""
-    forget_store_revision()
     policy = policy_of(config.balancer)
     metrics, tracing = (
         select_metrics(config),

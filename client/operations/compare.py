@@ -8,15 +8,12 @@ one of :func:`version`, :func:`create_revision`, :func:`mod_revision`, :func:`va
 
 from __future__ import annotations
 
-import warnings
 from dataclasses import dataclass
 from typing import Any, NoReturn, TypeAlias
 
 from ...protos.etcdserverpb import Compare as ComparePb
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
-from ..revision_check import is_store_revision
-from ..runtime.stacklevel import caller_stacklevel
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,16 +103,9 @@ class Comparable:
         return f"{self._target}({self._key!r})"
 
     def _compare(self, operator: str, operand: Operand) -> Compare:
-        right = self._right_side(operand)
-        tests_revision = operator in ("==", "!=") and self._target.endswith("_revision")
-        if tests_revision and is_store_revision(self._key, right):
-            warnings.warn(
-                f"{self!r} is compared with kv.revision ({right!r}), which is the store's revision "
-                f"at the time of the read; compare it with kv.{self._target}",
-                RuntimeWarning,
-                stacklevel=caller_stacklevel(),
-            )
-        return Compare(self._target, self._key, self._range_end, operator, right)
+        return Compare(
+            self._target, self._key, self._range_end, operator, self._right_side(operand)
+        )
 
     def _right_side(self, operand: Any) -> int | bytes:
         if self._target == "value":
@@ -168,8 +158,8 @@ def mod_revision(
 ) -> Comparable:
     """Refer to the revision that last modified a key in a transaction condition.
 
-    For a compare-and-swap, write ``mod_revision(key) == kv.mod_revision``. Testing for equality
-    with ``kv.revision``, the store's revision, emits a ``RuntimeWarning`` if the two differ.
+    For a compare-and-swap, write ``mod_revision(key) == kv.mod_revision``. Do not use
+    ``kv.revision``, which is the store's revision and differs once another key has been written.
 
     Args:
         key: The key, or the start of the range.

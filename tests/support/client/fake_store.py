@@ -14,7 +14,6 @@ from etcd_pinwheel.client.error_handler.classification import AttemptError
 from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.errors import LeaseNotFound
 from etcd_pinwheel.client.interceptors import CallOptions
-from etcd_pinwheel.client.revision_check import forget_store_revision
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
@@ -60,9 +59,6 @@ class Store:
     """Leases that were revoked, or have expired."""
     loop: Any = None
     """The event loop of the store's clients."""
-
-    def __post_init__(self) -> None:
-        forget_store_revision()  # as a new Client does, because the revisions start again
 
     def answer(self, request: Message) -> Message:
         """Apply a request, and return the response."""
