@@ -22,6 +22,12 @@ class Rpc(Generic[Request, Reply]):
     client_streaming: bool = False
     server_streaming: bool = False
 
+    def __post_init__(self) -> None:
+        # tenacity's callbacks get the RPC in place of a function, and read a function's names
+        module, _, service = self.path[1:].rpartition("/")[0].rpartition(".")
+        qualified = f"{service}.{self.name}"
+        vars(self).update(__name__=self.name, __qualname__=qualified, __module__=module)
+
     def __repr__(self) -> str:
         return f"<Rpc {self.path}>"
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from inspect import iscoroutinefunction
 from typing import Any, Final, TypeAlias
 
-from tenacity import BaseRetrying, Future, RetryAction, RetryCallState, Retrying
+from tenacity import BaseRetrying, Future, RetryAction, RetryCallState, Retrying, wait_none
 from tenacity.stop import stop_base
 
 from ...protos.rpc import Rpc
@@ -64,7 +64,7 @@ def to_retry_policy(value: RetryPolicyLike | None) -> RetryPolicy | None:
         return value
     if isinstance(value, BaseRetrying):
         # tenacity's default is not to wait, which would flood a cluster that is recovering
-        wait = None if value.wait is _RETRYING.wait else value.wait
+        wait = None if not value.wait or isinstance(value.wait, wait_none) else value.wait
         return RetryPolicy(wait=wait, stop=value.stop, before_sleep=value.before_sleep)
     raise InvalidArgument(
         f"retry_policy must be a RetryPolicy or a tenacity.Retrying; got {value!r}"
@@ -97,7 +97,7 @@ class RetryState(RetryCallState):
     def __init__(
         self, rpc: Rpc[Any, Any], policy: RetryPolicy, wait: Wait, started: float, deadline: float
     ) -> None:
-        function: Any = rpc  # before_sleep_log prints it as the thing that is being retried
+        function: Any = rpc  # callbacks print its __name__ as the function that is being retried
         super().__init__(_RETRYING, function, (), {})
         self.start_time = started
         self._policy = policy

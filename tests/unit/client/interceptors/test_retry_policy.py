@@ -12,6 +12,7 @@ from tenacity import (
     stop_never,
     wait_exponential,
     wait_fixed,
+    wait_none,
 )
 
 from etcd_pinwheel import ConnectionLost, InvalidArgument, NotSent, OutcomeUnknown, RetryPolicy
@@ -71,6 +72,21 @@ def test_before_sleep_sees_each_failure():
 
     send_times(RetryPolicy(wait=wait_fixed(1), stop=stop_after_attempt(3), before_sleep=record))
     assert seen == [(1, ConnectionLost, 1), (2, ConnectionLost, 1)]
+
+
+def test_callbacks_can_name_the_call_like_a_function():
+    names = []
+
+    def record(state):
+        names.append((state.fn.__name__, state.fn.__qualname__, state.fn.__module__))
+
+    send_times(RetryPolicy(stop=stop_after_attempt(2), before_sleep=record))
+    assert names == [("Range", "KV.Range", "etcdserverpb")]
+
+
+@pytest.mark.parametrize("wait", [None, 0, wait_none()])
+def test_tenacitys_spellings_of_no_wait_keep_the_built_in_backoff(wait):
+    assert send_times(Retrying(wait=wait, stop=stop_after_attempt(6))) == send_times(None)[:6]
 
 
 def test_tenacitys_log_hook_names_the_rpc(caplog):
