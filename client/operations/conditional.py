@@ -70,8 +70,8 @@ def compare_and_swap(
 
 
 def _condition(key: bytes, expected: object) -> Compare:
-    if expected is None:
-        return Compare(key=key, target=Compare.CREATE, create_revision=0)
+    if expected is None:  # kine, the store of k3s, accepts no other test for a missing key
+        return Compare(key=key, target=Compare.MOD, mod_revision=0)
     if isinstance(expected, KeyValue):
         if expected.key != key:
             raise InvalidArgument(f"expected must be a KeyValue of {key!r}; got {expected.key!r}")

@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from etcd_pinwheel import Client, OutcomeUnknown
+from etcd_pinwheel import Client, OutcomeUnknown, mod_revision
 from etcd_pinwheel.client.config import EXACTLY_ONCE_PREFIX
 from etcd_pinwheel.client.interceptors.idempotency_keys import IdempotencyKeys
 from etcd_pinwheel.client.operations import kv
@@ -42,6 +42,14 @@ def test_a_lost_response_is_never_reported_as_a_failure(retry):
     with pytest.raises(OutcomeUnknown):
         site.create("k", Fate.DONE_AND_BROKEN, retry=retry)
     assert site.store.get(b"k").version == 1
+
+
+def test_a_creation_has_the_only_form_that_kine_accepts():
+    scene = Scene("round_robin", A)
+    request = next(compare_and_swap(scene.call, "k", None, "v")).request
+    assert list(request.compare) == [(mod_revision("k") == 0).to_pb()]
+    operations = [op.WhichOneof("request") for op in (*request.success, *request.failure)]
+    assert operations == ["request_put", "request_range"]
 
 
 def test_an_ambiguous_retry_reports_its_endpoint_and_duration():
