@@ -93,6 +93,7 @@ class Watcher:
         "replay",
         "request",
         "requests_before",
+        "start_revision",
         "state",
         "token_rejections",
         "watch_id",
@@ -119,8 +120,10 @@ class Watcher:
         self.max_outage_seconds = max_outage_seconds
         self.state = WatcherState.NEW
         self.watch_id = NO_ID
+        self.start_revision = request.start_revision
+        """The first revision that the watch covers. 0 means "now" until the creation."""
         self.next_revision = request.start_revision
-        """The position: the first revision not yet received. 0 means "now" until the creation."""
+        """The position: the first revision not yet received."""
         self.replay = Replay()
         self.is_unblocking = False
         """Whether the watch is being re-created only to let the server report progress."""
@@ -177,7 +180,7 @@ class Watcher:
     def accept(self, watch_id: int, header: ResponseHeader) -> None:
         """Record that the server created the watch. The first creation sets its position."""
         if not self.created:
-            self.next_revision = self.next_revision or header.revision + 1
+            self.start_revision = self.next_revision = self.next_revision or header.revision + 1
             self.replay.started_at(self.next_revision)
         elif self.notify_resumed and not self.is_unblocking:
             self._queue.append(RawBatch(self.next_revision - 1, (), header))

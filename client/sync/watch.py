@@ -93,11 +93,12 @@ class Watch:
 
     @property
     def revision(self) -> int:
-        """The last revision that was fully consumed, or 0 if there is none yet.
+        """The last revision that was fully consumed, or else the one before the watch's start.
 
-        A new watch with ``start_revision=watch.revision + 1`` resumes without losing events.
+        Once the watch has been opened, a new watch with ``start_revision=watch.revision + 1``
+        resumes without losing events or replaying consumed revisions.
         """
-        return self._reading.revision
+        return max(self._reading.revision, self._watcher.start_revision - 1)
 
     @property
     def established(self) -> bool:

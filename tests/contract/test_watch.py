@@ -22,6 +22,17 @@ def take(watch, count):
     return [watch.next_event(DEADLINE) for _ in range(count)]
 
 
+@pytest.mark.parametrize("has_start", [False, True])
+def test_a_watch_that_has_consumed_nothing_can_be_resumed(etcd, has_start):
+    last = fill(etcd, "k", "k")[-1]
+    etcd.compact(last)
+    with etcd.watch("k", start_revision=last + 1 if has_start else 0) as watch:
+        etcd.put("k", "unread")
+    assert watch.revision == last
+    with etcd.watch("k", start_revision=watch.revision + 1) as resumed:
+        assert resumed.next_event(DEADLINE).text == "unread"
+
+
 def test_put_and_delete_events(etcd):
     with etcd.watch("k") as watch:
         created = etcd.put("k", "1").revision
