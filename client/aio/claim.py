@@ -41,7 +41,7 @@ from ..errors import (
     WaitTimedOut,
 )
 from ..keys import KeyLike, to_bytes
-from ..operations.compare import Compare, create_revision
+from ..operations.compare import Compare, still_held
 from ..operations.lease import to_ttl
 from ..operations.txn import commit
 from ..recipes.lock_queue import LockQueue, Position
@@ -244,7 +244,7 @@ class AsyncClaim:
     @property
     def condition(self) -> Compare:
         """A comparison that is true while the claim is held: ``txn().when(claim.condition)``."""
-        return create_revision(self.key) == self.fence
+        return still_held(self._core.caller.full_key(b""), self.key, self.fence)
 
     @property
     def lost(self) -> AsyncClaimLoss:

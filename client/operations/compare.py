@@ -8,7 +8,7 @@ one of :func:`version`, :func:`create_revision`, :func:`mod_revision`, :func:`va
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any, NoReturn, TypeAlias
 
 from ...protos.etcdserverpb import Compare as ComparePb
@@ -30,23 +30,45 @@ class Compare:
     """``==``, ``!=``, ``<`` or ``>``."""
     operand: int | bytes
     """The right-hand side of the comparison."""
+    namespace: bytes | None = field(default=None, repr=False, compare=False)
+    """The prefix that ``key`` is relative to. None means the transaction's namespace.
+
+    :meta private:
+    """
 
     def __bool__(self) -> NoReturn:
         raise TypeError("a Compare is evaluated by the server: pass it to txn().when(...)")
 
-    def to_pb(self) -> ComparePb:
-        """Return the protobuf message.
+    def to_pb(self, namespace: bytes = b"") -> ComparePb:
+        """Return the protobuf message, for a transaction in the namespace with this prefix.
 
         :meta private:
         """
         operand: dict[str, Any] = {self.target: self.operand}
         return ComparePb(
-            key=self.key,
+            key=self._key_in(namespace),
             range_end=self.range_end,
             target=_TARGETS[self.target],
             result=_RESULTS[self.operator],
             **operand,
         )
+
+    def _key_in(self, namespace: bytes) -> bytes:
+        own: bytes | None = getattr(self, "namespace", None)  # missing in older pickles
+        if own is None:
+            return self.key
+        full_key = own + self.key
+        if full_key == namespace or not full_key.startswith(namespace):
+            raise InvalidArgument(
+                f"the condition on {full_key!r} is outside the transaction's namespace"
+                f" {namespace!r}; commit on a client or namespace that contains both"
+            )
+        return full_key.removeprefix(namespace)
+
+
+def still_held(namespace: bytes, key: bytes, fence: int) -> Compare:
+    """Return the condition of a claim, which names the same key in any namespace's transaction."""
+    return replace(create_revision(key) == fence, namespace=namespace)
 
 
 _TARGETS = {

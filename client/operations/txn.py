@@ -291,7 +291,7 @@ class Txn:
         return RequestOp(request_txn=self.to_request())
 
     def to_request(self) -> TxnRequest:
-        """Convert the transaction to protobuf.
+        """Convert the transaction to protobuf. A claim's ``condition`` gets its absolute key.
 
         Returns:
             The ``TxnRequest`` message.
@@ -299,25 +299,27 @@ class Txn:
         Raises:
             InvalidArgument: The transaction is nested too deeply.
         """
-        return self._to_request(1)
+        return self._to_request(1, b"")
 
-    def _to_request(self, depth: int) -> TxnRequest:
+    def _to_request(self, depth: int, namespace: bytes) -> TxnRequest:
         return TxnRequest(
-            compare=[compare.to_pb() for compare in self.compares],
-            success=_requests(self.success, depth),
-            failure=_requests(self.failure, depth),
+            compare=[compare.to_pb(namespace) for compare in self.compares],
+            success=_requests(self.success, depth, namespace),
+            failure=_requests(self.failure, depth, namespace),
         )
 
 
 Operation: TypeAlias = Op | Txn
 
 
-def _requests(ops: tuple[Operation, ...], depth: int) -> list[RequestOp]:
+def _requests(ops: tuple[Operation, ...], depth: int, namespace: bytes) -> list[RequestOp]:
     """Convert the operations of a branch that ``depth`` transactions enclose."""
     if ops:
         check_depth(depth)
     return [
-        RequestOp(request_txn=op._to_request(depth + 1)) if isinstance(op, Txn) else op.to_pb()
+        RequestOp(request_txn=op._to_request(depth + 1, namespace))
+        if isinstance(op, Txn)
+        else op.to_pb()
         for op in ops
     ]
 
@@ -337,7 +339,7 @@ def commit(
     """Commit a transaction."""
     if not isinstance(txn, Txn):
         raise InvalidArgument(f"txn must be a Txn; got {txn!r}")
-    request = txn.to_request()
+    request = txn._to_request(1, caller.full_key(b""))
     reads = reads_only(request)
     conditions_alone = bool(request.compare) and not (request.success or request.failure)
     if conditions_alone:
@@ -361,7 +363,7 @@ def commit_until_known(
     unanswered: list[AttemptError] | None = None,
 ) -> Flow[TxnResult]:
     """Commit an idempotent transaction, and retry as :func:`until_known` does."""
-    request = txn.to_request()
+    request = txn._to_request(1, caller.full_key(b""))
 
     def attempt(seconds: float, ambiguous_failures: list[AttemptError]) -> Flow[TxnResult]:
         kind = Idempotency.IDEMPOTENT

@@ -1,6 +1,8 @@
 """Namespaces."""
 
-from etcd_pinwheel import get, put, value
+import pytest
+
+from etcd_pinwheel import InvalidArgument, Txn, get, put, value
 from tests.support.contract import DEADLINE, TTL, contents, fill, keys
 
 
@@ -42,3 +44,27 @@ def test_previous_values_have_no_prefix(etcd):
 def test_lock(etcd):
     with etcd.namespace("ns/").lock("l", ttl=TTL) as lock:
         assert etcd.lock("ns/l", ttl=TTL).holder().key == b"ns/" + lock.key
+
+
+def take_job(namespace):
+    namespace.queue("inner/q").put("job")
+    return namespace.queue("inner/q").take(ttl=TTL)
+
+
+CLAIMS = {
+    "lock": lambda namespace: namespace.lock("inner/l", ttl=TTL),
+    "leadership": lambda namespace: namespace.election("inner/e").campaign(ttl=TTL),
+    "job": take_job,
+}
+
+
+@pytest.mark.parametrize("kind", CLAIMS)
+def test_a_claims_condition_works_in_every_namespace_that_contains_its_key(etcd, kind):
+    scopes = [etcd, etcd.namespace("ns/"), etcd.namespace("ns/inner/")]
+    with CLAIMS[kind](etcd.namespace("ns/")) as claim:
+        guarded = Txn().when(claim.condition)
+        assert [each.commit(guarded).succeeded for each in scopes] == [True] * 3
+        assert etcd.commit(Txn().then(guarded)).responses[0].succeeded
+        with pytest.raises(InvalidArgument, match="outside the transaction's namespace b'other/'"):
+            etcd.namespace("other/").commit(guarded)
+    assert [each.commit(guarded).succeeded for each in scopes] == [False] * 3

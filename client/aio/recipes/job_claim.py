@@ -77,6 +77,7 @@ class AsyncJobClaim:
         self._dedicated_ttl = ttl
         """TTL of the claim's dedicated lease, or None if the application supplied the lease."""
         self.lease = lease
+        self.namespace = core.caller.full_key(b"")
         self.taken: Taken | None = None
         self._withdrawal: Txn | None = None
         """Transaction that undoes the last claim, or None if that claim can have no effect."""

@@ -11,7 +11,7 @@ from .... import environment
 from ...arguments import Duration, Ttl, patience
 from ...errors import InvalidArgument, PermissionDenied
 from ...keys import KeyLike, text_of, to_bytes
-from ...operations.compare import Compare, create_revision
+from ...operations.compare import Compare, still_held
 from ...operations.lease import to_ttl
 from ...operations.txn import Txn
 from ...recipes.job_keys import JobKeys, Taken, new_job_id
@@ -266,7 +266,7 @@ class Job:
     @property
     def condition(self) -> Compare:
         """A transaction comparison that succeeds only while this worker holds the job."""
-        return create_revision(self._taken.claim.key) == self.fence
+        return still_held(self._claim.namespace, self._taken.claim.key, self.fence)
 
     @property
     def lost(self) -> LeaseLoss:

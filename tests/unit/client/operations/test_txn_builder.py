@@ -147,6 +147,9 @@ class Call:
         return then(self.reply)
         yield
 
+    def full_key(self, key: bytes) -> bytes:
+        return key
+
     def retry_of(self, retry: None) -> str:
         return self.retry
 
