@@ -15,7 +15,7 @@
          |   +- TimedOut          no response before the deadline   (TimeoutError)
          |   +- ConnectionLost    the connection broke during the call   (ConnectionError)
          |   +- Unavailable       the member aborted: request timed out, leader changed, ...
-         |   +- ReplyTooLarge     the response exceeds max_receive_bytes
+         |   +- ReplyTooLarge     the response exceeds a size limit
          |   +- NoSpaceOutcomeUnknown  the store is full; the write may have been applied
          +- AnswerLost            the write was applied exactly once, but its response is lost
          +- NoSpace               the storage quota is exhausted; always raised as a subclass
@@ -347,7 +347,10 @@ class Unavailable(OutcomeUnknown):
 
 
 class ReplyTooLarge(OutcomeUnknown):
-    """The response exceeds ``max_receive_bytes``. Read large ranges with ``pages``."""
+    """The response exceeds ``max_receive_bytes``, or the limit of a proxy or of gRPC.
+
+    Read large ranges with ``pages``.
+    """
 
 
 class AnswerLost(CallError):
@@ -414,7 +417,7 @@ class KeyNotFound(Refused):
 
 
 class RequestTooLarge(Refused):
-    """The request exceeds the server's size limit (1.5 MiB by default)."""
+    """The request exceeds the size limit of a proxy, or of the server (1.5 MiB by default)."""
 
 
 class TooManyRequests(Refused):

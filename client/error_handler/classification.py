@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
+from google.protobuf.message import Message
+
 from ...balancers.api import Failure
 from ...http2.delivery import Delivery
 from ...protos import errors as table
@@ -19,6 +21,7 @@ from ...protos.refusal_effects import POSSIBLY_APPLIED_BY
 from ...protos.rpc import Rpc
 from .. import errors
 from ..runtime.flow import CLOSED_BEFORE_SEND, DEADLINE_TEXT, AttemptFailed
+from .size_limits import Oversized, oversized
 
 
 class Cause(Enum):
@@ -67,13 +70,15 @@ class AttemptError:
     code: Code
     """The status code that the error stands for. etcd sends some with a different one."""
     text: str
+    oversized: Oversized | None = None
+    """The message that exceeded a size limit, if any. :meta private:"""
 
     @property
     def may_have_been_applied(self) -> bool:
         return (
             self.cause in _OUTCOME_UNKNOWN
             or self.text == table.NO_SPACE.text
-            or _is_reply_too_large(self.text)
+            or self.oversized is Oversized.RESPONSE
         )
 
 
@@ -137,6 +142,9 @@ _CAUSE_OF_CODE: Final[Mapping[Code, Cause]] = {
     Code.INTERNAL: Cause.UNKNOWN_ERROR,
     Code.ABORTED: Cause.UNKNOWN_ERROR,
     Code.DATA_LOSS: Cause.UNKNOWN_ERROR,
+    # A proxy also uses these for its limits on a response. tonic uses the second.
+    Code.RESOURCE_EXHAUSTED: Cause.UNKNOWN_ERROR,
+    Code.OUT_OF_RANGE: Cause.UNKNOWN_ERROR,
 }
 """Applies to messages that are not etcd's. Any other code counts as a rejection."""
 
@@ -191,7 +199,11 @@ call is queued in the server. etcd looks up the user for each call, so a retry s
 
 
 def classify(
-    failed: AttemptFailed, *, time_left: bool, rpc: Rpc[Any, Any] | None = None
+    failed: AttemptFailed,
+    *,
+    time_left: bool,
+    rpc: Rpc[Any, Any] | None = None,
+    request: Message | None = None,
 ) -> AttemptError:
     """Classify a failed attempt.
 
@@ -199,6 +211,7 @@ def classify(
         failed: The transport's error.
         time_left: Whether the call's own deadline is still ahead.
         rpc: The RPC, or None if no rejection has a special meaning for it.
+        request: The request, whose size shows which message a size limit has stopped.
     """
     if not time_left and _reports_deadline(failed):
         return AttemptError(
@@ -210,6 +223,8 @@ def classify(
     code = failed.code if row is None else row.code
     if row is not None:
         cause = _cause_of_rejection(row, rpc)
+    elif message := oversized(failed.text, request):  # a retry would only repeat it
+        return AttemptError(Cause.REFUSED, Failure.REFUSED, code, failed.text, message)
     elif code is Code.UNAVAILABLE:
         was_unread = failed.delivery is None and _was_not_read(failed.text)
         cause = Cause.NOT_SENT if was_unread else Cause.BROKEN
@@ -245,7 +260,7 @@ def _classify_by_delivery(code: Code, text: str, delivery: Delivery) -> AttemptE
         cause = Cause.BROKEN
     else:
         cause = _CAUSE_OF_CODE.get(code, Cause.UNKNOWN_ERROR)
-    return AttemptError(cause, _FAILURE_OF_CAUSE[cause], code, text)
+    return AttemptError(cause, _FAILURE_OF_CAUSE[cause], code, text, oversized(text, None))
 
 
 def _was_not_read(text: str) -> bool:
@@ -258,12 +273,6 @@ def _was_not_read(text: str) -> bool:
 def _unwrapped(text: str) -> str:
     """Remove the wrappers that newer releases of gRPC core put around its messages."""
     return text.removeprefix("Stream removed (").removeprefix("RST_STREAM (").rstrip(")")
-
-
-def _is_reply_too_large(text: str) -> bool:
-    """Return whether the client rejected a large response. The server has a similar message."""
-    about_size = "received message larger than max" in text.lower()
-    return about_size and not text.startswith("grpc: ")  # the Go server's text
 
 
 def _cause_of_rejection(row: table.Refusal, rpc: Rpc[Any, Any] | None) -> Cause:
@@ -340,10 +349,9 @@ def error_class(failure: AttemptError) -> type[errors.CallError]:
         return by_text
     if failure.code is Code.DEADLINE_EXCEEDED:
         return errors.TimedOut
-    if _is_reply_too_large(failure.text):
-        return errors.ReplyTooLarge
-    if "received message larger than max" in failure.text.lower():
-        return errors.RequestTooLarge
+    if failure.oversized is not None:
+        is_request = failure.oversized is Oversized.REQUEST
+        return errors.RequestTooLarge if is_request else errors.ReplyTooLarge
     if "http2 header with status" in failure.text:
         return errors.OutcomeUnknown if failure.may_have_been_applied else errors.NotEtcd
     if by_cause := _ERROR_OF_CAUSE.get(failure.cause):

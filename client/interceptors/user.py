@@ -121,7 +121,7 @@ class _CallBoundary(_Boundary):
         if isinstance(error, AttemptFailed):
             call = self._call
             state = CallState(call.rpc, Idempotency.NON_IDEMPOTENT, call.started, call.deadline)
-            state.last = classify(error, time_left=True, rpc=call.rpc)
+            state.last = classify(error, time_left=True, rpc=call.rpc, request=call.request)
             state.attempts, state.last_endpoint = call.attempt, call.endpoint
             final = state.error(call.clock(), {})
             final.__cause__ = error
@@ -148,7 +148,8 @@ class _AttemptBoundary(_Boundary):
         try:
             response = yield from self._proceed(inner)
         except AttemptFailed as failed:
-            if writes and classify(failed, time_left=True, rpc=call.rpc).may_have_been_applied:
+            failure = classify(failed, time_left=True, rpc=call.rpc, request=inner.request)
+            if writes and failure.may_have_been_applied:
                 self._may_have_written, self._ambiguous = True, copy(failed)
             raise
         except BaseException as error:

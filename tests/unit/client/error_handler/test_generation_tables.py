@@ -102,7 +102,7 @@ FAILURES: dict[tuple[Code, str], Rows] = {
     (Code.ABORTED, "?"): FOREIGN,
     (Code.DATA_LOSS, "?"): FOREIGN,
     (Code.UNIMPLEMENTED, "unknown service"): FINAL,
-    (Code.RESOURCE_EXHAUSTED, "?"): FINAL,
+    (Code.RESOURCE_EXHAUSTED, "?"): FOREIGN,
     (Code.FAILED_PRECONDITION, "etcdserver: a text of a later release"): FINAL,
     (Code.PERMISSION_DENIED, "RBAC: access denied"): FINAL,
     # etcd's, with other codes
@@ -172,6 +172,8 @@ def ruled(policy: str, code: Code, *, known: bool) -> Row:
                 return SWITCH_RETRY, SWITCH_RETURN
             if not known and code in {Code.UNKNOWN, Code.INTERNAL, Code.ABORTED, Code.DATA_LOSS}:
                 return ELSEWHERE, RETURN
+            if not known and code in {Code.RESOURCE_EXHAUSTED, Code.OUT_OF_RANGE}:
+                return ELSEWHERE, RETURN  # a proxy's limit, which may have stopped the response
             return (RETRY if unavailable or cut_short else RETURN, RETURN)
         case _:  # cancelled or out of time is tried again while the caller waits; then Unavailable
             return (RETRY if unavailable or cut_short else RETURN, RETURN)
