@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable
 from datetime import timedelta
 from functools import wraps
+from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from numbers import Real
 from typing import Any, Final, NoReturn, ParamSpec, TypeAlias, TypeVar
 
@@ -43,6 +44,31 @@ def whole_number(field: str, value: Any, minimum: int, maximum: int | None = Non
         bounds = f"of at least {minimum}" if maximum is None else f"from {minimum} to {maximum}"
         raise InvalidArgument(f"{field} must be an integer {bounds}; got {value!r}")
     return number
+
+
+def is_async(function: object) -> bool:
+    """Return whether calling a function or an object only creates something to await."""
+    forms = (function, type(function).__call__)
+    return any(iscoroutinefunction(each) or isasyncgenfunction(each) for each in forms)
+
+
+def plain_function(field: str, value: T) -> T:
+    """Validate a function that neither client awaits."""
+    if is_async(value):
+        raise InvalidArgument(f"{field} must be a function that is not async; got {value!r}")
+    return callback(field, value, can_await=False)
+
+
+def callback(field: str, value: T, *, can_await: bool) -> T:
+    """Validate a function that the asyncio client awaits, and whose body must run when called."""
+    if not callable(value):
+        raise InvalidArgument(f"{field} must be a function; got {value!r}")
+    forms = (value, type(value).__call__)
+    if any(isgeneratorfunction(each) or isasyncgenfunction(each) for each in forms):
+        raise InvalidArgument(f"{field} must be a function that does not yield; got {value!r}")
+    if is_async(value) and not can_await:
+        raise InvalidArgument(f"{field}: an async function requires AsyncClient; got {value!r}")
+    return value
 
 
 def set_numbers(request: Message, **given: Any) -> None:

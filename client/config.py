@@ -22,7 +22,7 @@ from typing import (
     get_args,
 )
 
-from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_text, is_token
+from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_async, is_text, is_token
 from .config_sources.precedence import collect, merge
 from .config_sources.proxy import parse_proxy
 from .config_sources.schema import (
@@ -170,6 +170,9 @@ class Config:
         reject_credentials("discovery_srv", self.discovery_srv or "")
         if self.srv_resolver is not None and not callable(self.srv_resolver):
             raise ConfigError("srv_resolver", "must be callable")
+        for name in ("srv_resolver", "token"):
+            if is_async(getattr(self, name)):
+                raise ConfigError(name, "must not be async; it runs on a thread, so it may block")
         for name in ("balancer_options", "grpc_options"):
             check_table(name, getattr(self, name))
         _check_channel_arguments(self.grpc_options)

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from inspect import iscoroutinefunction
 from typing import Any, TypeVar
 
-from ..errors import InvalidArgument
 from ..operations.bulk import BulkOperation
-from ..runtime.async_waiting import call, shielded
+from ..runtime.async_waiting import call, check_callback, shielded
 from .drivers.batches import AsyncBatchSender
 from .drivers.core import AsyncCore
 
@@ -20,7 +18,7 @@ async def run(
 ) -> Result:
     """Run a bulk operation to its end, and return its result."""
     if progress is not None:
-        _check_progress(progress)
+        check_callback("progress", progress)
     sender = AsyncBatchSender(core, bulk.input)
     core.begin()
     try:
@@ -36,14 +34,6 @@ async def run(
             raise interrupt from report
         raise
     return bulk.result()
-
-
-def _check_progress(progress: object) -> None:
-    if not callable(progress):
-        raise InvalidArgument(f"progress must be a function or None; got {progress!r}")
-    is_async = iscoroutinefunction(progress) or iscoroutinefunction(type(progress).__call__)
-    if is_async and not AsyncBatchSender.can_await:
-        raise InvalidArgument(f"progress: an async function requires AsyncClient; got {progress!r}")
 
 
 async def _drive(

@@ -25,7 +25,7 @@ from ..operations.kv import range_
 from ..recipes.election_state import ElectionState
 from ..recipes.lock_queue import LockQueue, prefix_of
 from ..results import KeyValue
-from ..runtime.async_waiting import run_until, sleep, undone_by
+from ..runtime.async_waiting import call, check_callback, run_until, sleep, undone_by
 from ..runtime.clock import monotonic
 from ..streams.watch import watch_after
 from .drivers.core import AsyncCore
@@ -98,13 +98,14 @@ class AsyncElection:
             The return value of ``work``.
 
         Raises:
-            InvalidArgument: ``value`` or ``ttl`` is invalid.
+            InvalidArgument: An argument is invalid.
             CallError: Campaigning failed with a permanent error, such as ``PermissionDenied``.
         """
+        check_callback("work", work)
         while True:
             leadership = await self._campaign_with_retries(value, ttl)
             try:
-                result = await run_until(leadership.lost.wait, partial(work, leadership))
+                result = await run_until(leadership.lost.wait, partial(call, work, leadership))
                 if not leadership.lost:
                     return cast("T", result)
             except Exception:

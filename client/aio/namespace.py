@@ -13,6 +13,7 @@ from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
 from ..operations.lease import to_ttl
 from ..recipes.configuration.values import DEFAULT_ENV, Section
+from ..runtime.async_waiting import check_callback
 from . import lazy
 from .kv import AsyncKV
 
@@ -69,6 +70,7 @@ class AsyncNamespace(AsyncKV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
+        check_callback("function", function)
         return await lazy.transact(self, function, isolation, retry, timeout)
 
     async def update(
@@ -100,6 +102,7 @@ class AsyncNamespace(AsyncKV):
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
+        check_callback("function", function)
         return await lazy.update(self, key, function, lease, retry, timeout, ttl)
 
     def counter(self, name: KeyLike, *, ttl: Ttl | None = None) -> lazy.AsyncSharedCounter:
@@ -183,7 +186,7 @@ class AsyncNamespace(AsyncKV):
             weight,
             to_ttl(ttl),
             flag("ready", ready),
-            check,
+            None if check is None else check_callback("check", check),
             required_seconds("check_interval", check_interval),
             required_seconds("drain", drain, or_zero=True),
             layout or OwnLayout(),
@@ -295,7 +298,7 @@ class AsyncNamespace(AsyncKV):
             None if path is None else ReleaseCacheFile(path, start),
             environment.current().hostname() if instance is None else instance,
             dict(labels or {}),
-            resolve,
+            None if resolve is None else check_callback("resolve", resolve),
             required_seconds("check_interval", check_interval),
             flag("report", report),
         )
@@ -371,6 +374,7 @@ class AsyncNamespace(AsyncKV):
         from ..recipes.periods import task_for
         from .recipes.once import once
 
+        check_callback("work", work)
         task = task_for(name, every, period, environment.current().local_now())
         return await once(self._core, task, work, _identity(None), to_ttl(ttl))
 

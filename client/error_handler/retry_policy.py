@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from inspect import iscoroutinefunction
 from typing import Any, Final, TypeAlias
 
 from tenacity import BaseRetrying, Future, RetryAction, RetryCallState, Retrying, wait_none
 from tenacity.stop import stop_base
 
 from ...protos.rpc import Rpc
+from ..arguments import is_async
 from ..errors import EtcdError, InvalidArgument
 
 MIN_ATTEMPT_SECONDS: Final = 0.001
@@ -48,7 +48,7 @@ class RetryPolicy:
 
     def __post_init__(self) -> None:
         for name, strategy in vars(self).items():
-            if strategy is not None and (not callable(strategy) or iscoroutinefunction(strategy)):
+            if strategy is not None and (not callable(strategy) or is_async(strategy)):
                 raise InvalidArgument(
                     f"{name} must be a tenacity strategy or a plain function; got {strategy!r}"
                 )

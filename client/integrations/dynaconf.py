@@ -32,6 +32,7 @@ from ..error_handler.retry_modes import is_temporary
 from ..errors import EtcdError, InvalidArgument
 from ..recipes.configuration.values import all_values, below
 from ..runtime import events
+from ..runtime.waiting import call
 from .dynaconf_literals import IDENTIFIER as IDENTIFIER
 from .dynaconf_literals import (
     MERGE_MARKERS,
@@ -104,7 +105,7 @@ def _load_releases(
         values = read_stored(app, env, inherits or (), client)
         if not interpret:
             values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
-        values = with_secrets(values, resolve and (lambda name: literal(resolve(name))))
+        values = with_secrets(values, resolve and (lambda name: literal(call(resolve, name))))
     except EtcdError as error:
         if silent and is_temporary(error):
             return

@@ -10,6 +10,7 @@ from ..errors import SettingsError
 from ..recipes.configuration.release import layers, unpublished
 from ..recipes.configuration.values import merged, references, resolved
 from ..runtime import events
+from ..runtime.waiting import call
 from ..sync.client import Client
 from ..sync.kv import KV
 from ..sync.recipes.settings import ReleaseReader
@@ -37,6 +38,6 @@ def with_secrets(
     names = list(references(values))
     if names and resolve is None:
         raise SettingsError(f"resolve is required: the settings refer to the secret {names[0]!r}")
-    secrets = {name: resolve(name) for name in names if resolve is not None}
+    secrets = {name: call(resolve, name) for name in names if resolve is not None}
     found: dict[str, Any] = resolved(values, secrets.__getitem__)
     return found

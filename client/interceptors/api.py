@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
+from inspect import isgeneratorfunction
 from typing import Any, TypeAlias
 
+from ..arguments import is_async
 from ..errors import InvalidArgument
 from ..runtime.flow import Flow
 from .call import Call
@@ -109,7 +110,7 @@ def to_interceptors(value: Iterable[Interceptor]) -> tuple[Interceptor, ...]:
             raise InvalidArgument(f"each must be an Interceptor instance; got {each!r}")
         for name in ("before", "after", "intercept", "on_stream"):
             method, where = getattr(each, name), f"{type(each).__name__}.{name}"
-            if iscoroutinefunction(method) or isasyncgenfunction(method):
+            if is_async(method):
                 raise InvalidArgument(f"{where} must not be async; use 'yield from' in intercept()")
             if name != "intercept" and isgeneratorfunction(method):
                 raise InvalidArgument(f"{where} must not yield; only intercept() can wait")

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final, TypeAlias
 
-from ..arguments import Duration, required_seconds, whole_number
+from ..arguments import Duration, plain_function, required_seconds, whole_number
 from ..errors import InvalidArgument
 from ..keys import KeyLike, to_bytes
 from ..stored_json import dump_json
@@ -136,7 +136,9 @@ class RetryRules:
         """Validate the application's arguments. Raises InvalidArgument."""
         return cls(
             None if max_attempts is None else whole_number("max_attempts", max_attempts, 1),
-            retry_delay if callable(retry_delay) else delay_seconds("retry_delay", retry_delay),
+            plain_function("retry_delay", retry_delay)
+            if callable(retry_delay)
+            else delay_seconds("retry_delay", retry_delay),
         )
 
     def allows(self, attempt: int) -> bool:

@@ -11,6 +11,7 @@ from functools import wraps
 from inspect import isawaitable
 from typing import Any, ParamSpec, TypeVar, cast
 
+from .. import arguments
 from .async_loop import get_running_loop
 from .callbacks import report
 from .flow import GRACE_SECONDS
@@ -170,6 +171,11 @@ async def _wait_or_cancel(task: asyncio.Future[Any], seconds: float) -> None:
         await asyncio.wait((task,), timeout=seconds)
     finally:
         await _cancel_and_wait(task)
+
+
+def check_callback(field: str, function: T) -> T:
+    """Validate an application function for :func:`call`. Raises InvalidArgument."""
+    return arguments.callback(field, function, can_await=True)
 
 
 async def call(function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> Any:

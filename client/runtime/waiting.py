@@ -18,6 +18,7 @@ from inspect import iscoroutine
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar
 
+from .. import arguments
 from ..errors import InvalidArgument
 from ..platforms import MAX_WAIT_SECONDS
 from . import callbacks, reentrancy
@@ -153,6 +154,11 @@ def run_to_completion(work: Callable[[], T], *, also_on_signal: bool = False) ->
 def cleanup(work: Callable[P, T]) -> Callable[P, T]:
     """Mark a function that anyio cancel scopes must not interrupt. This is a no-op for threads."""
     return work
+
+
+def check_callback(field: str, function: T) -> T:
+    """Validate an application function for :func:`call`. Raises InvalidArgument."""
+    return arguments.callback(field, function, can_await=False)
 
 
 @reentrancy.reentrancy_safe

@@ -4,12 +4,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from inspect import iscoroutinefunction
 from typing import Any, TypeVar
 
-from ..errors import InvalidArgument
 from ..operations.bulk import BulkOperation
-from ..runtime.waiting import call, shielded
+from ..runtime.waiting import call, check_callback, shielded
 from .drivers.batches import SyncBatchSender
 from .drivers.core import SyncCore
 
@@ -21,7 +19,7 @@ def run(
 ) -> Result:
     """Run a bulk operation to its end, and return its result."""
     if progress is not None:
-        _check_progress(progress)
+        check_callback("progress", progress)
     sender = SyncBatchSender(core, bulk.input)
     core.begin()
     try:
@@ -37,14 +35,6 @@ def run(
             raise interrupt from report
         raise
     return bulk.result()
-
-
-def _check_progress(progress: object) -> None:
-    if not callable(progress):
-        raise InvalidArgument(f"progress must be a function or None; got {progress!r}")
-    is_async = iscoroutinefunction(progress) or iscoroutinefunction(type(progress).__call__)
-    if is_async and not SyncBatchSender.can_await:
-        raise InvalidArgument(f"progress: an async function requires AsyncClient; got {progress!r}")
 
 
 def _drive(

@@ -27,7 +27,7 @@ from ..recipes.election_state import ElectionState
 from ..recipes.lock_queue import LockQueue, prefix_of
 from ..results import KeyValue
 from ..runtime.clock import monotonic
-from ..runtime.waiting import run_until, sleep, undone_by
+from ..runtime.waiting import call, check_callback, run_until, sleep, undone_by
 from ..streams.watch import watch_after
 from .drivers.core import SyncCore
 from .lease import Lease
@@ -99,13 +99,14 @@ class Election:
             The return value of ``work``.
 
         Raises:
-            InvalidArgument: ``value`` or ``ttl`` is invalid.
+            InvalidArgument: An argument is invalid.
             CallError: Campaigning failed with a permanent error, such as ``PermissionDenied``.
         """
+        check_callback("work", work)
         while True:
             leadership = self._campaign_with_retries(value, ttl)
             try:
-                result = run_until(leadership.lost.wait, partial(work, leadership))
+                result = run_until(leadership.lost.wait, partial(call, work, leadership))
                 if not leadership.lost:
                     return cast("T", result)
             except Exception:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from ..arguments import Duration, patience
+from ..arguments import Duration, patience, plain_function
 from ..runtime.callbacks import call_all
 from ..runtime.waiting import Event, shielded
 from ..streams.keep_alive import LossReason
@@ -71,8 +71,11 @@ class LossSignal:
 
         Args:
             callback: The function to call as ``callback(reason)``. It must not block.
+
+        Raises:
+            InvalidArgument: ``callback`` is an async function. Start a task from a plain one.
         """
-        self._callbacks.append(callback)
+        self._callbacks.append(plain_function("callback", callback))
         if self._is_notified:
             self.notify()
 

@@ -14,6 +14,7 @@ from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
 from ..operations.lease import to_ttl
 from ..recipes.configuration.values import DEFAULT_ENV, Section
+from ..runtime.waiting import check_callback
 from . import lazy
 from .kv import KV
 
@@ -70,6 +71,7 @@ class Namespace(KV):
         Raises:
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
         """
+        check_callback("function", function)
         return lazy.transact(self, function, isolation, retry, timeout)
 
     def update(
@@ -101,6 +103,7 @@ class Namespace(KV):
             WaitTimedOut: Conflicting writes prevented a commit within ``timeout``.
             InvalidArgument: Both ``ttl`` and ``lease`` are given.
         """
+        check_callback("function", function)
         return lazy.update(self, key, function, lease, retry, timeout, ttl)
 
     def counter(self, name: KeyLike, *, ttl: Ttl | None = None) -> lazy.SharedCounter:
@@ -182,7 +185,7 @@ class Namespace(KV):
             weight,
             to_ttl(ttl),
             flag("ready", ready),
-            check,
+            None if check is None else check_callback("check", check),
             required_seconds("check_interval", check_interval),
             required_seconds("drain", drain, or_zero=True),
             layout or OwnLayout(),
@@ -294,7 +297,7 @@ class Namespace(KV):
             None if path is None else ReleaseCacheFile(path, start),
             environment.current().hostname() if instance is None else instance,
             dict(labels or {}),
-            resolve,
+            None if resolve is None else check_callback("resolve", resolve),
             required_seconds("check_interval", check_interval),
             flag("report", report),
         )
@@ -370,6 +373,7 @@ class Namespace(KV):
         from ..recipes.periods import task_for
         from .recipes.once import once
 
+        check_callback("work", work)
         task = task_for(name, every, period, environment.current().local_now())
         return once(self._core, task, work, _identity(None), to_ttl(ttl))
 

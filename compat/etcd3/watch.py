@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, Self, TypeAlias
 
-from ...client.arguments import patience
+from ...client.arguments import patience, plain_function
 from ...client.errors import ClientClosed, Compacted, EtcdError, TimedOut, WaitTimedOut
 from ...client.runtime.clock import monotonic
 from ...client.runtime.waiting import shielded
@@ -212,6 +212,7 @@ class Watcher:
             RevisionCompactedError: ``start_revision`` has been compacted.
             grpc.RpcError: The request failed for another reason.
         """
+        plain_function("callback", callback)
         arguments = range_end, start_revision, progress_notify, filters, prev_kv
         responses = ResponseWatch.create(self._client, self.timeout, key, *arguments)
         watch_id = next(self._ids)

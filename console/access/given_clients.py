@@ -9,6 +9,7 @@ from typing import Any, Final, TypeAlias
 from starlette.requests import Request
 
 from ...client.aio.client import AsyncClient
+from ...client.arguments import plain_function
 from ..notes import Notes
 from ..recorder import Recorder
 from ..visitor import Visitor
@@ -30,7 +31,7 @@ class GivenClients:
         models: Mapping[str, type[Any]],
     ) -> None:
         self._etcd = etcd
-        self._author = author
+        self._author = None if author is None else plain_function("author", author)
         self._notes = notes
         self._models = models
         self._recorder = Recorder()

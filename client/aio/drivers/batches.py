@@ -14,8 +14,6 @@ from .core import AsyncCore
 class AsyncBatchSender:
     """Consumes the input of one bulk operation, and sends its batches concurrently."""
 
-    can_await = True
-
     def __init__(self, core: AsyncCore, source: BulkInput) -> None:
         source.open(allow_async=True)
         self._core = core

@@ -18,9 +18,8 @@ from ...recipes.mirroring.contents import Contents
 from ...recipes.mirroring.key_dict import TextKey
 from ...results import KeyValue, RangeResult
 from ...runtime.async_background import Background
-from ...runtime.async_waiting import call_back, shielded, undone_by
+from ...runtime.async_waiting import call, call_back, check_callback, shielded, undone_by
 from ...runtime.clock import monotonic
-from ...runtime.reentrancy import reentrancy_safe
 from ...streams.watch import watch_after
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
@@ -202,7 +201,6 @@ class AsyncLiveView(Mapping[TextKey, V]):
         )
 
     @shielded
-    @reentrancy_safe
     async def wait_for(
         self, condition: Callable[[Mapping[TextKey, V]], T], *, timeout: Duration | None = None
     ) -> T:
@@ -223,7 +221,8 @@ class AsyncLiveView(Mapping[TextKey, V]):
         self._opened()
         while True:
             version = self._version
-            if result := condition(self):
+            result: T = await call(condition, self)
+            if result:
                 return result
             await self._next_version(version, deadline)
 
@@ -257,7 +256,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
             callback: Called with each :class:`.Change`. The blocking client calls it on a dedicated
                 thread. The asyncio client also accepts a coroutine function.
         """
-        self._callbacks.append(callback)
+        self._callbacks.append(check_callback("callback", callback))
         self._start_callbacks()
 
     def remove_callback(self, callback: Callable[[Change[V]], object]) -> None:

@@ -35,9 +35,15 @@ from ...recipes.configuration.values import (
 )
 from ...runtime import events
 from ...runtime.async_background import Background
-from ...runtime.async_waiting import call, call_back, run_blocking, shielded, undone_by
+from ...runtime.async_waiting import (
+    call,
+    call_back,
+    check_callback,
+    run_blocking,
+    shielded,
+    undone_by,
+)
 from ...runtime.clock import monotonic
-from ...runtime.reentrancy import reentrancy_safe
 from ...streams.watch import watch_after
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
@@ -239,14 +245,13 @@ class AsyncLiveSettings(Generic[M]):
             find(self._current, path)
 
         def register(function: F) -> F:
-            self._callbacks.append((path, function))
+            self._callbacks.append((path, check_callback("function", function)))
             self._start_callbacks()
             return function
 
         return register
 
     @shielded
-    @reentrancy_safe
     async def wait_for(self, condition: Callable[[M], T], *, timeout: Duration | None = None) -> T:
         """Wait until a condition on the settings is true.
 
@@ -262,12 +267,14 @@ class AsyncLiveSettings(Generic[M]):
             InvalidArgument: The settings have not been opened, or were closed during the wait.
         """
         deadline = monotonic() + patience("timeout", timeout)
-        while not (result := condition(current := self.current)):
+        while True:
+            result: T = await call(condition, current := self.current)
+            if result:
+                return result
             if not await self._wait_for_change(current, deadline):
                 if self._watch_loop.is_over:
                     raise InvalidArgument(f"{self!r} is closed")
                 raise WaitTimedOut(f"condition not met within {in_seconds(timeout)} s for {self!r}")
-        return result
 
     async def _wait_for_change(self, known: M | None, deadline: float = math.inf) -> bool:
         """Wait until the settings differ from ``known``. Return False on close or timeout."""

@@ -137,7 +137,7 @@ async def update(
 
     async def change(transaction: AsyncTransaction) -> New:
         old = await transaction.get(key)
-        new = function(old)
+        new: New = await call(function, old)
         if new is not None:
             keeps_lease = lease is None and old is not None
             transaction.put(key, new, lease=lease, ignore_lease=keeps_lease)
@@ -187,7 +187,7 @@ class _UpdateWithTtl:
             old = await transaction.get(self._key)
             present = transaction._attempt.lease_of(self._key)
             self._is_attaching, self._was_attached = False, present == self._lease_id != 0
-            new = function(old)
+            new: New = await call(function, old)
             if new is None:
                 if old is not None:
                     transaction.delete(self._key)

@@ -7,6 +7,7 @@ from dataclasses import is_dataclass
 from typing import Any, TypeAlias, TypeVar, cast, get_origin
 
 from ....extras import install
+from ...arguments import plain_function
 from ...errors import InvalidArgument
 from ...stored_json import load_json
 
@@ -33,7 +34,7 @@ def decoder(wanted: As[V]) -> Callable[[bytes], V]:
             f"cannot decode values as {wanted!r}; pass a type other than bool, "
             "or a function that takes bytes, such as json.loads"
         )
-    return cast("Callable[[bytes], V]", wanted)
+    return cast("Callable[[bytes], V]", plain_function("values", wanted))
 
 
 def _of_type(wanted: type[V], data: bytes) -> V:

@@ -24,8 +24,6 @@ class SyncBatchSender:
     from :func:`.shielded` code.
     """
 
-    can_await = False
-
     def __init__(self, core: SyncCore, source: BulkInput) -> None:
         source.open(allow_async=False)
         self._core = core

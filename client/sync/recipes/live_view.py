@@ -20,8 +20,7 @@ from ...recipes.mirroring.key_dict import TextKey
 from ...results import KeyValue, RangeResult
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
-from ...runtime.reentrancy import reentrancy_safe
-from ...runtime.waiting import call_back, shielded, undone_by
+from ...runtime.waiting import call, call_back, check_callback, shielded, undone_by
 from ...streams.watch import watch_after
 from ..drivers.core import SyncCore
 from ..kv import KV
@@ -203,7 +202,6 @@ class LiveView(Mapping[TextKey, V]):
         )
 
     @shielded
-    @reentrancy_safe
     def wait_for(
         self, condition: Callable[[Mapping[TextKey, V]], T], *, timeout: Duration | None = None
     ) -> T:
@@ -224,7 +222,8 @@ class LiveView(Mapping[TextKey, V]):
         self._opened()
         while True:
             version = self._version
-            if result := condition(self):
+            result: T = call(condition, self)
+            if result:
                 return result
             self._next_version(version, deadline)
 
@@ -258,7 +257,7 @@ class LiveView(Mapping[TextKey, V]):
             callback: Called with each :class:`.Change`. The blocking client calls it on a dedicated
                 thread. The asyncio client also accepts a coroutine function.
         """
-        self._callbacks.append(callback)
+        self._callbacks.append(check_callback("callback", callback))
         self._start_callbacks()
 
     def remove_callback(self, callback: Callable[[Change[V]], object]) -> None:

@@ -37,8 +37,14 @@ from ...recipes.configuration.values import (
 from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
-from ...runtime.reentrancy import reentrancy_safe
-from ...runtime.waiting import call, call_back, run_blocking, shielded, undone_by
+from ...runtime.waiting import (
+    call,
+    call_back,
+    check_callback,
+    run_blocking,
+    shielded,
+    undone_by,
+)
 from ...streams.watch import watch_after
 from ..drivers.core import SyncCore
 from ..kv import KV
@@ -240,14 +246,13 @@ class LiveSettings(Generic[M]):
             find(self._current, path)
 
         def register(function: F) -> F:
-            self._callbacks.append((path, function))
+            self._callbacks.append((path, check_callback("function", function)))
             self._start_callbacks()
             return function
 
         return register
 
     @shielded
-    @reentrancy_safe
     def wait_for(self, condition: Callable[[M], T], *, timeout: Duration | None = None) -> T:
         """Wait until a condition on the settings is true.
 
@@ -263,12 +268,14 @@ class LiveSettings(Generic[M]):
             InvalidArgument: The settings have not been opened, or were closed during the wait.
         """
         deadline = monotonic() + patience("timeout", timeout)
-        while not (result := condition(current := self.current)):
+        while True:
+            result: T = call(condition, current := self.current)
+            if result:
+                return result
             if not self._wait_for_change(current, deadline):
                 if self._watch_loop.is_over:
                     raise InvalidArgument(f"{self!r} is closed")
                 raise WaitTimedOut(f"condition not met within {in_seconds(timeout)} s for {self!r}")
-        return result
 
     def _wait_for_change(self, known: M | None, deadline: float = math.inf) -> bool:
         """Wait until the settings differ from ``known``. Return False on close or timeout."""

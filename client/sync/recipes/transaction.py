@@ -138,7 +138,7 @@ def update(
 
     def change(transaction: Transaction) -> New:
         old = transaction.get(key)
-        new = function(old)
+        new: New = call(function, old)
         if new is not None:
             keeps_lease = lease is None and old is not None
             transaction.put(key, new, lease=lease, ignore_lease=keeps_lease)
@@ -188,7 +188,7 @@ class _UpdateWithTtl:
             old = transaction.get(self._key)
             present = transaction._attempt.lease_of(self._key)
             self._is_attaching, self._was_attached = False, present == self._lease_id != 0
-            new = function(old)
+            new: New = call(function, old)
             if new is None:
                 if old is not None:
                     transaction.delete(self._key)

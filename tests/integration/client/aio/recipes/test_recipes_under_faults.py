@@ -373,8 +373,8 @@ def test_a_blocking_client_refuses_async_functions(server: LocalMember) -> None:
     with Client(server.endpoint) as etcd:
         with pytest.raises(InvalidArgument, match="AsyncClient"):
             etcd.transact(nothing)
-        with etcd.register("web", WEB, check=nothing, drain=0) as me:
-            assert "AsyncClient" in me.last_error
+        with pytest.raises(InvalidArgument, match="AsyncClient"):
+            etcd.register("web", WEB, check=nothing)
 
 
 async def test_asyncio_takes_functions_of_both_kinds(server: LocalMember, direct: Client) -> None:
