@@ -9,6 +9,7 @@ disconnect. A pump (streams/pump.py) connects that machine to the network, and t
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterable
+from functools import partial
 from types import TracebackType
 from typing import Self
 
@@ -65,7 +66,7 @@ class AsyncWatch:
             raise InvalidArgument("a watch can only be opened once; create a new one")
         self._core.begin()
         self._pump.subscribe(self._watcher, self._notify)
-        self._pump.update(lambda now: self._machine.add(self._watcher, now))
+        self._pump.update(partial(self._machine.add, self._watcher))
         try:
             await self._await_creation()
         except BaseException:
@@ -114,7 +115,7 @@ class AsyncWatch:
         """Close the watch without blocking, which is safe in a callback."""
         if self._core.is_forked:
             return  # the thread that holds a mutex may not exist in this process
-        self._pump.update(lambda now: self._machine.remove(self._watcher, now))
+        self._pump.update(partial(self._machine.remove, self._watcher))
         self._pump.unsubscribe(self._watcher)
 
     async def request_progress(self) -> None:
@@ -125,7 +126,7 @@ class AsyncWatch:
         wait until every future ``start_revision`` is reached. With etcd before 3.4.25 and 3.5.8,
         the notification reports only the revision that the received events prove.
         """
-        self._pump.update(lambda now: self._machine.ask_progress(self._watcher, now))
+        self._pump.update(partial(self._machine.ask_progress, self._watcher))
 
     @undone_by(lambda watch, event: watch._push_back([event] if event else []))
     async def next_event(self, timeout: Duration | None = None) -> WatchEvent | None:
@@ -224,7 +225,7 @@ class AsyncWatch:
     async def _take(self, deadline: float) -> RawBatch | None:
         """Wait for a revision, or return None once closed. The caller holds ``self._changed``."""
         while True:
-            taken = self._pump.ask(lambda now: self._machine.take(self._watcher, now))
+            taken = self._pump.ask(partial(self._machine.take, self._watcher))
             if taken is not None or self._is_over():
                 return taken
             if not await self._wait(deadline):

@@ -9,6 +9,10 @@ about to read. Three rules prevent a deadlock:
   Closing it is allowed, and is handed to another thread.
 - Reports to the application are deferred until the thread has left the client (:func:`defer_log`).
 
+Application code also runs inside the client when it wraps a public method, as a tracing decorator,
+a mock or a subclass does. That is no re-entrancy. Public methods call each other only in the
+generated modules of ``client.sync``, where the only locks are conditions (waiting.py).
+
 At interpreter shutdown, the other threads stop wherever they are, possibly holding a lock. Calls
 that start after that point also use separate connections.
 """
@@ -51,6 +55,8 @@ threads: Final[dict[int, int]] = {}
 
 _PACKAGE: Final = __name__.partition(".")[0]
 _OWN: Final = tuple(f"{_PACKAGE}.{name}" for name in ("client", "balancers", "http2", "protos"))
+_PUBLIC: Final = f"{_PACKAGE}.client.sync."
+_DRIVERS: Final = f"{_PACKAGE}.client.sync.drivers."
 _TRANSPARENT_MODULES: Final = frozenset({"contextlib", "functools"})
 """Modules through which the client calls itself."""
 _entries: Final[set[CodeType]] = set()
@@ -66,9 +72,11 @@ postponed: Final[dict[int, list[Report]]] = {}
 class _ThreadState(threading.local):
     depth = 0
     """The depth at which this thread's next call starts."""
+    conditions = 0
+    """The number of conditions that this thread has entered."""
 
 
-_here: Final = _ThreadState()
+here: Final = _ThreadState()
 
 
 def entry(function: Code) -> Code:
@@ -89,7 +97,7 @@ def work(function: Callable[[], T]) -> T:
     me = get_ident()
     if me in threads:
         return function()
-    threads[me] = _here.depth
+    threads[me] = here.depth
     try:
         return function()
     finally:
@@ -100,7 +108,7 @@ def work(function: Callable[[], T]) -> T:
 
 def current_depth() -> int:
     """Return the nesting depth of the current thread."""
-    return threads.get(get_ident(), _here.depth)
+    return threads.get(get_ident(), here.depth)
 
 
 @entry
@@ -121,14 +129,18 @@ def is_interrupted(frame: FrameType | None) -> bool:
 
     The result is meaningful only for a thread that is inside the client.
     """
-    is_application = False
+    is_application = has_interrupted = False
     while frame is not None:
         name = frame.f_globals.get("__name__") or ""
         if name.startswith(_OWN):
             if frame.f_code in _reentrancy_safe:
                 return False
+            if is_application:
+                is_public = name.startswith(_PUBLIC) and not name.startswith(_DRIVERS)
+                has_interrupted |= not is_public or here.conditions > 0
+                is_application = False
             if frame.f_code in _entries:
-                return is_application
+                return has_interrupted
         elif name not in _TRANSPARENT_MODULES:
             is_application = True
         frame = frame.f_back
@@ -139,23 +151,23 @@ def is_reentrant(thread: int, frame: FrameType | None) -> bool:
     """Return whether a call from this frame must avoid the client's current connections."""
     if thread in threads:
         return is_interrupted(frame)
-    return is_finalizing() and _here.depth < SHUTDOWN_DEPTH
+    return is_finalizing() and here.depth < SHUTDOWN_DEPTH
 
 
 def call_reentrantly(call: Callable[[int], T]) -> T:
     """Make a re-entrant call. ``call`` receives the depth that selects its connection set."""
     me = get_ident()
     outer, outer_reports = threads.pop(me, None), postponed.pop(me, None)
-    before = _here.depth
+    before = here.depth
     interrupted = max(before if outer is None else outer, SHUTDOWN_DEPTH if is_finalizing() else 0)
     ticket = object()
     try:
         _suspended[ticket] = interrupted  # register first, so two threads never swap sets
-        _here.depth = depth = _free_depth(interrupted)
+        here.depth = depth = _free_depth(interrupted)
         return call(depth)
     finally:
         _suspended.pop(ticket, None)
-        _here.depth = before
+        here.depth = before
         if outer is not None:
             threads[me] = outer
         if outer_reports is not None:

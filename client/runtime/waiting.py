@@ -68,6 +68,7 @@ class Condition:
 
     def __enter__(self) -> None:
         self._lock.acquire()
+        reentrancy.here.conditions += 1
 
     def __exit__(
         self,
@@ -75,6 +76,7 @@ class Condition:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
+        reentrancy.here.conditions -= 1
         self._lock.release()
 
     def wait(self, seconds: float = math.inf) -> bool:

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from types import TracebackType
 from typing import Self
 
@@ -111,7 +112,7 @@ class Lease:
         self._caller.observer.lease_kept(renewal)
         pump.subscribe(renewal, self._on_end)
         pump.subscribe(Resumed(renewal), self._resumed)
-        pump.update(lambda now: machine.add(renewal, now))
+        pump.update(partial(machine.add, renewal))
 
     def _on_resume(self, callback: Callable[[], None]) -> None:
         """Call back, without locks, whenever the cluster may have been restored from a snapshot.
@@ -279,7 +280,7 @@ class Lease:
         if self._core.is_forked:
             return  # the thread that holds a lock may not exist in this process
         machine, pump = self._core.for_leases()
-        pump.update(lambda now: machine.remove(self._renewal, reason, now))
+        pump.update(partial(machine.remove, self._renewal, reason))
         pump.unsubscribe(self._renewal)
         pump.unsubscribe(Resumed(self._renewal))
 
@@ -462,11 +463,11 @@ class Leases(ServiceBase[SyncCore]):
         responded = Event()
         pump.subscribe(renewal, responded.set)
         try:
-            pump.update(lambda now: machine.add(renewal, now))
+            pump.update(partial(machine.add, renewal))
             in_time = renewal.loss is not None or responded.wait(allowed_seconds)
         finally:
             pump.unsubscribe(renewal)
-            pump.update(lambda now: machine.remove(renewal, LossReason.CLOSED, now))
+            pump.update(partial(machine.remove, renewal, LossReason.CLOSED))
         if not in_time:  # checked after the removal, when the renewal can no longer be sent
             raise self._core.unanswered_error(
                 machine, LEASE_LEASE_KEEP_ALIVE, allowed_seconds, renewal.attempts
