@@ -7,13 +7,14 @@ from functools import partial
 from typing import Final
 
 from ..core.key_watch import KeyWatch
+from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed, Compacted
 from ..operations.kv import range_
 from ..results import KeyValue
 from ..runtime.async_waiting import sleep
+from ..streams.release import RETRY_SECONDS
 from ..streams.watch import WatchFilter, watch_after
 from .drivers.core import AsyncCore
-from .release import retry_while
 
 RETRY_DELAY_SECONDS: Final = 1.0
 
@@ -62,13 +63,21 @@ class KeyDeletion:
     async def _read_again(self, error: Exception | None) -> None:
         if not isinstance(error, Compacted):  # an idle watch often falls behind a compaction
             await sleep(RETRY_DELAY_SECONDS)
-        revision = await retry_while(lambda: not self._stopped, self._revision_if_exists)
+        channel, revision = self._core.caller.channel, 0
+        while not (self._stopped or channel.closed):
+            try:
+                revision = await self._revision_if_exists()
+                break
+            except Exception as failure:
+                if not retries_in_background(failure):
+                    break
+            await sleep(RETRY_SECONDS)
         if self._stopped:
             return
         if revision:
             self.start(revision)
         else:
-            self._on_deleted(self._core.caller.channel.closed or error)
+            self._on_deleted(channel.closed or error)
 
     async def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""

@@ -37,7 +37,6 @@ from ..streams.release import RELEASE_SECONDS
 from .drivers import pump as _pump  # noqa: F401
 from .drivers.core import AsyncCore
 from .loss import AsyncLossSignal
-from .release import retry_while
 
 
 class AsyncLease:
@@ -239,10 +238,11 @@ class AsyncLease:
             return
         self._stop(LossReason.CLOSED)
         with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
-            self._core.backlog.add(self._revoke_with_retries)
+            self._core.backlog.add(self._revoke_if_held)
 
-    async def _revoke_with_retries(self) -> None:
-        await retry_while(lambda: self in self._core.leases, self.revoke)
+    async def _revoke_if_held(self) -> None:
+        if self in self._core.leases:
+            await self.revoke()
 
     async def _end_on_close(self, seconds: float) -> None:
         """Revoke the lease because the client is closing."""

@@ -13,7 +13,7 @@ from ..recipes.lock_queue import find, found_on, leave
 from ..results import KeyValue, TxnResult
 from .drivers.core import AsyncCore
 from .lease import AsyncLease
-from .release import retry_while
+from .release import unless_rejected
 
 
 class ReservedKey:
@@ -117,18 +117,16 @@ class ReservedKey:
     def _start_deleting(self) -> None:
         self._is_deleting = True
         try:
-            self._core.backlog.add(self._delete_with_retries)
+            self._core.backlog.add(self._delete_in_background)
         except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
             self.free()
             self._is_deleting = False
 
-    async def _delete_with_retries(self) -> None:
-        async def attempt() -> bool:
-            await self._delete(None)
-            return True
-
-        if await retry_while(lambda: not self.is_gone, attempt):
-            self.is_gone = True
+    async def _delete_in_background(self) -> None:
+        with unless_rejected():
+            if not self.is_gone:
+                await self._delete(None)
+                self.is_gone = True
         self.free()
         self._is_deleting = False
 

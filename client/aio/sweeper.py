@@ -21,8 +21,8 @@ from functools import partial
 from typing import Final
 from weakref import WeakKeyDictionary
 
-from ..error_handler.retry_modes import is_temporary
-from ..errors import ClientClosed, EtcdError, LeaseNotFound
+from ..error_handler.retry_modes import retries_in_background
+from ..errors import ClientClosed, LeaseNotFound
 from ..operations.kv import range_
 from ..operations.lease import time_to_live
 from ..recipes.claim_log import ClaimLog
@@ -219,10 +219,8 @@ class AsyncSweeper:
             return next(check.delays, None) if await check.run() else RETRY_SECONDS
         except (ClientClosed, LeaseNotFound):
             return None
-        except EtcdError as error:
-            if is_temporary(error):
+        except Exception as error:
+            if retries_in_background(error):
                 return RETRY_SECONDS
             events.recipe_failing(f"cleanup of claims on lease {check.lease.id:x}", str(error))
-        except Exception as error:
-            events.unexpected_error(error)
         return None

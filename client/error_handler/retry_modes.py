@@ -6,7 +6,6 @@ from typing import Any, Final, Literal, TypeAlias, get_args
 
 from ..errors import (
     ConfigError,
-    EtcdError,
     InvalidArgument,
     LearnerCannotServe,
     NoLeader,
@@ -15,7 +14,9 @@ from ..errors import (
     OutcomeUnknown,
     ReplyTooLarge,
     TooManyRequests,
+    Unauthenticated,
 )
+from ..runtime import events
 
 Retry: TypeAlias = Literal["safe", "at_least_once", "exactly_once"]
 """The retry mode for a write whose outcome is unknown.
@@ -33,9 +34,21 @@ RETRIES: Final[tuple[str, ...]] = get_args(Retry)
 _TEMPORARY: Final = (NotSent, OutcomeUnknown, NoLeader, LearnerCannotServe, TooManyRequests)
 
 
-def is_temporary(error: EtcdError) -> bool:
+def is_temporary(error: Exception) -> bool:
     """Return whether the error is transient, so that the same request may succeed later."""
     return isinstance(error, _TEMPORARY) and not isinstance(error, ReplyTooLarge | NoSpace)
+
+
+def retries_in_background(error: Exception) -> bool:
+    """Return whether work that has no caller should be retried, and log an unexpected error.
+
+    An interceptor may raise anything for a while, as a circuit breaker does. A password may be
+    rejected for a while during its rotation.
+    """
+    if not events.is_expected(error):
+        events.unexpected_error(error)
+        return True
+    return is_temporary(error) or isinstance(error, Unauthenticated)
 
 
 def check_retry_setting(value: Any) -> None:

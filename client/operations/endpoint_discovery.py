@@ -196,7 +196,7 @@ class Discovery:
                 return
             except Exception as error:  # whatever the error, the next attempt may succeed
                 failures += 1
-                reason = str(error) if isinstance(error, EtcdError) else repr(error)
+                reason = events.describe(error)
                 self._caller.channel.missing = reason
                 events.endpoints_sync_failed(reason, failures)
             delay_seconds = self._next_delay(failures)

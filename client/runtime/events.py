@@ -323,6 +323,11 @@ def is_expected(error: Exception) -> TypeGuard[EtcdError]:
     return isinstance(error, EtcdError)
 
 
+def describe(error: Exception) -> str:
+    """Return an error's message, with its type unless it is the client's own."""
+    return str(error) if isinstance(error, EtcdError) else repr(error)
+
+
 def unexpected_error(error: Exception) -> None:
     """Log the error of a background request, unless it is an ordinary failure."""
     if not is_expected(error):

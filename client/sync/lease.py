@@ -38,7 +38,6 @@ from ..streams.release import RELEASE_SECONDS
 from .drivers import pump as _pump  # noqa: F401
 from .drivers.core import SyncCore
 from .loss import LossSignal
-from .release import retry_while
 
 
 class Lease:
@@ -240,10 +239,11 @@ class Lease:
             return
         self._stop(LossReason.CLOSED)
         with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
-            self._core.backlog.add(self._revoke_with_retries)
+            self._core.backlog.add(self._revoke_if_held)
 
-    def _revoke_with_retries(self) -> None:
-        retry_while(lambda: self in self._core.leases, self.revoke)
+    def _revoke_if_held(self) -> None:
+        if self in self._core.leases:
+            self.revoke()
 
     def _end_on_close(self, seconds: float) -> None:
         """Revoke the lease because the client is closing."""

@@ -7,14 +7,15 @@ See streams/release.py.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import Final, Protocol, TypeVar
 
-from ..error_handler.retry_modes import is_temporary
-from ..errors import EtcdError
+from ..error_handler.retry_modes import retries_in_background
 from ..runtime import events
+from ..runtime.background import Work
 from ..runtime.waiting import shielded, sleep
-from ..streams.release import RETRY_SECONDS
+from ..streams.release import RETRY_SECONDS, Backlog
 
 MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
@@ -52,21 +53,25 @@ class ReleaseAll:
                 events.unexpected_error(error)
 
 
-def retry_while(is_needed: Callable[[], bool], attempt: Callable[[], T]) -> T | None:
-    """Retry a call after transient errors, and return its result.
-
-    Return None if the call is rejected, an interceptor raises, the client is closed, or
-    ``is_needed`` returns False.
-    """
-    while is_needed():
+def drain(backlog: Backlog[Work], is_closed: Callable[[], object]) -> None:
+    """Run the pending releases. One that fails goes to the back, so that it blocks no other."""
+    for release in backlog.tasks():
         try:
-            return attempt()
+            release()
         except Exception as error:
-            if not (isinstance(error, EtcdError) and is_temporary(error)):
-                events.unexpected_error(error)
-                return None
-        sleep(RETRY_SECONDS)
-    return None
+            if retries_in_background(error) and not is_closed():
+                sleep(RETRY_SECONDS)
+                backlog.add(release)
+
+
+@contextmanager
+def unless_rejected() -> Iterator[None]:
+    """Suppress an error after which :func:`drain` would not retry a release."""
+    try:
+        yield
+    except Exception as error:
+        if retries_in_background(error):
+            raise
 
 
 def _pop(waiting: deque[T]) -> T | None:

@@ -14,7 +14,7 @@ from ..recipes.lock_queue import find, found_on, leave
 from ..results import KeyValue, TxnResult
 from .drivers.core import SyncCore
 from .lease import Lease
-from .release import retry_while
+from .release import unless_rejected
 
 
 class ReservedKey:
@@ -118,18 +118,16 @@ class ReservedKey:
     def _start_deleting(self) -> None:
         self._is_deleting = True
         try:
-            self._core.backlog.add(self._delete_with_retries)
+            self._core.backlog.add(self._delete_in_background)
         except (ClientClosed, RuntimeError):  # the event loop is closed, or no thread can start
             self.free()
             self._is_deleting = False
 
-    def _delete_with_retries(self) -> None:
-        def attempt() -> bool:
-            self._delete(None)
-            return True
-
-        if retry_while(lambda: not self.is_gone, attempt):
-            self.is_gone = True
+    def _delete_in_background(self) -> None:
+        with unless_rejected():
+            if not self.is_gone:
+                self._delete(None)
+                self.is_gone = True
         self.free()
         self._is_deleting = False
 

@@ -18,6 +18,7 @@ from ...interceptors.caller import Caller
 from ...runtime.async_background import Background, Work, stop_all
 from ...runtime.flow import Flow, Metadata, Series, first_flow, next_flow
 from ...streams.release import Backlog
+from ..release import drain
 from .runtime import AsyncRuntime
 
 if TYPE_CHECKING:
@@ -95,8 +96,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         return super().close(error)
 
     async def _drain_backlog(self) -> None:
-        for task in self.backlog.tasks():
-            await task()
+        await drain(self.backlog, lambda: self.caller.channel.closed)
 
     async def share(self, work: Work, workers: int, seconds_left: Callable[[], float]) -> None:
         """Run the same work in several tasks. The work enforces its own deadline."""

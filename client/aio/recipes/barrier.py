@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from contextlib import suppress
-from functools import partial
 from types import TracebackType
 from typing import Self
 
@@ -28,7 +27,6 @@ from ...stored_json import load_json
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease
-from ..release import retry_while
 from ..sweeper import AsyncSweeper
 from .mirror import AsyncMirror
 
@@ -96,7 +94,7 @@ class AsyncBarrier:
             await undo(core.backlog.timeout_seconds)
         except BaseException as error:
             with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
-                core.backlog.add(partial(retry_while, lambda: True, undo))
+                core.backlog.add(undo)
             if not isinstance(error, EtcdError):
                 raise
 

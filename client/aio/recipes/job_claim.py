@@ -41,7 +41,7 @@ from ...streams.watch import watch_after
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..lease import AsyncLease
-from ..release import retry_while
+from ..release import unless_rejected
 from ..sweeper import AsyncSweeper
 from ..watch import AsyncWatch
 from .job_dedup import look_up
@@ -320,7 +320,8 @@ class AsyncJobClaim:
 
     async def _release_in_background(self, candidates: list[Txn]) -> None:
         for txn in candidates:
-            if await retry_while(lambda: True, partial(self._commit, txn)) is not None:
+            with unless_rejected():
+                await self._commit(txn)
                 break
         await self._finish()
 

@@ -11,7 +11,7 @@ from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakKeyDictionary
 
 from ...arguments import Duration, in_seconds, patience
-from ...errors import EtcdError, InvalidArgument, WaitTimedOut
+from ...errors import InvalidArgument, WaitTimedOut
 from ...keys import text_of
 from ...recipes.mirroring.changes import Change, PendingChanges
 from ...recipes.mirroring.contents import Contents
@@ -333,7 +333,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         self._is_read = False
         await self._apply_watch()
 
-    def _on_error(self, error: EtcdError) -> None:
+    def _on_error(self, error: Exception) -> None:
         """Handle an error that will be retried. Applications see it through ``synced``."""
 
     async def _read(self, seconds: float | None = None) -> None:

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from functools import partial
 from typing import Final, TypeAlias
 
 from .... import environment
 from ...error_handler.retry_modes import is_temporary
-from ...errors import ClientClosed, EtcdError, LeaseNotFound, PermissionDenied
+from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
 from ...operations.txn import Txn, get, put
 from ...results import KeyValue, RangeResult
 from ...runtime import events
@@ -59,7 +58,7 @@ class AsyncPresence:
         self._lease: AsyncLease | None = None
         self._written: Entries = {}
         self._is_lost = False
-        self.last_error: EtcdError | None = None
+        self.last_error: Exception | None = None
         """The error of the last attempt to write the keys, or None if it succeeded."""
         self.is_settled = False
         """Whether the store is believed to hold the desired keys."""
@@ -78,7 +77,7 @@ class AsyncPresence:
             raise error
 
     @property
-    def _permanent_error(self) -> EtcdError | None:
+    def _permanent_error(self) -> Exception | None:
         """The last error if it is permanent, otherwise None."""
         is_transient = self.last_error is None or is_temporary(self.last_error)
         return (
@@ -181,10 +180,11 @@ class AsyncPresence:
         """Write the final entries, if any, and delete the keys."""
         lease = self._lease
         try:
-            with suppress(EtcdError):
-                if lease is not None and not lease.lost and (last := self.last_entries(lease.id)):
-                    txn = Txn().then(*(put(key, value, lease=lease) for key, value in last.items()))
-                    await self._kv.commit(txn, retry="at_least_once", timeout=RELEASE_SECONDS)
+            if lease is not None and not lease.lost and (last := self.last_entries(lease.id)):
+                txn = Txn().then(*(put(key, value, lease=lease) for key, value in last.items()))
+                await self._kv.commit(txn, retry="at_least_once", timeout=RELEASE_SECONDS)
+        except Exception as error:  # the keys are deleted regardless
+            events.unexpected_error(error)
         finally:
             await self._end_lease()
 
@@ -195,9 +195,9 @@ class AsyncPresence:
         if lease is not None:
             await lease.__aexit__(None, None, None)
 
-    def _report(self, error: EtcdError | None) -> None:
+    def _report(self, error: Exception | None) -> None:
         if error is not None:
-            events.recipe_failing(self._description, str(error))
+            events.recipe_failing(self._description, events.describe(error))
         with self._condition:
             self.last_error = error
             self.is_settled = error is None

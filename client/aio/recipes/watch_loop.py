@@ -8,7 +8,8 @@ from typing import Final, Protocol, TypeVar
 
 from .... import environment
 from ...error_handler.backoff import BackoffSequence
-from ...errors import ClientClosed, EtcdError
+from ...errors import ClientClosed
+from ...runtime import events
 from ...runtime.async_background import Background, Work
 from ...runtime.async_waiting import Condition, sleep
 from ...runtime.clock import monotonic
@@ -38,7 +39,7 @@ class AsyncWatchLoop:
         core: AsyncCore,
         follow: Callable[[], Awaitable[object]],
         first_backoff_seconds: float,
-        on_error: Callable[[EtcdError], object] = lambda _: None,
+        on_error: Callable[[Exception], object] = lambda _: None,
     ) -> None:
         """``on_error`` receives every error after which ``follow`` is retried."""
         self._core = core
@@ -74,13 +75,11 @@ class AsyncWatchLoop:
                     await self._follow()
                 except ClientClosed:
                     return
-                except EtcdError as error:
+                except Exception as error:  # an interceptor may raise anything
+                    events.unexpected_error(error)
                     self._on_error(error)
                     await sleep(self.backoff.next_seconds())
             await sleep(0)  # take the interrupt from close() here, not in the caller's cleanup
-        except Exception as error:  # a bug must not look like a normal close
-            self.end(error)
-            raise
         finally:
             self.end()
 

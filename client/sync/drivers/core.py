@@ -23,6 +23,7 @@ from ...runtime.flow import Flow, Metadata, Series, first_flow, next_flow
 from ...runtime.interrupts import shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
+from ..release import drain
 from .runtime import SyncRuntime
 
 if TYPE_CHECKING:
@@ -137,8 +138,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         return stop_all(self._running, seconds)
 
     def _drain_backlog(self) -> None:
-        for task in self.backlog.tasks():
-            task()
+        drain(self.backlog, lambda: self.caller.channel.closed)
 
     def share(self, work: Work, workers: int, seconds_left: Callable[[], float]) -> None:
         """Run the same work on several threads, and wait for them until the deadline.

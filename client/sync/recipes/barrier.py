@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import json
 from contextlib import suppress
-from functools import partial
 from types import TracebackType
 from typing import Self
 
@@ -29,7 +28,6 @@ from ...stored_json import load_json
 from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease
-from ..release import retry_while
 from ..sweeper import Sweeper
 from .mirror import Mirror
 
@@ -97,7 +95,7 @@ class Barrier:
             undo(core.backlog.timeout_seconds)
         except BaseException as error:
             with suppress(ClientClosed, RuntimeError):  # the loop is closed, or no thread can start
-                core.backlog.add(partial(retry_while, lambda: True, undo))
+                core.backlog.add(undo)
             if not isinstance(error, EtcdError):
                 raise
 

@@ -42,7 +42,7 @@ from ...streams.watch import watch_after
 from ..drivers.core import SyncCore
 from ..kv import KV
 from ..lease import Lease
-from ..release import retry_while
+from ..release import unless_rejected
 from ..sweeper import Sweeper
 from ..watch import Watch
 from .job_dedup import look_up
@@ -321,7 +321,8 @@ class JobClaim:
 
     def _release_in_background(self, candidates: list[Txn]) -> None:
         for txn in candidates:
-            if retry_while(lambda: True, partial(self._commit, txn)) is not None:
+            with unless_rejected():
+                self._commit(txn)
                 break
         self._finish()
 

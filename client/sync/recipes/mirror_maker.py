@@ -14,7 +14,6 @@ from ...arguments import Duration, patience
 from ...errors import (
     ClientClosed,
     Compacted,
-    EtcdError,
     FutureRevision,
     HistoryLost,
     InvalidArgument,
@@ -92,7 +91,7 @@ class MirrorMaker:
         self._watch_loop = WatchLoop(core, self._follow, FIRST_BACKOFF_SECONDS, self._report)
         self._condition = self._watch_loop.condition
         self._open_called = self._is_open = False
-        self._last_error: EtcdError | None = None
+        self._last_error: Exception | None = None
         self._watch: Watch | None = None
         self._creations = 0
         """The watch's creation count when the source's history was last checked."""
@@ -124,7 +123,8 @@ class MirrorMaker:
     @property
     def last_error(self) -> str:
         """The error that has stalled or ended replication, or an empty string."""
-        return str(self._watch_loop.error or self._last_error or "")
+        error = self._watch_loop.error or self._last_error
+        return "" if error is None else events.describe(error)
 
     @property
     def trouble(self) -> str:
@@ -444,7 +444,7 @@ class MirrorMaker:
                     watch.request_progress()
             except ClientClosed:
                 return
-            except EtcdError:  # the replication worker reports the error
+            except Exception:  # the replication worker reports the error
                 pass
             sleep(MEASURE_INTERVAL_SECONDS)
 
@@ -504,8 +504,8 @@ class MirrorMaker:
                 is_idle and reached >= target.changed_at and progress.keys == target.keys
             )
 
-    def _report(self, error: EtcdError) -> None:
-        events.recipe_failing(f"mirror of {self._description}", str(error))
+    def _report(self, error: Exception) -> None:
+        events.recipe_failing(f"mirror of {self._description}", events.describe(error))
         with self._condition:
             self._last_error = error
             self._condition.notify_all()

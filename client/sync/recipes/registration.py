@@ -16,6 +16,7 @@ from ...operations import members
 from ...recipes.discovery.address import host_towards, is_for_others, own_host, split_address
 from ...recipes.discovery.instance import Instance, check_instance
 from ...recipes.discovery.layouts import Layout
+from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
@@ -89,7 +90,8 @@ class Registration:
     @property
     def last_error(self) -> str:
         """The write error or failed health check that prevents registration, or an empty string."""
-        return str(self._presence.last_error or self._failure)
+        error = self._presence.last_error
+        return self._failure if error is None else events.describe(error)
 
     @property
     def trouble(self) -> str:

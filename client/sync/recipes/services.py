@@ -183,7 +183,7 @@ class Services(LiveView[Instance]):
             self._watch_loop.start(partial(self._save_changes, self.changes()))
         super()._start()
 
-    def _on_error(self, error: EtcdError) -> None:
+    def _on_error(self, error: Exception) -> None:
         if self._cache_file is None or not self._contents.is_copy:
             return
         if is_temporary(error):

@@ -496,8 +496,8 @@ class LiveSettings(Generic[M]):
             watch = KeyWatch(self._core, options, loop.wake, lambda _: loop.wake())
             loop.watches.append(watch)
 
-    def _report_problem(self, problem: EtcdError | str) -> None:
-        text = str(problem)
+    def _report_problem(self, problem: Exception | str) -> None:
+        text = problem if isinstance(problem, str) else events.describe(problem)
         if text and text != self.last_error:
             events.recipe_failing(f"settings of {self._own}", text)
         self.last_error = text

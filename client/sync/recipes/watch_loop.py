@@ -9,7 +9,8 @@ from typing import Final, Protocol, TypeVar
 
 from .... import environment
 from ...error_handler.backoff import BackoffSequence
-from ...errors import ClientClosed, EtcdError
+from ...errors import ClientClosed
+from ...runtime import events
 from ...runtime.background import Background, Work
 from ...runtime.clock import monotonic
 from ...runtime.waiting import Condition, sleep
@@ -39,7 +40,7 @@ class WatchLoop:
         core: SyncCore,
         follow: Callable[[], object],
         first_backoff_seconds: float,
-        on_error: Callable[[EtcdError], object] = lambda _: None,
+        on_error: Callable[[Exception], object] = lambda _: None,
     ) -> None:
         """``on_error`` receives every error after which ``follow`` is retried."""
         self._core = core
@@ -75,13 +76,11 @@ class WatchLoop:
                     self._follow()
                 except ClientClosed:
                     return
-                except EtcdError as error:
+                except Exception as error:  # an interceptor may raise anything
+                    events.unexpected_error(error)
                     self._on_error(error)
                     sleep(self.backoff.next_seconds())
             sleep(0)  # take the interrupt from close() here, not in the caller's cleanup
-        except Exception as error:  # a bug must not look like a normal close
-            self.end(error)
-            raise
         finally:
             self.end()
 

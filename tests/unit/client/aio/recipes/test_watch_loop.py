@@ -74,14 +74,10 @@ def test_it_ends_with_its_client(backoff: list[float]) -> None:
     assert reported == backoff == []
 
 
-def test_a_mistake_does_not_look_like_an_end() -> None:
-    loop = following(iter([ZeroDivisionError("a bug")]))
-    with pytest.raises(ZeroDivisionError):
-        loop.run()
-    assert loop.is_over
-    assert isinstance(loop.error, ZeroDivisionError)
-    loop.end()
-    assert loop.error is not None, "the first reason stays"
+def test_any_exception_is_reported_and_retried(backoff):
+    reported = []
+    following(iter([ZeroDivisionError("a bug"), ClientClosed()]), reported).run()
+    assert (reported, len(backoff)) == (["a bug"], 1)
 
 
 def test_what_wakes_it_is_not_missed() -> None:
