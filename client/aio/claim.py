@@ -6,7 +6,7 @@ The lifecycle of a claim::
                               |                  |
                               +--------+---------+
                                        v
-                                     lost: the lease ended, or the key was deleted
+                                     lost: the lease ended, or the key is deleted or unverifiable
 
 If the wait ends early (timeout, Ctrl-C, task cancellation or loss), the claim leaves the queue
 before the error is raised. A claim that owns its lease revokes it, which also undoes the effect of
@@ -29,6 +29,7 @@ from typing import Final, Self
 
 from ... import environment
 from ..arguments import Duration, Ttl, seconds
+from ..core.claim_checks import HeldKey
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import (
@@ -103,6 +104,7 @@ class AsyncClaim:
         self._lost: AsyncClaimLoss | None = None
         self._deletion: KeyDeletion | None = None
         """Detects deletion of the key, even if the lease stays alive."""
+        self._stop_checks: Callable[[], None] = lambda: None
         self._deadline = math.inf
         """The monotonic time at which waiting times out."""
         self._holder: KeyValue | None = None
@@ -160,7 +162,21 @@ class AsyncClaim:
         if not joined.holds:
             self._deadline, self._holder = monotonic() + self._seconds_to_wait(), joined.holder
             await self._wait_for_turn(joined.own)
+        self._start_checks(joined.own)
         self._raise_if_lost()
+
+    def _start_checks(self, own: KeyValue) -> None:
+        caller, checks = self._core.caller, self._core.claim_checks()
+        held = HeldKey(
+            caller.full_key(own.key),
+            own.create_revision,
+            self._lease.ttl,
+            caller.options.metadata,
+            self._on_deleted,
+            self._on_unverified,
+        )
+        self._stop_checks = partial(checks.remove, held)
+        checks.add(held)
 
     def _seconds_to_wait(self) -> float:
         return self._wait_seconds
@@ -273,9 +289,17 @@ class AsyncClaim:
         closed = isinstance(cause, ClientClosed)
         self._lost.end(LossReason.CLOSED if closed else LossReason.DELETED, cause)
 
+    def _on_unverified(self, cause: Exception | None) -> None:
+        """Record that no read has found the key for one TTL."""
+        assert self._lost is not None
+        self._lost.end(LossReason.after(cause), cause)
+
     def _on_loss(self) -> None:
         """End the wait. If the key is gone, free its name for another claim on the same lease."""
-        if self._lost is not None and self._lost.reason is not LossReason.RESIGNED:
+        self._stop_checks()
+        reason = None if self._lost is None else self._lost.reason
+        may_exist = reason in (LossReason.UNANSWERED, LossReason.DENIED) and not self._lease.lost
+        if reason not in (None, LossReason.RESIGNED) and not may_exist:
             self._key.free()
         if (watch := self._watch) is not None:
             watch._end()

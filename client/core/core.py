@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from copy import copy
 from functools import partial
@@ -31,6 +31,7 @@ if TYPE_CHECKING:  # imported on first use, because many applications open no st
     from ..streams.pump import Pump
     from ..streams.stream import StreamMachine
     from ..streams.watch_machine import WatchMachine
+    from .claim_checks import ClaimChecks
 
 AnyPump = TypeVar("AnyPump", bound="Pump[Any, Any]")
 
@@ -66,6 +67,7 @@ class ClientCore(Generic[AnyPump]):
         """The client's own core, without a namespace or the options of a view."""
         self.sweeper: list[Any] = []
         """The sweeper of leftover claims, once it is needed."""
+        self._claim_checks: list[ClaimChecks] = []
 
     def __copy__(self) -> Self:
         core = object.__new__(type(self))
@@ -163,6 +165,16 @@ class ClientCore(Generic[AnyPump]):
             (pump,) = self._keep_alive
             return cast("KeepAliveMachine", pump.machine), pump
 
+    def claim_checks(self) -> ClaimChecks:
+        """Return the checks of the client's held claims."""
+        from .claim_checks import ClaimChecks
+
+        with self._lock:
+            if not self._claim_checks:
+                checks = ClaimChecks(self._own_caller, self.root._set_timer, self._background.spawn)
+                self._claim_checks.append(checks)
+            return self._claim_checks[0]
+
     @contextmanager
     def revoking(self, lease_id: int) -> Iterator[None]:
         """Surround a revocation, and report the lease as lost once etcd says that it is gone."""
@@ -191,6 +203,8 @@ class ClientCore(Generic[AnyPump]):
         Their users have been notified of the loss by then.
         """
         held = list(self.claims.values()), list(self.leases)
+        for checks in self._claim_checks:
+            checks.close()
         for pump in self._pumps():
             pump.close(error)
         return held
@@ -232,6 +246,10 @@ class ClientCore(Generic[AnyPump]):
     def _pump(
         self, rpc: Rpc[Any, Any], machine: StreamMachine[Any, Any], metadata: Metadata
     ) -> AnyPump:
+        raise NotImplementedError
+
+    def _set_timer(self, wake: Callable[[], None], moment: float | None) -> None:
+        """Schedule ``wake`` in place of its previous timer. None cancels that."""
         raise NotImplementedError
 
     def _pumps(self) -> list[AnyPump]:

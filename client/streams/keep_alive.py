@@ -72,11 +72,14 @@ class LossReason(StrEnum):
     EXPIRED = "expired"
     """The lease no longer exists. It expired, or was revoked other than through this object."""
     UNANSWERED = "unanswered"
-    """No renewal was acknowledged before the client's deadline. The lease may still exist."""
+    """No renewal was acknowledged, or no read found the claim's key, before the client's deadline.
+
+    The lease or the key may still exist.
+    """
     REVOKED = "revoked"
     """The lease was revoked through this object."""
     DENIED = "denied"
-    """The lease was not renewed in time, because the user may not write a key attached to it."""
+    """Like ``UNANSWERED``, because etcd rejected the password or the user lacks a permission."""
     CLOSED = "closed"
     """This object or its client was closed.
 
@@ -87,6 +90,15 @@ class LossReason(StrEnum):
     """The lock's or candidate's key was deleted, either directly or together with its lease."""
     RESIGNED = "resigned"
     """The lock was released, or the leader resigned, through this object."""
+
+    @classmethod
+    def after(cls, cause: Exception | None) -> LossReason:
+        """Return the reason for a missed deadline, given the last error.
+
+        :meta private:
+        """
+        is_denied = isinstance(cause, PermissionDenied | Unauthenticated)
+        return cls.DENIED if is_denied else cls.UNANSWERED
 
 
 @dataclass(eq=False, slots=True)

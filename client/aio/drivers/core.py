@@ -16,6 +16,7 @@ from ...core.core import ClientCore
 from ...errors import ClientClosed, EtcdError, raise_as_misuse
 from ...interceptors.caller import Caller
 from ...runtime.async_background import Background, Work, stop_all
+from ...runtime.clock import clock_that_counts_sleep
 from ...runtime.flow import Flow, Metadata, Series, first_flow, next_flow
 from ...streams.release import Backlog
 from ..release import drain
@@ -40,6 +41,7 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""
+        self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
 
     @classmethod
     def of(cls, config: Config) -> Self:
@@ -109,6 +111,13 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             return
         for pump in self._pumps():
             await pump.join()
+
+    def _set_timer(self, wake: Callable[[], None], moment: float | None) -> None:
+        if earlier := self._timers.pop(wake, None):
+            earlier.cancel()
+        if moment is not None:
+            delay_seconds = max(0.0, moment - clock_that_counts_sleep())
+            self._timers[wake] = asyncio.get_running_loop().call_later(delay_seconds, wake)
 
     def _pump(
         self, rpc: Rpc[Any, Any], machine: StreamMachine[Any, Any], metadata: Metadata

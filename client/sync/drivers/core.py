@@ -169,6 +169,10 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         for core in list(self._reentrant_cores.values()):
             core.runtime.end()
 
+    def _set_timer(self, wake: Callable[[], None], moment: float | None) -> None:
+        with suppress(RuntimeError, MemoryError):  # a stream's thread then serves the timers
+            self._timers.set(wake, moment)
+
     def _pump(
         self, rpc: Rpc[Any, Any], machine: StreamMachine[Any, Any], metadata: Metadata
     ) -> SyncPump[Any, Any]:

@@ -1,0 +1,174 @@
+"""Periodic reads that prove that the held locks and leaderships still have their keys.
+
+A watch reports a deletion at once, but its silence proves nothing. It may be waiting for a member,
+a token or a permission, or a proxy may hide a restore from it. The lease is no proof either,
+because it can outlive the key. A claim is therefore lost once no read has found its key for one
+TTL. A claim that is released within a sixth of its TTL costs no request.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from math import inf
+from typing import Final, TypeAlias
+
+from ...protos.etcdserverpb import RangeRequest, RangeResponse, RequestOp, TxnRequest
+from ...protos.rpcs import KV_RANGE, KV_TXN
+from ..error_handler.decision import Idempotency
+from ..error_handler.retry_modes import is_temporary
+from ..errors import Refused
+from ..interceptors.caller import Caller
+from ..interceptors.options import CallOptions
+from ..metadata import Metadata
+from ..operations.batching import MAX_TXN_OPS
+from ..runtime import events
+from ..runtime.callbacks import call_back
+from ..runtime.clock import clock_that_counts_sleep
+from ..runtime.flow import Flow
+
+SetTimer: TypeAlias = Callable[[Callable[[], None], float | None], None]
+Spawn: TypeAlias = Callable[[Flow[None], Callable[[None], None]], None]
+
+CHECKS_PER_TTL: Final = 3
+RETRIES_PER_TTL: Final = 6
+"""A read without a response is joined by another, because it may be waiting for a hung member."""
+
+
+@dataclass(eq=False, slots=True)
+class HeldKey:
+    """The key of a held claim. Times are on the clock that counts sleep."""
+
+    key: bytes
+    """The full key, with any namespace prefix."""
+    create_revision: int
+    ttl_seconds: int
+    metadata: Metadata
+    on_missing: Callable[[], None]
+    on_unverified: Callable[[Exception | None], None]
+    """Gets the error of the last failed read."""
+    asked_at: float = 0.0
+    verified_at: float = 0.0
+    """The send time of the last read that found the key."""
+    error: Exception | None = None
+
+    @property
+    def deadline(self) -> float:
+        return self.verified_at + self.ttl_seconds
+
+    @property
+    def retry_at(self) -> float:
+        return self.asked_at + self.ttl_seconds / RETRIES_PER_TTL
+
+    @property
+    def due_at(self) -> float:
+        """When the key needs its next read, or is lost."""
+        if self.verified_at < self.asked_at:
+            return min(self.retry_at, self.deadline)
+        return self.asked_at + self.ttl_seconds / CHECKS_PER_TTL
+
+
+class ClaimChecks:
+    """The checks of all claims of a client. They share one timer. Thread-safe."""
+
+    def __init__(self, caller: Caller, set_timer: SetTimer, spawn: Spawn) -> None:
+        self._caller = caller
+        self._set_timer = set_timer
+        self._spawn = spawn
+        self._lock = threading.Lock()
+        self._held: dict[HeldKey, None] = {}
+        self._wakes_at = inf
+        self._is_closed = False
+
+    def add(self, held: HeldKey) -> None:
+        """Start checking a key that a request has just found."""
+        held.asked_at = held.verified_at = clock_that_counts_sleep()
+        with self._lock:
+            if not self._is_closed:
+                self._held[held] = None
+                self._wake_at(min(self._wakes_at, held.due_at))
+
+    def remove(self, held: HeldKey) -> None:
+        """Stop checking a key. This takes no lock, so a signal handler may call it."""
+        self._held.pop(held, None)
+
+    def close(self) -> None:
+        """Stop checking for good."""
+        with self._lock:
+            self._is_closed = True
+            self._held.clear()
+            self._wake_at(inf)
+
+    def _wake_at(self, moment: float) -> None:
+        if moment != self._wakes_at:
+            self._wakes_at = moment
+            self._set_timer(self._woken, None if moment == inf else moment)
+
+    def _woken(self) -> None:
+        """Read the keys that are due. Those that soon will be join them, to save requests."""
+        now = clock_that_counts_sleep()
+        expired: list[HeldKey] = []
+        groups: dict[Metadata, list[HeldKey]] = defaultdict(list)
+        with self._lock:
+            is_due = any(held.due_at <= now for held in list(self._held))
+            for held in list(self._held):
+                if held.deadline <= now:
+                    self.remove(held)
+                    expired.append(held)
+                elif is_due and held.retry_at <= now:
+                    held.asked_at = now
+                    groups[held.metadata].append(held)
+            self._wakes_at = -inf  # the timer has fired
+            self._wake_at(min((held.due_at for held in list(self._held)), default=inf))
+        for held in expired:
+            call_back(held.on_unverified, held.error)
+        for group in groups.values():
+            for start in range(0, len(group), MAX_TXN_OPS):
+                self._start(group[start : start + MAX_TXN_OPS], now)
+
+    def _start(self, batch: list[HeldKey], now: float) -> None:
+        missing: list[HeldKey] = []
+        try:
+            self._spawn(self._check(batch, now, missing), partial(_report, missing))
+        except (RuntimeError, MemoryError) as error:  # no thread is available
+            for held in batch:
+                held.error = error
+
+    def _check(self, batch: list[HeldKey], asked_at: float, missing: list[HeldKey]) -> Flow[None]:
+        try:
+            responses = yield from self._read(batch)
+        except Exception as error:
+            events.unexpected_error(error)
+            if isinstance(error, Refused) and not is_temporary(error) and len(batch) > 1:
+                # A low --max-txn-ops or one forbidden key must not cost the other claims
+                yield from self._check(batch[::2], asked_at, missing)
+                yield from self._check(batch[1::2], asked_at, missing)
+                return
+            for held in batch:
+                held.error = error
+            return
+        with self._lock:
+            for held, response in zip(batch, responses, strict=True):
+                if [kv.create_revision for kv in response.kvs] == [held.create_revision]:
+                    held.verified_at, held.error = max(held.verified_at, asked_at), None
+                else:
+                    missing.append(held)
+
+    def _read(self, batch: list[HeldKey]) -> Flow[list[RangeResponse]]:
+        """Read the keys linearizably, without the application's limits on retries."""
+        seconds = max(held.ttl_seconds for held in batch)
+        caller = self._caller.with_options(CallOptions(seconds, metadata=batch[0].metadata))
+        reads = [RangeRequest(key=held.key, keys_only=True) for held in batch]
+        if len(reads) == 1:
+            return [(yield from caller.invoke(KV_RANGE, reads[0]))]
+        request = TxnRequest(success=[RequestOp(request_range=read) for read in reads])
+        response = yield from caller.invoke(KV_TXN, request, kind=Idempotency.IDEMPOTENT)
+        return [each.response_range for each in response.responses]
+
+
+def _report(missing: list[HeldKey], _: None) -> None:
+    for held in missing:
+        call_back(held.on_missing)

@@ -1,0 +1,74 @@
+"""A holder whose lease is renewed, but whose watch reports nothing."""
+
+import asyncio
+
+import pytest
+
+from etcd_pinwheel import InvalidArgument, LossReason
+from etcd_pinwheel.protos import rpcs
+from tests.support.client.interceptors import interceptor
+from tests.support.faults.simulated import PROMPT, followers, now, simulated
+
+pytestmark = simulated(size=1)
+
+TTL = 6
+
+
+def failing(*failing_rpcs, when=lambda: True):
+    def fail(call):
+        if call.rpc in failing_rpcs and when():
+            raise RuntimeError("the circuit is open")
+
+    return interceptor(before=fail, on_stream=fail)
+
+
+async def test_a_read_finds_the_deletion(connect, direct):
+    etcd = connect(interceptors=[failing(rpcs.WATCH_WATCH)]).namespace("app/")
+    async with etcd.lock("door", ttl=TTL) as lock, etcd.lock("gate", ttl=TTL) as other:
+        await asyncio.sleep(3 * TTL)
+        assert not lock.lost
+        await direct.delete(b"app/" + lock.key)
+        assert await lock.lost.wait(TTL / 3 + PROMPT)
+        assert (lock.lost.reason, other.lost.reason) == (LossReason.DELETED, None)
+
+
+async def test_a_claim_that_cannot_be_read_is_lost_after_one_ttl(connect):
+    is_open = False
+    etcd = connect(interceptors=[failing(rpcs.KV_RANGE, when=lambda: is_open)])
+    async with etcd.lease(TTL) as lease, etcd.election("e").campaign(lease=lease) as leadership:
+        is_open, started = True, now()
+        await leadership.lost.wait()
+        assert now() - started == pytest.approx(TTL, abs=0.01)
+        assert (leadership.lost.reason, lease.lost.reason) == (LossReason.UNANSWERED, None)
+        assert isinstance(leadership.lost.cause, RuntimeError)
+        with pytest.raises(InvalidArgument, match="already has a claim"):  # the key still exists
+            await etcd.election("e").campaign(lease=lease).open()
+
+
+@simulated(size=3)
+async def test_a_hung_member_costs_no_lock(cluster, connect, policy):
+    async with connect(balancer=policy).lock("door", ttl=TTL) as lock:
+        followers(cluster)[0].pause()
+        await asyncio.sleep(5 * TTL)
+        assert not lock.lost
+
+
+@simulated("--max-txn-ops=4", size=1)
+async def test_claims_share_their_reads_within_the_servers_limit(connect):
+    calls = []
+    etcd = connect(interceptors=[interceptor(before=calls.append)])
+    locks = [await etcd.lock(f"door{number}", ttl=TTL).open() for number in range(8)]
+    calls.clear()
+    await asyncio.sleep(TTL / 3 + PROMPT)
+    assert [len(call.request.success) for call in calls] == [8, 4, 4]
+    await asyncio.sleep(2 * TTL)
+    assert not any(lock.lost for lock in locks)
+
+
+async def test_a_brief_lock_costs_no_read(connect):
+    calls = []
+    etcd = connect(interceptors=[interceptor(before=calls.append)])
+    async with etcd.lock("door", ttl=TTL):
+        await asyncio.sleep(TTL / 6 - PROMPT)
+    await asyncio.sleep(TTL)
+    assert rpcs.KV_RANGE not in [call.rpc for call in calls]
