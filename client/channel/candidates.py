@@ -69,7 +69,8 @@ class CandidateDriver(BalancerDriver):
             candidate.retired = True
             self._retired.add(candidate)
             self._candidates[candidate] = 0
-        flow = with_metadata(self._vet(candidate, seconds), self.queries.metadata)
+        vetting = self.queries.token_checks.guard(candidate, self._vet(candidate, seconds))
+        flow = with_metadata(vetting, self.queries.metadata)
         try:
             self._open(candidate)
             self.spawn(flow, partial(self._vetted, candidate))

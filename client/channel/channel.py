@@ -209,6 +209,8 @@ class Channel(CandidateDriver):
             self._execute_pending()
         if subchannel.retired:
             self._close_if_idle(subchannel)
+        elif failure is Failure.TIMED_OUT:
+            self.queries.token_checks.unanswered(subchannel)
 
     def accepts(self, subchannel: Subchannel, cluster_id: int) -> bool:
         """Check the cluster ID of a response, and return whether the response may be used.
@@ -287,6 +289,7 @@ class Channel(CandidateDriver):
             if not subchannel.retired:
                 self._report(CallOverdue(subchannel.url, is_bulky))
         self._execute_pending()
+        self.queries.token_checks.unanswered(subchannel)
 
     def proposal_dropped(self, subchannel: Subchannel) -> None:
         """Report to the balancer that a leader has rejected a write, probably in a transfer."""

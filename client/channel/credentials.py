@@ -16,6 +16,7 @@ waiting happens in the interceptors. A *login* is one Authenticate RPC.
 from __future__ import annotations
 
 import math
+import re
 import threading
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias
@@ -34,6 +35,9 @@ MAX_BACKOFF_SECONDS: Final = 0.5
 MAX_REJECTION_SECONDS: Final = 10.0
 """The time limit for retrying token rejections, regardless of the request's timeout. By then,
 another token will not help."""
+
+SIMPLE_TOKEN: Final = re.compile(r"[A-Za-z]{16}\.\d+")
+"""Matches etcd's simple tokens, which must replicate to each member. JWTs need no replication."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -59,6 +63,11 @@ class Token:
         if not lifetime > 0:  # the clocks may disagree, so the server has to decide
             expires_at = lifetime = math.inf
         return cls((("token", text),) if text else (), issued, set(), expires_at, lifetime)
+
+    @property
+    def is_simple(self) -> bool:
+        """Whether it is one of etcd's simple tokens, as opposed to a JWT."""
+        return any(SIMPLE_TOKEN.fullmatch(str(text)) for _, text in self.metadata)
 
     def seconds_left(self) -> float:
         """Return the time until the token expires, or ``math.inf`` if that is unknown."""

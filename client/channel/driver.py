@@ -121,7 +121,7 @@ class BalancerDriver:
         self._closed: ClientClosed | None = None
         self._left: list[Subchannel] = []
         """The subchannels that an interrupted ``close`` has not returned yet."""
-        self.queries = Queries(runtime, clock, self.keep_open)
+        self.queries = Queries(runtime, clock, self.keep_open, self)
         self.balancer_error: Exception | None = None
         """The last exception that the balancer raised for an event."""
         self.missing = ""
@@ -240,6 +240,8 @@ class BalancerDriver:
         is_draining: bool = False,
     ) -> None:
         """Handle a connection's new state; see :meth:`.Runtime.open`."""
+        if state is ConnectivityState.READY and not is_draining:
+            self.queries.token_checks.connected(subchannel)
         with self._lock:
             if self._subchannels.get(subchannel.url) is not subchannel:
                 return

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -11,10 +10,8 @@ from ...protos import errors as table
 from ...protos.errors import Code
 from ..arguments import TOKEN_FORMAT, bare_token, is_token
 from ..errors import NotSent, Unauthenticated
-from .credentials import MAX_REJECTION_SECONDS, REPLICATION_SECONDS, Token, Tokens
+from .credentials import MAX_REJECTION_SECONDS, REPLICATION_SECONDS, SIMPLE_TOKEN, Token, Tokens
 
-_SIMPLE_TOKEN: Final = re.compile(r"[A-Za-z]{16}\.\d+")
-"""Matches etcd's simple tokens, which must replicate to each member. JWTs need no replication."""
 TOLD_SECONDS: Final = 0.5
 """The time after its first use in which a simple token may still be replicating. It is probably
 older than that already, so the window is short to let an invalid token fail fast."""
@@ -70,7 +67,7 @@ class PreissuedToken(Tokens):
 
 
 def _new_token(text: str, now: float) -> Token:
-    is_simple = _SIMPLE_TOKEN.fullmatch(text)
+    is_simple = SIMPLE_TOKEN.fullmatch(text)
     return Token.of(text, now + TOLD_SECONDS - REPLICATION_SECONDS if is_simple else -math.inf)
 
 

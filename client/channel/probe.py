@@ -24,9 +24,9 @@ from .member_list import MemberList
 from .query_auth import QueryAuth
 from .quorum_read import (
     UNREACHABLE_CODES,
-    effective_code,
     is_from_learner,
     is_status_denied,
+    is_unanswered,
     read_quorum,
     read_status,
 )
@@ -206,7 +206,7 @@ def identify(
                 response = yield Send(stub, KV_TXN, TxnRequest(), timeout_seconds, None)
                 tally.is_learner = False
         except AttemptFailed as failed:
-            if _is_unanswered(failed):
+            if is_unanswered(failed):
                 return failed.text or failed.code.name
             tally.is_learner |= is_from_learner(failed)
             continue
@@ -237,9 +237,5 @@ def list_members(subchannel: Subchannel, timeout_seconds: float) -> Flow[MemberL
             return MemberList(urls)
         response = yield Send(subchannel, KV_TXN, TxnRequest(), timeout_seconds, None)
     except AttemptFailed as failed:
-        return (failed.text or failed.code.name) if _is_unanswered(failed) else MemberList()
+        return (failed.text or failed.code.name) if is_unanswered(failed) else MemberList()
     return MemberList(urls, is_blank=response.header.revision <= 1)
-
-
-def _is_unanswered(failed: AttemptFailed) -> bool:
-    return failed.text not in table.BY_TEXT and effective_code(failed) in UNREACHABLE_CODES

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TypeAlias
 
 from ...balancers.api import Health, Identity, LeaderFound, Probe
@@ -16,6 +17,7 @@ from .member_list import MemberList
 from .query_auth import QueryAuth
 from .runtime import Runtime
 from .subchannel import StreamRegistration, Subchannel
+from .token_check import Changes, TokenChecks
 
 Then: TypeAlias = Callable[[T], None]
 
@@ -30,6 +32,7 @@ class Queries:
         runtime: Runs the requests.
         clock: The channel's clock.
         keep_open: Keeps a subchannel open until the registration ends. Raises ClientClosed.
+        channel: Wakes the flows that wait for a token check.
     """
 
     def __init__(
@@ -37,11 +40,14 @@ class Queries:
         runtime: Runtime,
         clock: Callable[[], float],
         keep_open: Callable[[Subchannel], StreamRegistration],
+        channel: Changes,
     ) -> None:
         self._runtime = runtime
         self._clock = clock
         self._keep_open = keep_open
         self.auth = QueryAuth()
+        spawn = partial(self._spawn, failed=lambda _: None)
+        self.token_checks = TokenChecks(channel, lambda: self.auth, spawn, clock)
         self.metadata: Metadata = ()
         """The client's ``metadata`` setting, which every query carries."""
         self.on_response: Callable[[float, float], None] = lambda _seconds, _now: None
@@ -99,7 +105,7 @@ class Queries:
             then(result)
 
         try:
-            self._spawn(flow, finish, failed)
+            self._spawn(self.token_checks.guard(subchannel, flow), finish, failed)
         except BaseException:
             registration.leave()
             raise

@@ -53,6 +53,11 @@ class QueryAuth:
         has_certificate = endpoint.tls.cert is not None if endpoint.tls else self.has_certificate
         return bool(token and token.metadata) or (endpoint.secure and has_certificate)
 
+    @property
+    def token(self) -> Token | None:
+        """The client's current token."""
+        return None
+
     def token_for(self, subchannel: Subchannel) -> Token | None:
         """Return the token, unless the member is known to reject it."""
         return None
@@ -109,6 +114,10 @@ class TokenQueryAuth(QueryAuth):
         self._backoff_seconds = FIRST_BACKOFF_SECONDS
         self._refused_after: int | None = None
         """The number of the application's logins when the password was last found to be wrong."""
+
+    @property
+    def token(self) -> Token | None:
+        return self._credentials.token
 
     def token_for(self, subchannel: Subchannel) -> Token | None:
         token = self._valid_token()

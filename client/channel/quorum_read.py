@@ -119,6 +119,11 @@ def is_from_learner(failed: AttemptFailed) -> bool:
     return failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text
 
 
+def is_unanswered(failed: AttemptFailed) -> bool:
+    """Return whether a request got no response from a member."""
+    return failed.text not in table.BY_TEXT and effective_code(failed) in UNREACHABLE_CODES
+
+
 def effective_code(failed: AttemptFailed) -> Code:
     """Return a failure's canonical status code. etcd sends some errors with a different one."""
     if failed.text == GO_DEADLINE_TEXT:

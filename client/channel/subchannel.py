@@ -216,14 +216,24 @@ class Tally:
 
 
 class Access:
-    """The queries that a connection's server accepts, so that none is rejected twice."""
+    """The requests that a connection's server accepts, so that none is rejected twice."""
 
-    __slots__ = ("lists_members", "rejected_token", "status_denied_for")
+    __slots__ = (
+        "lists_members",
+        "next_token_check_at",
+        "rejected_token",
+        "status_denied_for",
+        "token_awaited_until",
+    )
 
     def __init__(self) -> None:
         self.lists_members: bool | None = None
         """Whether a linearizable MemberList proves a quorum, or None if that is not known yet."""
         self.rejected_token: Token | None = None
+        """A token that the member has rejected, or never responds to (token_check.py)."""
+        self.next_token_check_at = -math.inf
+        self.token_awaited_until = 0.0
+        """Until when requests wait for a check of the token, or 0 if there is none."""
         self.status_denied_for: Metadata | None = None
         """The token, possibly empty, whose user may not call Status."""
 

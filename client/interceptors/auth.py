@@ -41,6 +41,7 @@ class AuthInterceptor(Interceptor):
             token = self._credentials.token
             if token is None and call.rpc not in NEED_NO_TOKEN:
                 token = yield from self.wait_for_token(call)
+            call.token = token
             if token is not None:
                 call.headers = override(headers, token.metadata)
             try:

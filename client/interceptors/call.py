@@ -19,6 +19,7 @@ from ..runtime.in_flight import Patience
 from .options import CallOptions
 
 if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
+    from ..channel.credentials import Token
     from ..channel.subchannel import Subchannel
     from .attempts import CallState
 
@@ -67,6 +68,8 @@ class Call:
     """The description for the balancer, where the request does not imply it. :meta private:"""
     excluded: Sequence[Subchannel] | None = None
     """If set, the attempt neither waits for an endpoint nor uses one of these. :meta private:"""
+    token: Token | None = None
+    """The token in the attempt's metadata. :meta private:"""
     subchannel: Subchannel
     """:meta private:"""
     hedge_winner: None = None

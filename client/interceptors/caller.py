@@ -10,7 +10,7 @@ from typing import Any, TypeVar, overload
 
 from google.protobuf.message import Message
 
-from ...balancers.api import Consistency, Failure
+from ...balancers.api import Consistency, DoneInfo, Failure
 from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
@@ -303,7 +303,13 @@ class Caller:
         """
         call = self._new_call(rpc, None, timeout)
         self._tracker.state_of(call).tried.extend(tried)
-        return (yield from self._pick.wait_for_endpoint(call, STREAM))
+        subchannel = yield from self._pick.wait_for_endpoint(call, STREAM)
+        try:
+            yield from self.channel.queries.token_checks.wait(subchannel)
+        except BaseException:
+            self.channel.done(subchannel, DoneInfo(STREAM, Failure.CANCELLED, 0.0), self._clock())
+            raise
+        return subchannel
 
     def stream_metadata(self, rpc: Rpc[Any, Any], endpoint: str, own: Metadata) -> Metadata:
         """Run the ``on_stream`` hooks for a stream that is about to open; return its metadata."""

@@ -10,6 +10,7 @@ from ...http2.delivery import Delivery
 from ...protos.errors import PROPOSAL_DROPPED, Code
 from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_RANGE, KV_TXN
 from ..channel.subchannel import Subchannel
+from ..channel.token_check import reject_if_known
 from ..error_handler.attempt_timeouts import SLOW_SECONDS, AttemptTimeouts
 from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import consistency_of, pick_info_of
@@ -76,6 +77,13 @@ class PickInterceptor(Interceptor):
         try:
             if state is not None:
                 state.log_move(subchannel)
+            if call.token is not None:
+                if subchannel.access.token_awaited_until:
+                    yield from channel.queries.token_checks.wait(
+                        subchannel, now + call.time_left / 2
+                    )
+                    now = call.sent_at = clock()
+                reject_if_known(subchannel, call.token)
             timeout = None if call.deadline == math.inf else call.deadline - now
             headers = call.headers
             # A read is served the moment that a leader is elected, so it waits if it can be raced

@@ -10,6 +10,7 @@ from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..channel.credentials import Token
 from ..channel.subchannel import StreamRegistration, Subchannel
+from ..channel.token_check import reject_if_known
 from ..error_handler.request_kinds import STREAM
 from ..errors import EtcdError
 from ..interceptors.caller import Caller
@@ -76,6 +77,8 @@ class StreamAttempt:
 
     def metadata(self, own: Metadata = ()) -> Metadata:
         """Return the metadata to open the stream with, after the ``on_stream`` hooks have run."""
+        if self.token is not None and self._subchannel is not None:
+            reject_if_known(self._subchannel, self.token)
         if self.token is not None:
             own = override(own, self.token.metadata)
         return self._caller.stream_metadata(self._rpc, self.endpoint, own)
