@@ -101,9 +101,11 @@ class Config:
     exactly_once_prefix: str = EXACTLY_ONCE_PREFIX
     """The prefix of the marker keys that exactly-once writes use."""
     username: str | None = None
-    """The user to authenticate as. It requires ``password``."""
-    password: str | None = field(default=None, repr=False)
-    """The user's password."""
+    """The user to authenticate as. It requires ``password`` or ``password_file``."""
+    password: str | Callable[[], str] | None = field(default=None, repr=False)
+    """The user's password, or a function that returns the current one at each login."""
+    password_file: PathLike | None = None
+    """A file with the user's password, which is read at each login."""
     token: str | Callable[[], str] | None = field(default=None, repr=False)
     """A pre-issued token, or a function that returns the current one. The function is called again
     when etcd rejects its token."""
@@ -163,14 +165,14 @@ class Config:
             raise ConfigError("exactly_once_prefix", "must be a non-empty string")
         check_retry_setting(self.retry)
         self._check_chain_settings()
-        _check_credentials(self.username, self.password, self.token)
+        _check_credentials(self.username, self.password, self.password_file, self.token)
         for name in ("discovery_srv", "discovery_srv_name"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
                 raise ConfigError(name, "must be a non-empty string")
         reject_credentials("discovery_srv", self.discovery_srv or "")
         if self.srv_resolver is not None and not callable(self.srv_resolver):
             raise ConfigError("srv_resolver", "must be callable")
-        for name in ("srv_resolver", "token"):
+        for name in ("srv_resolver", "password", "token"):
             if is_async(getattr(self, name)):
                 raise ConfigError(name, "must not be async; it runs on a thread, so it may block")
         for name in ("balancer_options", "grpc_options"):
@@ -305,7 +307,8 @@ class Settings(TypedDict, total=False):
     metadata: Mapping[str, MetadataValue] | None
     exactly_once_prefix: str
     username: str | None
-    password: str | None
+    password: str | Callable[[], str] | None
+    password_file: PathLike | None
     token: str | Callable[[], str] | None
     ca: PathLike | bytes | None
     cert: PathLike | bytes | None
@@ -384,20 +387,27 @@ def _check_policy(value: Any) -> None:
         raise ConfigError("balancer", problem)
 
 
-def _check_credentials(username: Any, password: Any, token: Any) -> None:
+def _check_credentials(username: Any, password: Any, password_file: Any, token: Any) -> None:
     """Require a username with a password, a token, or neither. Errors quote no secret."""
+    given = {"username": username, "password": password, "password_file": password_file}
+    names = [name for name, value in given.items() if value is not None]
     if token is not None:
-        if username is not None or password is not None:
-            there = "password" if username is None else "username"
-            raise ConfigError("token", f"cannot be combined with a {there}")
+        if names:
+            raise ConfigError("token", f"cannot be combined with a {names[0]}")
         if not callable(token) and not is_token(token):
             raise ConfigError("token", f"{TOKEN_FORMAT}, or a function that returns one")
-    if (username is None) != (password is None):
-        missing, there = ("password", "username") if password is None else ("username", "password")
-        raise ConfigError(missing, f"is required when {there} is set")
-    for name, value in (("username", username), ("password", password)):
-        if value is not None and not _is_text(value):
-            raise ConfigError(name, "must be a non-empty string")
+    if password is not None and password_file is not None:
+        raise ConfigError("password_file", "cannot be combined with a password")
+    if len(names) == 1:
+        missing = "username" if username is None else "password"
+        raise ConfigError(missing, f"is required when {names[0]} is set")
+    if username is not None and not _is_text(username):
+        raise ConfigError("username", "must be a non-empty string")
+    if password is not None and not (_is_text(password) or callable(password)):
+        raise ConfigError("password", "must be a non-empty string, or a function that returns one")
+    path = os.fspath(password_file) if isinstance(password_file, os.PathLike) else password_file
+    if path is not None and (not _is_text(path) or "\0" in path):
+        raise ConfigError("password_file", "must be the path of a file")
 
 
 def _is_text(value: Any) -> bool:

@@ -18,13 +18,16 @@ from __future__ import annotations
 import math
 import re
 import threading
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from ... import environment
+from ...protos.errors import Code
 from ...protos.etcdserverpb import AuthenticateRequest
-from ..errors import CallError
-from ..runtime.flow import Metadata
+from ..arguments import is_text
+from ..errors import CallError, ConfigError, NotSent
+from ..runtime.flow import CallBlocking, Flow, Metadata
 
 REPLICATION_SECONDS: Final = 2.0
 """The age up to which a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within
@@ -113,7 +116,9 @@ class Tokens:
     """A client's current token and the state of its login. Thread-safe."""
 
     is_external = False
-    """Whether tokens are renewed externally, so a valid token may arrive after a rejection."""
+    """Whether the application supplies the current secret, so a rejection may be temporary."""
+    awaited_function = ""
+    """The name of the application's function that a login is waiting for, if any."""
 
     def __init__(self) -> None:
         self.token: Token | None = None
@@ -135,6 +140,19 @@ class Tokens:
     def is_logging_in(self) -> bool:
         """Whether a login is in flight."""
         return self._in_flight
+
+    def read(self, name: str, source: Callable[[], str]) -> Flow[Any]:
+        """Call the application's function for a secret. A failure may pass, so it is NotSent."""
+        self.awaited_function = name
+        try:
+            return (yield CallBlocking(source))
+        except ConfigError as error:
+            raise NotSent(str(error), code=Code.UNAUTHENTICATED) from error
+        except Exception as error:
+            problem = f"the function {name!r} failed: {type(error).__name__}: {error}"
+            raise NotSent(problem, code=Code.UNAUTHENTICATED) from error
+        finally:
+            self.awaited_function = ""
 
     def ask(self, joined: int = 0) -> Answer:
         """Return the current token, or tell the request how to get one.
@@ -198,10 +216,21 @@ class Tokens:
 class Credentials(Tokens):
     """A user name and password, and the token that etcd issued for them."""
 
-    def __init__(self, username: str, password: str) -> None:
+    def __init__(self, username: str, password: str | Callable[[], str]) -> None:
         super().__init__()
-        self.request = AuthenticateRequest(name=username, password=password)
         self.username = username
+        self.is_external = callable(password)
+        self._password = password
+
+    def login_request(self) -> Flow[AuthenticateRequest]:
+        """Return the request for a login, with the current password. Raises NotSent."""
+        password = self._password
+        if callable(password):
+            password = yield from self.read("password", password)
+        if not (is_text(password) and password):
+            problem = "the function 'password' must return a non-empty string"
+            raise NotSent(problem, code=Code.UNAUTHENTICATED)
+        return AuthenticateRequest(name=self.username, password=password)
 
     def forget(self) -> None:
         """Discard the token, because the client has moved to another cluster."""

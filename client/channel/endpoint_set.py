@@ -93,8 +93,9 @@ class EndpointSet(Generic[Setup]):
 
     def _check_password(self, endpoints: Iterable[Endpoint]) -> None:
         """Warn once if the password or token would be sent in plaintext."""
-        secret = "password" if self._config.password is not None else "token"
-        if self._warned or getattr(self._config, secret) is None:
+        config = self._config
+        secret = "password" if config.token is None else "token"
+        if self._warned or (config.username is None and config.token is None):
             return
         if exposed := [each.url for each in endpoints if each.in_the_open]:
             warn_plaintext_credentials(exposed, secret)

@@ -18,7 +18,7 @@ from ...protos.etcdserverpb import AuthRoleGetRequest, AuthUserGetRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, AUTH_ROLE_GET, AUTH_USER_GET
 from ..errors import CallError, Unauthenticated
-from ..runtime.flow import CallBlocking, Flow, Sleep, T
+from ..runtime.flow import Flow, Sleep, T
 from .credentials import Credentials, Token
 from .preissued_token import PreissuedToken
 from .subchannel import Subchannel
@@ -192,11 +192,12 @@ class TokenQueryAuth(QueryAuth):
         credentials = self._credentials
         try:
             if isinstance(credentials, PreissuedToken):
-                text: str = yield CallBlocking(credentials.source)
+                text: str = yield from credentials.read("token", credentials.source)
             else:
-                text = (yield from self._invoke(AUTH_AUTHENTICATE, credentials.request)).token
+                request = yield from credentials.login_request()
+                text = (yield from self._invoke(AUTH_AUTHENTICATE, request)).token
         except CallError as error:
-            if isinstance(error, Unauthenticated):
+            if isinstance(error, Unauthenticated) and not credentials.is_external:
                 self._refused_after = credentials.logins
             return "" if error.text == table.AUTH_NOT_ENABLED.text else None
         return text

@@ -104,7 +104,9 @@ def _with_exclusions(given: Mapping[str, Any]) -> dict[str, Any]:
     elif given.get("discovery_srv") is not None:
         settings["endpoints"] = ()
     if given.get("token") is not None:
-        settings = {"username": None, "password": None, **settings}
-    elif given.get("username") is not None or given.get("password") is not None:
+        settings = {"username": None, "password": None, "password_file": None, **settings}
+    elif any(given.get(name) is not None for name in ("username", "password", "password_file")):
         settings["token"] = None
+    if "password" in given or given.get("password_file") is not None:
+        settings = {"password": None, "password_file": None, **settings}
     return settings

@@ -95,6 +95,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "exactly_once_prefix": str,
     "username": _optional_string,
     "password": _optional_string,
+    "password_file": _optional_string,
     "token": _optional_string,
     "ca": _optional_string,
     "cert": _optional_string,

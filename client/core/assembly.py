@@ -124,6 +124,11 @@ def _authenticate_queries(config: Config, caller: Caller) -> None:
 def _credentials(config: Config) -> Credentials | PreissuedToken | None:
     if config.token is not None:
         return PreissuedToken(config.token)
-    if config.username is not None and config.password is not None:
-        return Credentials(config.username, config.password)
+    password = config.password
+    if config.password_file is not None:
+        from ..channel.password_file import PasswordFile
+
+        password = PasswordFile(config.password_file)
+    if config.username is not None and password is not None:
+        return Credentials(config.username, password)
     return None

@@ -16,7 +16,7 @@ from ..channel.credentials import Credentials, Fetch, Token
 from ..channel.preissued_token import PreissuedToken
 from ..error_handler.attempt_timeouts import LOGIN_SECONDS
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
-from ..runtime.flow import AwaitChange, CallBlocking, Flow
+from ..runtime.flow import AwaitChange, Flow
 
 Authenticate: TypeAlias = Callable[[AuthenticateRequest, float], Flow[AuthenticateResponse]]
 """Sends an Authenticate request with a timeout in seconds."""
@@ -93,11 +93,10 @@ class Login:
             if isinstance(outcome, CallError):
                 raise _copy(outcome)
             if isinstance(outcome, Fetch):
-                if credentials.is_external:
-                    return (yield from self._fetch_in_background(deadline, math.inf))
                 # Waiting calls take over oldest first, so each login would be cut short in turn
-                if awaited_login and left < LOGIN_SECONDS:
-                    return (yield from self._fetch_in_background(deadline, LOGIN_SECONDS))
+                if credentials.is_external or (awaited_login and left < LOGIN_SECONDS):
+                    seconds = max(left, LOGIN_SECONDS)
+                    return (yield from self._fetch_in_background(deadline, seconds))
                 return (yield from self._fetch(left))
             awaited_login = awaited_login or outcome.login
             yield AwaitChange(seen, None if left == math.inf else left)
@@ -135,9 +134,9 @@ class Login:
         return outcome
 
     def _timed_out(self) -> NoToken:
-        if not self._credentials.is_external:
+        if not (name := self._credentials.awaited_function):
             return NoToken(None)
-        problem = "the function 'token' has not returned yet"
+        problem = f"the function {name!r} has not returned yet"
         return NoToken(NotSent(problem, code=Code.DEADLINE_EXCEEDED))
 
     def _fetch(self, left_seconds: float) -> Flow[Token]:
@@ -145,9 +144,10 @@ class Login:
         credentials = self._credentials
         try:
             if isinstance(credentials, PreissuedToken):
-                text = yield from _call_source(credentials.source)
+                text = yield from credentials.read("token", credentials.source)
                 return credentials.received(text, self._clock())
-            response = yield from self._authenticate(credentials.request, left_seconds)
+            request = yield from credentials.login_request()
+            response = yield from self._authenticate(request, left_seconds)
             return credentials.succeeded(response.token, self._clock())
         except CallError as error:
             if error.text == table.AUTH_NOT_ENABLED.text:
@@ -172,15 +172,6 @@ def _outcome(flow: Flow[Token]) -> Flow[Token | BaseException]:
         return (yield from flow)
     except BaseException as error:
         return error
-
-
-def _call_source(source: Callable[[], str]) -> Flow[Any]:
-    """Call the application's token function. A failure may be temporary, so it is NotSent."""
-    try:
-        return (yield CallBlocking(source))
-    except Exception as error:
-        problem = f"the function 'token' failed: {type(error).__name__}: {error}"
-        raise NotSent(problem, code=Code.UNAUTHENTICATED) from error
 
 
 def _copy(error: CallError) -> CallError:

@@ -356,8 +356,9 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 self._end(renewal, renewal.loss)
             elif renewal.deadline <= now:
                 denial = self._denied.get(renewal.lease_id)
+                is_foreign = isinstance(self.last_error, PermissionDenied)  # for another lease
                 renewal.cause = denial or self.last_error
-                self._end(renewal, LossReason.DENIED if denial else LossReason.UNANSWERED)
+                self._end(renewal, LossReason.after(denial if is_foreign else renewal.cause))
             else:
                 self._plan(renewal, now)
         if self._silence_check_at <= now:

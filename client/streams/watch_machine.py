@@ -15,9 +15,9 @@ expired token is created on a new stream with a new token. etcd 3.5 reports an e
 "permission denied". To tell the two apart, the client reads the same keys with a unary call, which
 refreshes its token. The watch ends only if that read is also denied.
 
-If an application callback supplies the tokens, they are refreshed externally and may arrive late. A
-watch that has been created before waits for the next token, as it would wait out a member outage. A
-new watch fails with the rejection, like a unary call.
+If the application supplies the tokens or the password, a valid one may arrive late. A watch that
+has been created before waits for the next token, as it would wait out a member outage. A new
+watch fails with the rejection, like a unary call.
 """
 
 from __future__ import annotations

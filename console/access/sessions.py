@@ -180,7 +180,7 @@ class Sessions:
 
 def as_user(config: Config, user: str, password: str) -> Config:
     """Return a configuration for another user, without the original password or token."""
-    return replace(config, username=user, password=password, token=None)
+    return replace(config, username=user, password=password, password_file=None, token=None)
 
 
 async def has_auth_enabled(config: Config) -> bool:
