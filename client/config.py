@@ -40,6 +40,7 @@ from .error_handler.retry_policy import RetryPolicyLike, to_retry_policy
 from .errors import ConfigError, InvalidArgument
 from .interceptors.api import Interceptor, to_interceptors
 from .metadata import MetadataValue, merge_metadata
+from .tokens import reject_other_token
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -206,7 +207,10 @@ class Config:
             object.__setattr__(self, name, to_retry_policy(self.retry_policy))
             name = "metadata"
             if self.metadata is not None:
-                object.__setattr__(self, name, dict(merge_metadata((), self.metadata)))
+                metadata = merge_metadata((), self.metadata)
+                object.__setattr__(self, name, dict(metadata))
+                if self.username is not None or self.token is not None:
+                    reject_other_token(metadata)
         except InvalidArgument as error:
             raise ConfigError(name, str(error).removeprefix(f"{name} ")) from None
 

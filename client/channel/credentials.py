@@ -16,7 +16,6 @@ waiting happens in the interceptors. A *login* is one Authenticate RPC.
 from __future__ import annotations
 
 import math
-import re
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -28,6 +27,7 @@ from ...protos.etcdserverpb import AuthenticateRequest
 from ..arguments import is_text
 from ..errors import CallError, ConfigError, NotSent
 from ..runtime.flow import CallBlocking, Flow, Metadata
+from ..tokens import SIMPLE_TOKEN, claims_of
 
 REPLICATION_SECONDS: Final = 2.0
 """The age up to which a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within
@@ -38,9 +38,6 @@ MAX_BACKOFF_SECONDS: Final = 0.5
 MAX_REJECTION_SECONDS: Final = 10.0
 """The time limit for retrying token rejections, regardless of the request's timeout. By then,
 another token will not help."""
-
-SIMPLE_TOKEN: Final = re.compile(r"[A-Za-z]{16}\.\d+")
-"""Matches etcd's simple tokens, which must replicate to each member. JWTs need no replication."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -84,14 +81,9 @@ class Token:
 
 def _expiry_of(text: str) -> float:
     """Return the ``exp`` claim of a JWT (RFC 7519), or ``math.inf`` for any other token."""
-    if text.count(".") != 2:
-        return math.inf
-    import base64
-    import json
-
     try:
-        return float(json.loads(base64.urlsafe_b64decode(text.split(".")[1] + "=="))["exp"])
-    except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
+        return float(claims_of(text)["exp"])
+    except (ValueError, TypeError, KeyError, OverflowError):
         return math.inf
 
 

@@ -10,7 +10,8 @@ from ...protos import errors as table
 from ...protos.errors import Code
 from ..arguments import TOKEN_FORMAT, bare_token, is_token
 from ..errors import NotSent, Unauthenticated
-from .credentials import MAX_REJECTION_SECONDS, REPLICATION_SECONDS, SIMPLE_TOKEN, Token, Tokens
+from ..tokens import SIMPLE_TOKEN
+from .credentials import MAX_REJECTION_SECONDS, REPLICATION_SECONDS, Token, Tokens
 
 TOLD_SECONDS: Final = 0.5
 """The time after its first use in which a simple token may still be replicating. It is probably

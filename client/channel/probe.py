@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
@@ -18,6 +19,8 @@ from ...protos import errors as table
 from ...protos.etcdserverpb import MemberListRequest, StatusResponse, TxnRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import CLUSTER_MEMBER_LIST, KV_TXN
+from ..error_handler.classification import TOKEN_REJECTIONS
+from ..errors import CallError
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata, Send
 from .connection import EarlyCall, EarlyRequest
 from .member_list import MemberList
@@ -209,7 +212,9 @@ def identify(
             if is_unanswered(failed):
                 return failed.text or failed.code.name
             tally.is_learner |= is_from_learner(failed)
-            continue
+            if failed.text not in TOKEN_REJECTIONS:
+                continue
+            response = yield from _respond_to_user(subchannel, timeout_seconds, auth)
         if response is not None:
             ids = response.header.cluster_id, response.header.member_id
             return Identity(*ids, tally.is_learner, clock() - started)
@@ -217,6 +222,20 @@ def identify(
         auth.renew_if_rejected(subchannel)
         return "a learner that does not report its cluster ID"
     return Identity(seconds=clock() - started)  # not etcd, so calls fail with the server's error
+
+
+def _respond_to_user(subchannel: Subchannel, seconds: float, auth: QueryAuth) -> Flow[Any]:
+    """Return a response with a header, or None, from a member that rejects anonymous requests.
+
+    It has taken a gateway's ``authorization`` header for a token. The client cannot log in through
+    connections that have not been identified yet, so it may have to log in on this one.
+    """
+    if token := auth.token_for(subchannel):
+        with suppress(AttemptFailed):
+            return (yield Send(subchannel, KV_TXN, TxnRequest(), seconds, token.metadata))
+    with suppress(AttemptFailed, CallError):
+        return (yield from auth.log_in_on(subchannel, seconds))
+    return None
 
 
 def list_members(subchannel: Subchannel, timeout_seconds: float) -> Flow[MemberList | str]:

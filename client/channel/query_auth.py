@@ -14,11 +14,11 @@ from typing import Any, Final
 
 from ...protos import errors as table
 from ...protos.authpb import Permission
-from ...protos.etcdserverpb import AuthRoleGetRequest, AuthUserGetRequest
+from ...protos.etcdserverpb import AuthRoleGetRequest, AuthUserGetRequest, TxnRequest
 from ...protos.rpc import Rpc
-from ...protos.rpcs import AUTH_AUTHENTICATE, AUTH_ROLE_GET, AUTH_USER_GET
+from ...protos.rpcs import AUTH_AUTHENTICATE, AUTH_ROLE_GET, AUTH_USER_GET, KV_TXN
 from ..errors import CallError, Unauthenticated
-from ..runtime.flow import Flow, Sleep, T
+from ..runtime.flow import Flow, Send, Sleep, T
 from .credentials import Credentials, Token
 from .preissued_token import PreissuedToken
 from .subchannel import Subchannel
@@ -68,6 +68,10 @@ class QueryAuth:
 
     def await_login(self) -> Flow[None]:
         """Log in if there is no valid token, and wait briefly for the result."""
+        yield from ()
+
+    def log_in_on(self, subchannel: Subchannel, seconds: float) -> Flow[Any]:
+        """Authenticate on one connection, and return its response. None means no credentials."""
         yield from ()
 
     def await_replication(self, subchannel: Subchannel) -> Flow[None]:
@@ -134,6 +138,14 @@ class TokenQueryAuth(QueryAuth):
             self._wait_until = self._clock() + LOGIN_WAIT_SECONDS
         while self._credentials.is_logging_in and self._clock() < self._wait_until:
             yield Sleep(LOGIN_WAIT_SECONDS / 20)
+
+    def log_in_on(self, subchannel: Subchannel, seconds: float) -> Flow[Any]:
+        if isinstance(self._credentials, Credentials):
+            request = yield from self._credentials.login_request()
+            return (yield Send(subchannel, AUTH_AUTHENTICATE, request, seconds, None))
+        yield from self.await_login()
+        token = self.token_for(subchannel)
+        return token and (yield Send(subchannel, KV_TXN, TxnRequest(), seconds, token.metadata))
 
     def await_replication(self, subchannel: Subchannel) -> Flow[None]:
         token, now = self._credentials.token, self._clock()

@@ -69,7 +69,8 @@ class Configurable(ServiceBase[AnyCore]):
             An object of the same type.
 
         Raises:
-            InvalidArgument: An option is invalid.
+            InvalidArgument: An option is invalid, or ``metadata`` holds an etcd token although the
+                client has credentials.
         """
         core = self._core
         view = self._copy()

@@ -14,6 +14,7 @@ from ..errors import CallError, Unauthenticated
 from ..metadata import override
 from ..runtime import events
 from ..runtime.flow import AttemptFailed, Flow, Sleep
+from ..tokens import reject_other_token
 from .api import Interceptor, Proceed
 from .call import Call
 from .login import NEED_NO_TOKEN, Login, NoToken
@@ -37,6 +38,8 @@ class AuthInterceptor(Interceptor):
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         headers = call.headers
+        if headers is not call.options.metadata:  # an interceptor has changed it
+            reject_other_token(headers)
         while True:
             token = self._credentials.token
             if token is None and call.rpc not in NEED_NO_TOKEN:

@@ -34,6 +34,7 @@ from ..metadata import Metadata, override
 from ..runtime.clock import monotonic
 from ..runtime.flow import AttemptFailed, Flow
 from ..telemetry.observer import Observer
+from ..tokens import reject_other_token
 from .api import Interceptor, Proceed, chain
 from .attempts import CallState
 from .auth import AuthInterceptor
@@ -157,6 +158,8 @@ class Caller:
 
     def with_options(self, options: CallOptions) -> Caller:
         """Return a caller with the same chain and other options."""
+        if self.credentials is not None:
+            reject_other_token(options.metadata)
         view = copy(self)
         view.options = options
         return view
