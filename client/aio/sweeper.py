@@ -126,7 +126,7 @@ class AsyncSweeper:
 
     async def _sweep(self, lease: AsyncLease) -> bool:
         """Report the lease's claims that no longer exist, and delete its revived claims."""
-        core, log = self._core, self._logs[lease]
+        core, log = self._core_of(lease), self._logs[lease]
         intact = await self._check_held(lease)  # first, because listing needs more permissions
         attached = await core.run(time_to_live(core.caller, lease.id, keys=True))
         is_conclusive = True
@@ -160,12 +160,17 @@ class AsyncSweeper:
         return True
 
     async def _read(self, key: bytes, lease: AsyncLease) -> KeyValue | None:
-        found = await self._core.run(range_(self._core.caller, key))
+        found = await self._core.run(range_(self._core_of(lease).caller, key))
         return found[0] if found.kvs and found[0].lease == lease.id else None
 
     def _delete(self, found: KeyValue, lease: AsyncLease) -> bool:
         """Start deleting a key. Return False if a claim has reserved its name."""
-        return ReservedKey(self._core, lease, lambda _: found.key).delete_leftover(found)
+        return ReservedKey(self._core_of(lease), lease, lambda _: found.key).delete_leftover(found)
+
+    def _core_of(self, lease: AsyncLease) -> AsyncCore:
+        """Return a core without a namespace, and with any token that the lease's view has."""
+        options = self._core.caller.options._replace(metadata=lease._caller.options.metadata)
+        return self._core.with_options(options)
 
     # Scheduling
 

@@ -25,6 +25,7 @@ from ..interceptors.options import CallOptions
 from ..metadata import override
 from ..runtime.clock import monotonic
 from ..runtime.flow import REQUIRE_LEADER, Metadata
+from ..tokens import tokens_in
 
 if TYPE_CHECKING:  # imported on first use, because many applications open no stream
     from ..streams.keep_alive import KeepAliveMachine
@@ -41,8 +42,8 @@ _WatchKey: TypeAlias = tuple[bool, str, Metadata]
 class ClientCore(Generic[AnyPump]):
     """A client's caller, its shared streams, and the leases and locks that it holds.
 
-    All leases share one pump. Watches share one stream for each combination of options that applies
-    to a whole stream. A namespace or a view has a shallow copy with its own caller.
+    A user's leases share one pump. Watches share one stream for each combination of options that
+    applies to a whole stream. A namespace or a view has a shallow copy with its own caller.
     """
 
     def __init__(self, runtime: Runtime, caller: Caller) -> None:
@@ -52,11 +53,12 @@ class ClientCore(Generic[AnyPump]):
         """Sends the calls of the shared streams, whose keys include any namespace prefix."""
         self._background = runtime
         self._lock = threading.Lock()
-        self._watches: dict[_WatchKey, AnyPump] = {}
-        self._view_watches: WeakValueDictionary[_WatchKey, AnyPump] = WeakValueDictionary()
-        """The streams of views with their own metadata, which may differ for every request."""
-        self._keep_alive: list[AnyPump] = []
-        """The keep-alive pump, once it is needed. It is in a list so that copies share it."""
+        self._watches: WeakValueDictionary[_WatchKey, AnyPump] = WeakValueDictionary()
+        self._keep_alives: WeakValueDictionary[Metadata, AnyPump] = WeakValueDictionary()
+        """By the token in a view's metadata, which must renew the view's leases too."""
+        self._default_pumps: list[AnyPump] = []
+        """Keeps the client's own pumps. Any other lasts only while it is in use."""
+        caller.channel.guard.on_overturn.append(partial(_lose_leases, self._keep_alives))
         self.claims: dict[bytes, Any] = {}
         """The locks and candidacies that may have a key, by its full key."""
         self.leases: OrderedSet[Any] = OrderedSet()
@@ -135,11 +137,9 @@ class ClientCore(Generic[AnyPump]):
         from ..streams.watch_machine import WatchMachine
 
         metadata = self.caller.options.metadata
-        is_view = metadata != self._own_caller.options.metadata
-        pumps = self._view_watches if is_view else self._watches
         key = (require_leader, stream, metadata)
         with self._lock:
-            pump = pumps.get(key)
+            pump = self._watches.get(key)
             if pump is None:
                 tokens = self.caller.credentials
                 machine = WatchMachine(
@@ -147,23 +147,44 @@ class ClientCore(Generic[AnyPump]):
                     has_password=tokens is not None,
                     awaits_tokens=tokens is not None and tokens.is_external,
                 )
-                metadata = override(metadata, REQUIRE_LEADER if require_leader else ())
-                pump = pumps[key] = self._pump(WATCH_WATCH, machine, metadata)
-                environment.current().retain(pump)
+                own = REQUIRE_LEADER if require_leader else ()
+                pump = self._new_pump(WATCH_WATCH, machine, metadata, own, is_named=bool(stream))
+                self._watches[key] = pump
             return cast("WatchMachine", pump.machine), pump
 
     def for_leases(self) -> tuple[KeepAliveMachine, AnyPump]:
         """Return the state machine and the pump of the keep-alive streams."""
         from ..streams.keep_alive import KeepAliveMachine
 
+        key = tokens_in(self.caller.options.metadata)
         with self._lock:
-            if not self._keep_alive:
+            pump = self._keep_alives.get(key)
+            if pump is None:
                 machine = KeepAliveMachine(environment.new_random())
-                pump = self._pump(LEASE_LEASE_KEEP_ALIVE, machine, REQUIRE_LEADER)
-                self._keep_alive.append(pump)
-                self.caller.channel.guard.on_overturn.append(partial(pump.update, machine.lose_all))
-            (pump,) = self._keep_alive
+                metadata = override(self._own_caller.options.metadata, key)
+                pump = self._new_pump(LEASE_LEASE_KEEP_ALIVE, machine, metadata, REQUIRE_LEADER)
+                self._keep_alives[key] = pump
             return cast("KeepAliveMachine", pump.machine), pump
+
+    def _new_pump(
+        self,
+        rpc: Rpc[Any, Any],
+        machine: StreamMachine[Any, Any],
+        metadata: Metadata,
+        own: Metadata,
+        *,
+        is_named: bool = False,
+    ) -> AnyPump:
+        """Create a pump whose requests carry ``metadata``. Its streams also carry ``own``."""
+        options = self._own_caller.options
+        caller = self._own_caller.with_options(options._replace(metadata=metadata))
+        pump = self._pump(caller, rpc, machine, own)
+        if is_named or metadata != options.metadata:  # these may differ for every web request
+            machine.linger_seconds = 0.0
+        else:
+            self._default_pumps.append(pump)
+        environment.current().retain(pump)
+        return pump
 
     def claim_checks(self) -> ClaimChecks:
         """Return the checks of the client's held claims."""
@@ -178,17 +199,16 @@ class ClientCore(Generic[AnyPump]):
     @contextmanager
     def revoking(self, lease_id: int) -> Iterator[None]:
         """Surround a revocation, and report the lease as lost once etcd says that it is gone."""
-        if not self._keep_alive:
-            yield
-            return
-        (pump,) = self._keep_alive  # for_leases() would reject a call from a finalizer
-        machine = cast("KeepAliveMachine", pump.machine)
         # Looked up first, because the ID may belong to a new lease when the response arrives
-        renewals = machine.renewals_of(lease_id)
+        renewed = [
+            (pump, renewals)
+            for pump in _alive(self._keep_alives)  # for_leases() would reject a finalizer's call
+            if (renewals := pump.machine.renewals_of(lease_id))
+        ]
 
         def report() -> None:
-            if renewals:
-                pump.update(lambda now: machine.revoked(renewals, now))
+            for pump, renewals in renewed:
+                pump.update(partial(pump.machine.revoked, renewals))
 
         try:
             yield
@@ -244,7 +264,11 @@ class ClientCore(Generic[AnyPump]):
         return error
 
     def _pump(
-        self, rpc: Rpc[Any, Any], machine: StreamMachine[Any, Any], metadata: Metadata
+        self,
+        caller: Caller,
+        rpc: Rpc[Any, Any],
+        machine: StreamMachine[Any, Any],
+        metadata: Metadata,
     ) -> AnyPump:
         raise NotImplementedError
 
@@ -254,4 +278,14 @@ class ClientCore(Generic[AnyPump]):
 
     def _pumps(self) -> list[AnyPump]:
         with self._lock:
-            return [*self._watches.values(), *self._view_watches.values(), *self._keep_alive]
+            return [*self._watches.values(), *self._keep_alives.values()]
+
+
+def _alive(pumps: WeakValueDictionary[Metadata, Any]) -> list[Any]:
+    """Return the pumps, even while another thread adds one."""
+    return [pump for reference in pumps.valuerefs() if (pump := reference()) is not None]
+
+
+def _lose_leases(pumps: WeakValueDictionary[Metadata, Any]) -> None:
+    for pump in _alive(pumps):
+        pump.update(pump.machine.lose_all)

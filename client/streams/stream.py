@@ -154,7 +154,7 @@ class StreamMachine(Generic[Q, R]):
         """The error that last ended the stream or kept it from opening. None after a clean end."""
         self.closed_by: Exception | None = None
         """The error that the machine was closed with."""
-        self._linger_seconds = linger_seconds
+        self.linger_seconds = linger_seconds
         self._backoff = BackoffSequence(random)
         self._actions: list[Action[Q]] = []
         self._requests = 0
@@ -308,7 +308,7 @@ class StreamMachine(Generic[Q, R]):
             return
         if self._idle_since is None:
             self._idle_since = now
-        if now - self._idle_since >= self._linger_seconds or not self._requests:
+        if now - self._idle_since >= self.linger_seconds or not self._requests:
             self._idle_since = None
             self._do(CancelStream())
             self.phase = Phase.IDLE
@@ -327,7 +327,7 @@ class StreamMachine(Generic[Q, R]):
         if self.phase is Phase.WAITING:
             times.append(self._reopen_at)
         if self.phase is Phase.OPEN and self._idle_since is not None:
-            times.append(self._idle_since + self._linger_seconds)
+            times.append(self._idle_since + self.linger_seconds)
         wake_at = min((time for time in times if time is not None), default=None)
         if self.phase is Phase.CLOSED:
             wake_at = None

@@ -127,7 +127,7 @@ class Sweeper:
 
     def _sweep(self, lease: Lease) -> bool:
         """Report the lease's claims that no longer exist, and delete its revived claims."""
-        core, log = self._core, self._logs[lease]
+        core, log = self._core_of(lease), self._logs[lease]
         intact = self._check_held(lease)  # first, because listing needs more permissions
         attached = core.run(time_to_live(core.caller, lease.id, keys=True))
         is_conclusive = True
@@ -161,12 +161,17 @@ class Sweeper:
         return True
 
     def _read(self, key: bytes, lease: Lease) -> KeyValue | None:
-        found = self._core.run(range_(self._core.caller, key))
+        found = self._core.run(range_(self._core_of(lease).caller, key))
         return found[0] if found.kvs and found[0].lease == lease.id else None
 
     def _delete(self, found: KeyValue, lease: Lease) -> bool:
         """Start deleting a key. Return False if a claim has reserved its name."""
-        return ReservedKey(self._core, lease, lambda _: found.key).delete_leftover(found)
+        return ReservedKey(self._core_of(lease), lease, lambda _: found.key).delete_leftover(found)
+
+    def _core_of(self, lease: Lease) -> SyncCore:
+        """Return a core without a namespace, and with any token that the lease's view has."""
+        options = self._core.caller.options._replace(metadata=lease._caller.options.metadata)
+        return self._core.with_options(options)
 
     # Scheduling
 

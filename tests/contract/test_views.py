@@ -1,5 +1,7 @@
 """Views with other options, and calls with protobuf messages."""
 
+import gc
+
 import pytest
 from tenacity import stop_after_attempt
 
@@ -14,6 +16,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
 )
 from tests.support.client.interceptors import interceptor, raising
 from tests.support.contract import BRIEF, DEADLINE, TTL
+from tests.support.waiting import eventually
 
 
 @pytest.fixture
@@ -114,3 +117,19 @@ def test_stream(etcd, calls):
 def test_invalid_calls(etcd, method, rpc, message, problem):
     with pytest.raises(InvalidArgument, match=problem):
         getattr(etcd, method)(rpc, message)
+
+
+def test_short_lived_views_and_stream_names_leave_nothing_behind(etcd):
+    with etcd.lock("door", ttl=TTL):  # opens the client's own streams
+        pumps = len(etcd._core._pumps())
+    for number in range(20):
+        view = etcd.with_options(metadata={"x-request-id": str(number)})
+        with view.lock("door", ttl=TTL), etcd.watch("k", stream=f"replay-{number}"):
+            pass
+    eventually(lambda: sum(each.streams for each in etcd.endpoints.values()) <= pumps, 3)
+
+    def is_forgotten():
+        gc.collect()
+        return len(etcd._core._pumps()) == pumps
+
+    eventually(is_forgotten)

@@ -120,8 +120,12 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             self._timers[wake] = asyncio.get_running_loop().call_later(delay_seconds, wake)
 
     def _pump(
-        self, rpc: Rpc[Any, Any], machine: StreamMachine[Any, Any], metadata: Metadata
+        self,
+        caller: Caller,
+        rpc: Rpc[Any, Any],
+        machine: StreamMachine[Any, Any],
+        metadata: Metadata,
     ) -> AsyncPump[Any, Any]:
         from .pump import AsyncPump
 
-        return AsyncPump(self.runtime, self._own_caller, rpc, machine, metadata)
+        return AsyncPump(self.runtime, caller, rpc, machine, metadata)

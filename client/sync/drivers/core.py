@@ -174,11 +174,15 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             self._timers.set(wake, moment)
 
     def _pump(
-        self, rpc: Rpc[Any, Any], machine: StreamMachine[Any, Any], metadata: Metadata
+        self,
+        caller: Caller,
+        rpc: Rpc[Any, Any],
+        machine: StreamMachine[Any, Any],
+        metadata: Metadata,
     ) -> SyncPump[Any, Any]:
         from .pump import SyncPump
 
-        return SyncPump(self.runtime, self._own_caller, rpc, machine, self._timers, metadata)
+        return SyncPump(self.runtime, caller, rpc, machine, self._timers, metadata)
 
 
 _cores: Final = forks.finish_at_exit(SyncCore.prepare_for_shutdown)

@@ -186,6 +186,9 @@ class StoreCall:
     def retry_of(self, retry: Any) -> str:
         return "safe"
 
+    def with_options(self, options: CallOptions) -> StoreCall:
+        return self
+
     def full_key(self, key: bytes) -> bytes:
         return key
 

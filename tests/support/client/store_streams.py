@@ -163,8 +163,11 @@ class StoreStreams(AsyncCore):
     def __init__(self, store: Store, loop: VirtualLoop) -> None:
         super().__init__(StoreRuntime(store, loop), StoreCall())
 
-    def _pump(self, rpc: Any, machine: Any, metadata: Any) -> StorePump:
-        return StorePump(self.runtime, self.caller, rpc, machine, self.runtime.store)
+    def _pump(self, caller: Any, rpc: Any, machine: Any, metadata: Any) -> StorePump:
+        return StorePump(self.runtime, caller, rpc, machine, self.runtime.store)
+
+    def _set_timer(self, wake: Any, moment: float | None) -> None:
+        """Skip the periodic reads of claims, which no test here would respond to."""
 
     @property
     def watches(self) -> StorePump:
