@@ -94,8 +94,9 @@ class ClientCore(Generic[AnyPump]):
 
     def like(self, other: ClientCore[Any]) -> Self:
         """Return this root core with the namespace and the options of another."""
-        prefix, options = other.caller.full_key(b""), other.caller.options
-        core = self.within(prefix) if prefix else self
+        core, options = self, other.caller.options
+        for prefix in other.caller.namespaces:
+            core = core.within(prefix.removeprefix(core.caller.full_key(b"")))
         return core if options == core.caller.options else core.with_options(options)
 
     def _with_caller(self, caller: Caller) -> Self:

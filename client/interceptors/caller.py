@@ -88,12 +88,13 @@ class Caller:
         self.receive_limited = receive_limited
         """Whether ``max_receive_bytes`` is below its default."""
         self.credentials = credentials
+        self.namespaces: tuple[bytes, ...] = ()
+        """The full prefixes of the enclosing namespaces, outermost first."""
         self.key_prefix: NamespaceInterceptor | None = None
         self._clock = clock
         self._user_interceptors = interceptors
         self._telemetry = telemetry
         self._keys = idempotency_keys or IdempotencyKeys(timeout_seconds=options.timeout)
-        self._marker_prefix = self._keys.prefix
         self._tracker = AttemptTracker(channel, table, uses_tokens=credentials is not None)
         limiter = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
         retry = RetryInterceptor(self._tracker, as_wait_strategy(retry_rule), limiter)
@@ -113,7 +114,7 @@ class Caller:
         self._build_chains()
 
     def _build_chains(self) -> None:
-        reads, exactly_once = self._monotonic, ExactlyOnceInterceptor(self._keys)
+        reads, exactly_once = self._monotonic, ExactlyOnceInterceptor(self._keys, self.namespaces)
         self._chain = self._build_chain(None, reads)
         self._exactly_once_chain = self._build_chain(exactly_once, reads)
         # Only the application's interceptors can turn a quorum call into a serializable read
@@ -149,10 +150,8 @@ class Caller:
     def within(self, prefix: bytes) -> Caller:
         """Return a caller for the namespace with this prefix."""
         inner = copy(self)
-        inner.key_prefix = NamespaceInterceptor(self.full_key(prefix))
-        # The markers are inside the namespace, so its user needs no other permission
-        markers = inner.full_key(self._marker_prefix)
-        inner._keys = IdempotencyKeys(markers, timeout_seconds=self.options.timeout)
+        inner.namespaces = (*self.namespaces, self.full_key(prefix))
+        inner.key_prefix = NamespaceInterceptor(inner.namespaces[-1], self._keys.prefix)
         inner._build_chains()
         return inner
 

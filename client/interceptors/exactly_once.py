@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from ...protos.rpcs import KV_DELETE_RANGE, KV_PUT, KV_TXN
 from ..error_handler.decision import Idempotency
+from ..errors import PermissionDenied
 from ..runtime.flow import Flow
 from . import guarded_write
 from .api import Interceptor, Proceed
@@ -15,18 +17,39 @@ from .sub_requests import SubRequests
 
 
 class ExactlyOnceInterceptor(Interceptor):
-    """Replaces a write that has ``retry="exactly_once"`` by requests that are safe to retry."""
+    """Replaces a write that has ``retry="exactly_once"`` by requests that are safe to retry.
 
-    def __init__(self, keys: IdempotencyKeys) -> None:
+    A namespace's markers go outside of it, where all namespaces share them and no listing has them.
+    They move inward only as far as the user's permissions require.
+
+    Args:
+        keys: The client's markers.
+        namespaces: The full prefixes of the enclosing namespaces, outermost first.
+    """
+
+    def __init__(self, keys: IdempotencyKeys, namespaces: Sequence[bytes] = ()) -> None:
         self._keys = keys
+        *self._outer, self._innermost = (each + keys.prefix for each in (b"", *namespaces))
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         if call.idempotency is Idempotency.IDEMPOTENT:
-            return proceed(call)
-        requests = SubRequests(call, proceed, self._keys)
-        if call.rpc is KV_PUT:
-            return guarded_write.put(requests, call.request)
-        if call.rpc is KV_DELETE_RANGE:
-            return guarded_write.delete(requests, call.request)
-        assert call.rpc is KV_TXN
-        return guarded_write.commit(requests, call.request)
+            return (yield from proceed(call))
+        for prefix in self._outer:
+            if prefix not in self._keys.denied:
+                requests = SubRequests(call, proceed, self._keys, prefix)
+                try:
+                    return (yield from _write(call, requests))
+                except PermissionDenied:
+                    if not (yield from guarded_write.are_markers_denied(requests)):
+                        raise
+                    self._keys.deny(prefix)
+        return (yield from _write(call, SubRequests(call, proceed, self._keys, self._innermost)))
+
+
+def _write(call: Call, requests: SubRequests) -> Flow[Any]:
+    if call.rpc is KV_PUT:
+        return guarded_write.put(requests, call.request)
+    if call.rpc is KV_DELETE_RANGE:
+        return guarded_write.delete(requests, call.request)
+    assert call.rpc is KV_TXN
+    return guarded_write.commit(requests, call.request)

@@ -52,6 +52,7 @@ from ..errors import (
     NoSpaceRefused,
     NotSent,
     OutcomeUnknown,
+    PermissionDenied,
     Refused,
 )
 from ..keys import FROM_KEY, prefix_end
@@ -78,9 +79,9 @@ def put(sender: SubRequests, request: PutRequest) -> Flow[PutResponse]:
 
 def delete(sender: SubRequests, request: DeleteRangeRequest) -> Flow[DeleteRangeResponse]:
     """Delete a range exactly once, except for the slots in it."""
-    ranges = _around(sender.keys.prefix, request.key, request.range_end)
+    ranges = _around(sender.prefix, request.key, request.range_end)
     if not ranges:
-        raise _misuse(sender.keys.prefix)
+        raise _misuse(sender.prefix)
     parts = [
         DeleteRangeRequest(key=key, range_end=end, prev_kv=request.prev_kv) for key, end in ranges
     ]
@@ -96,8 +97,21 @@ def delete(sender: SubRequests, request: DeleteRangeRequest) -> Flow[DeleteRange
 
 def commit(sender: SubRequests, request: TxnRequest) -> Flow[TxnResponse]:
     """Commit a transaction exactly once."""
-    _check_avoids(sender.keys.prefix, request)
+    _check_avoids(sender.prefix, request)
     return _apply(sender, request)
+
+
+def are_markers_denied(sender: SubRequests) -> Flow[bool]:
+    """Return whether a write was denied because of its marker, as opposed to its own keys."""
+    if sender.slot is None:
+        return True
+    never = Compare(target=Compare.VERSION, result=Compare.LESS, key=sender.slot.key, version=0)
+    request = TxnRequest(compare=[never], success=[_put(sender.slot, b"")])
+    try:
+        yield from sender.send(KV_TXN, request, kind=Idempotency.IDEMPOTENT, retry=True)
+    except CallError as error:
+        return isinstance(error, PermissionDenied)
+    return False
 
 
 class _Mark(NamedTuple):
@@ -139,7 +153,7 @@ def _apply_guarded(sender: SubRequests, write: TxnRequest) -> Flow[TxnResponse]:
     operation = sender.keys.operation_id()
     was_fenced = False
     while True:
-        slot = yield from _slot(sender)
+        slot = sender.slot = yield from _slot(sender)
         ambiguous_failures: list[AttemptError] = []
         guarded = _guarded(slot, _marked(slot, operation, write))
         try:
@@ -217,7 +231,7 @@ def _delete_slot(sender: SubRequests, slot: Slot, operation: bytes, full: NoSpac
 def _slot(sender: SubRequests) -> Flow[Slot]:
     """Take a slot, creating its key if necessary. The write itself is not sent yet."""
     while True:
-        slot = sender.keys.take(sender.keys.clock(), sender.time_left)
+        slot = sender.keys.take(sender.keys.clock(), sender.time_left, sender.prefix)
         if slot.mod_revision:
             return slot
         try:
@@ -226,12 +240,17 @@ def _slot(sender: SubRequests) -> Flow[Slot]:
             yield from _create(sender, slot)
         except LeaseNotFound:
             sender.keys.end(slot.lease)
+        except PermissionDenied:
+            if slot.lease.prefixes <= {sender.prefix}:
+                raise
+            sender.keys.end(slot.lease)  # etcd also checks the permission on the lease's other keys
         except NoSpace as error:
             raise _recast(error, NoSpaceRefused, error.text) from error
         except OutcomeUnknown as error:
             text = f"the write was not sent, because its marker request failed: {error.text}"
             raise _recast(error, NotSent, text) from error
         else:
+            slot.lease.prefixes.add(sender.prefix)
             return slot
 
 

@@ -8,9 +8,10 @@ safety. The clock only ensures that a slot is replaced before its lease can expi
 from __future__ import annotations
 
 import math
+import re
 import threading
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from random import Random
 from typing import Final
 
@@ -23,6 +24,12 @@ MAX_TTL_SECONDS: Final = 3600
 """Applies to calls without a deadline. The slots of a dead client stay for this long."""
 CALLS_PER_TTL: Final = 4
 """The lease's TTL as a multiple of the default timeout."""
+MAX_PREFIXES: Final = 256
+"""The number of namespaces whose slots share a lease. etcd checks a restricted user's permission on
+every key of a lease before it attaches another."""
+
+is_slot_name: Final = re.compile(rb"[0-9a-f]{32}/\d+").fullmatch
+"""Matches what follows the prefix in a slot's key: the IDs of the client and the slot."""
 
 
 @dataclass(slots=True, eq=False)
@@ -35,12 +42,15 @@ class KeyLease:
     requested_at: float
     """When the lease was first requested. The server's countdown cannot have started earlier."""
     is_granted: bool = False
+    prefixes: set[bytes] = field(default_factory=set)
+    """The prefixes under which it has slots."""
 
 
 @dataclass(slots=True, eq=False)
 class Slot:
     """A marker key that one call at a time may use."""
 
+    prefix: bytes
     key: bytes
     lease: KeyLease
     mod_revision: int = 0
@@ -48,7 +58,7 @@ class Slot:
 
 
 class IdempotencyKeys:
-    """The slots of one client. ``random`` must differ in a forked child."""
+    """The slots of one client and all its namespaces. ``random`` must differ in a forked child."""
 
     def __init__(
         self,
@@ -59,6 +69,8 @@ class IdempotencyKeys:
         clock: Callable[[], float] = clock_that_counts_sleep,
     ) -> None:
         self.prefix = prefix
+        self.denied: set[bytes] = set()
+        """The prefixes outside of a namespace under which the user may not write."""
         self.clock = clock
         """The clock that leases are measured by."""
         self._random = random or environment.current().random
@@ -67,33 +79,41 @@ class IdempotencyKeys:
         self._owner = b""
         self._created = 0
         self._lease: KeyLease | None = None
-        self._free: list[Slot] = []
-        """Invariant: all belong to the current lease."""
+        self._free: dict[bytes, list[Slot]] = {}
+        """By prefix. Invariant: all belong to the current lease."""
 
     def operation_id(self) -> bytes:
         """Return an ID that no other operation of any client has."""
         return self._random.randbytes(16)
 
-    def take(self, now: float, seconds: float) -> Slot:
+    def deny(self, prefix: bytes) -> None:
+        """Record that the user may not write under a prefix."""
+        if len(self.denied) >= MAX_PREFIXES:
+            self.denied.clear()
+        self.denied.add(prefix)
+
+    def take(self, now: float, seconds: float, prefix: bytes = b"") -> Slot:
         """Return a free or new slot for a call that has ``seconds`` left.
 
         The call owns the slot until it gives it back. A slot in an unknown state is never reused.
         """
+        prefix = prefix or self.prefix
         with self._lock:
             lease = self._lease
-            if lease is None or not _lasts(lease, now, seconds):
+            is_full = lease and len(lease.prefixes) >= MAX_PREFIXES and prefix not in lease.prefixes
+            if lease is None or is_full or not _lasts(lease, now, seconds):
                 lease = self._new_lease(now, seconds)
-            if self._free:
-                return self._free.pop()
+            if free := self._free.get(prefix):
+                return free.pop()
             self._owner = self._owner or self._random.randbytes(16).hex().encode()
             self._created += 1
-            return Slot(b"%s%s/%d" % (self.prefix, self._owner, self._created), lease)
+            return Slot(prefix, b"%s%s/%d" % (prefix, self._owner, self._created), lease)
 
     def give_back(self, slot: Slot) -> None:
         """Take back a slot whose ``mod_revision`` is known to be right."""
         with self._lock:
             if slot.lease is self._lease and slot.mod_revision:
-                self._free.append(slot)
+                self._free.setdefault(slot.prefix, []).append(slot)
 
     def end(self, lease: KeyLease) -> None:
         """Stop using a lease that is gone."""

@@ -123,7 +123,7 @@ class _History:
     ) -> Flow[RangeResponse]:
         keys = (request.key, request.range_end)
         sees_writes = _any_writes(before, keys)
-        slots = (self._sender.keys.prefix, prefix_end(self._sender.keys.prefix))
+        slots = (self._sender.prefix, prefix_end(self._sender.prefix))
         sees_later = _any_writes(after, keys) or overlaps(slots, keys)
         if not request.revision and sees_writes and sees_later:
             raise self._lost("a read between writes of the same keys")

@@ -1,7 +1,7 @@
 """The namespace interceptor, which prefixes the keys of requests and strips those of responses.
 
-Everything that is built on calls therefore works in a namespace unchanged. The server never sees a
-key without the prefix, so a user needs permissions only inside the namespace.
+Everything that is built on calls therefore works in a namespace unchanged. A user needs permissions
+only inside the namespace.
 """
 
 from __future__ import annotations
@@ -20,16 +20,22 @@ from ...protos.etcdserverpb import (
     PutResponse,
     RangeRequest,
     RangeResponse,
+    RangeStreamResponse,
     RequestOp,
     TxnRequest,
     TxnResponse,
     WatchCreateRequest,
+    WatchRequest,
+    WatchResponse,
 )
-from ...protos.mvccpb import KeyValue
+from ...protos.mvccpb import Event, KeyValue
+from ...protos.rpcs import KV_RANGE
+from ..config import EXACTLY_ONCE_PREFIX
 from ..keys import FROM_KEY, prefix_end
 from ..runtime.flow import Flow
 from .api import Interceptor, Proceed
 from .call import Call
+from .marker_filter import MarkerFilter
 
 M = TypeVar("M", bound=Message)
 Ranged = RangeRequest | DeleteRangeRequest | WatchCreateRequest | Compare
@@ -38,13 +44,21 @@ Ranged = RangeRequest | DeleteRangeRequest | WatchCreateRequest | Compare
 class NamespaceInterceptor(Interceptor):
     """Confines the keys of calls to a prefix."""
 
-    def __init__(self, prefix: bytes) -> None:
+    def __init__(self, prefix: bytes, marker_prefix: bytes = EXACTLY_ONCE_PREFIX.encode()) -> None:
         self.prefix: Final = prefix
+        self.markers: Final = MarkerFilter(prefix + marker_prefix)
         self._end: Final = prefix_end(prefix)
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
-        call.request = self.add_to(call.request)
-        return self.remove_from((yield from proceed(call)))
+        request = call.request = self.add_to(call.request)
+        if call.rpc is not KV_RANGE:
+            return self.remove_from((yield from proceed(call)))
+        if self.markers.may_be_in(request.key, request.range_end):
+            response = yield from self.markers.read(call, proceed)
+        else:
+            response = yield from proceed(call)
+        self._strip_all(response.kvs)
+        return response
 
     def add_to(self, request: M) -> M:
         """Return a copy of a request with the prefix added to its keys."""
@@ -66,6 +80,13 @@ class NamespaceInterceptor(Interceptor):
         """Strip the prefix from a key that the server sent."""
         kv.key = kv.key[len(self.prefix) :]
 
+    def strip_events(self, events: Iterable[Event]) -> None:
+        """Strip the prefix from the keys of watch events."""
+        for event in events:
+            self.strip(event.kv)
+            if event.HasField("prev_kv"):
+                self.strip(event.prev_kv)
+
     # Requests
 
     def _put(self, request: PutRequest) -> None:
@@ -79,6 +100,10 @@ class NamespaceInterceptor(Interceptor):
             request.range_end = self._end
         elif request.range_end:
             request.range_end = self.prefix + request.range_end
+
+    def _watch(self, request: WatchRequest) -> None:
+        if request.HasField("create_request"):
+            self._range(request.create_request)
 
     def _txn(self, request: TxnRequest) -> None:
         for compare in request.compare:
@@ -103,6 +128,15 @@ class NamespaceInterceptor(Interceptor):
         for kv in kvs:
             self.strip(kv)
 
+    def _range_response(self, response: RangeResponse) -> None:
+        if dropped := self.markers.drop(response.kvs):
+            response.count = max(0, response.count - dropped)
+        self._strip_all(response.kvs)
+
+    def _delete_response(self, response: DeleteRangeResponse) -> None:
+        response.deleted -= self.markers.drop(response.prev_kvs)
+        self._strip_all(response.prev_kvs)
+
     def _put_response(self, response: PutResponse) -> None:
         if response.HasField("prev_kv"):
             self.strip(response.prev_kv)
@@ -124,12 +158,15 @@ _REQUESTS: Final[dict[type[Message], Callable[[NamespaceInterceptor, Any], None]
     RangeRequest: NamespaceInterceptor._range,
     DeleteRangeRequest: NamespaceInterceptor._range,
     WatchCreateRequest: NamespaceInterceptor._range,
+    WatchRequest: NamespaceInterceptor._watch,
     TxnRequest: NamespaceInterceptor._txn,
 }
 _RESPONSES: Final[dict[type[Message], Callable[[NamespaceInterceptor, Any], None]]] = {
     PutResponse: NamespaceInterceptor._put_response,
-    RangeResponse: lambda prefix, response: prefix._strip_all(response.kvs),
-    DeleteRangeResponse: lambda prefix, response: prefix._strip_all(response.prev_kvs),
+    RangeResponse: NamespaceInterceptor._range_response,
+    RangeStreamResponse: lambda prefix, chunk: prefix._range_response(chunk.range_response),
+    DeleteRangeResponse: NamespaceInterceptor._delete_response,
+    WatchResponse: lambda prefix, response: prefix.strip_events(response.events),
     TxnResponse: NamespaceInterceptor._txn_response,
     LeaseTimeToLiveResponse: NamespaceInterceptor._lease_response,
 }

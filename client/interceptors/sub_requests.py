@@ -16,7 +16,7 @@ from ..errors import CallError
 from ..runtime.flow import Flow
 from .api import Proceed
 from .call import Call
-from .idempotency_keys import IdempotencyKeys
+from .idempotency_keys import IdempotencyKeys, Slot
 from .tracker import raise_for_write
 
 Request = TypeVar("Request", bound=Message)
@@ -26,10 +26,14 @@ Reply = TypeVar("Reply", bound=Message)
 class SubRequests:
     """Sends requests down the rest of the chain, with the call's deadline and metadata."""
 
-    def __init__(self, call: Call, proceed: Proceed, keys: IdempotencyKeys) -> None:
+    def __init__(self, call: Call, proceed: Proceed, keys: IdempotencyKeys, prefix: bytes) -> None:
         self._call = call
         self._proceed = proceed
         self.keys = keys
+        self.prefix = prefix
+        """The full prefix of the call's marker."""
+        self.slot: Slot | None = None
+        """The marker, once it exists."""
 
     @property
     def time_left(self) -> float:

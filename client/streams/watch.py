@@ -155,6 +155,8 @@ class WatchOptions:
     """Whether the watch may enable fragmentation after it has received large events."""
 
     def watcher(self) -> Watcher:
+        markers = self.key_prefix.markers if self.key_prefix else None
+        has_markers = markers and markers.may_be_in(self.request.key, self.request.range_end)
         return Watcher(
             self.request,
             buffer_events=self.buffer_events,
@@ -163,6 +165,7 @@ class WatchOptions:
             max_outage_seconds=self.max_outage_seconds,
             known_revision=self.known_revision,
             notify_resumed=self.notify_resumed,
+            is_hidden=markers.is_marker if markers and has_markers else None,
         )
 
 
@@ -284,10 +287,7 @@ class Reading:
     def begin(self, batch: RawBatch) -> None:
         """Start reading the next revision."""
         if self._key_prefix is not None:
-            for event in batch.events:
-                self._key_prefix.strip(event.kv)
-                if event.HasField("prev_kv"):
-                    self._key_prefix.strip(event.prev_kv)
+            self._key_prefix.strip_events(batch.events)
         self._current.extend(map(WatchEvent.of, batch.events))
         self._current_revision = batch.revision
         if not batch.events:

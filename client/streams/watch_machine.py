@@ -384,8 +384,9 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._do(Notify(watcher))
 
     def _on_events(self, watcher: Watcher, response: WatchResponse, now: float) -> None:
-        header, events, complete = response.header, response.events, not response.fragment
-        if complete and not events:
+        header, complete = response.header, not response.fragment
+        events = watcher.visible(response.events)
+        if complete and not response.events:
             watcher.header = header
             is_subscribed = watcher.request.progress_notify
             self._on_progress(watcher, header.revision, header, is_visible=is_subscribed)

@@ -17,7 +17,7 @@ These rules keep a watch free of gaps and duplicates across any number of stream
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final
@@ -70,6 +70,7 @@ class Watcher:
         "_buffered",
         "_incomplete",
         "_incomplete_bytes",
+        "_is_hidden",
         "_may_fragment",
         "_prev_kv_retry_revision",
         "_queue",
@@ -109,8 +110,10 @@ class Watcher:
         max_outage_seconds: float | None = None,
         known_revision: int = 0,
         notify_resumed: bool = False,
+        is_hidden: Callable[[bytes], bool] | None = None,
     ) -> None:
         self.request = request
+        self._is_hidden = is_hidden
         self.buffer_events = buffer_events
         self.buffer_bytes = buffer_bytes
         self.buffered_bytes = 0
@@ -198,6 +201,12 @@ class Watcher:
 
     # Responses from the server
 
+    def visible(self, events: Sequence[Event]) -> Sequence[Event]:
+        """Return the events that are meant for the application."""
+        if self._is_hidden is None:
+            return events
+        return [event for event in events if not self._is_hidden(event.kv.key)]
+
     def retries_for_prev_kv(self, events: Sequence[Event]) -> bool:
         """Return whether to drop these events and request them again, to get their ``prev_kv``.
 
@@ -228,7 +237,7 @@ class Watcher:
         toward the limit, because a revision that exceeds the limit could then never be delivered.
         """
         floor = self.next_revision
-        self.has_large_events |= size_bytes >= LARGE_EVENT_BYTES * len(events)
+        self.has_large_events |= size_bytes >= LARGE_EVENT_BYTES * max(1, len(events))
         self._incomplete.extend(event for event in events if event.kv.mod_revision >= floor)
         if self._incomplete:
             self._incomplete_bytes += size_bytes

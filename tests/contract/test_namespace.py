@@ -68,3 +68,12 @@ def test_a_claims_condition_works_in_every_namespace_that_contains_its_key(etcd,
         with pytest.raises(InvalidArgument, match="outside the transaction's namespace b'other/'"):
             etcd.namespace("other/").commit(guarded)
     assert [each.commit(guarded).succeeded for each in scopes] == [False] * 3
+
+
+def test_short_lived_namespaces_share_markers_that_none_of_them_lists(etcd):
+    leases = len(etcd.leases.list())
+    for number in range(20):
+        etcd.namespace(f"tenants/{number}/").counter("visits").add(1)
+    assert len(etcd.leases.list()) <= leases + 1
+    assert etcd.count("tenants/", prefix=True) == 20
+    assert etcd.count("", prefix=True) == 21

@@ -1,0 +1,67 @@
+"""Exactly-once writes by a user who may write only inside the namespace."""
+
+import pytest
+
+from etcd_pinwheel import PermissionDenied, get
+from etcd_pinwheel.client.interceptors import idempotency_keys
+from tests.support.contract import keys
+from tests.support.faults.simulated import PROMPT, simulated
+from tests.support.secured.simulated import ALICE, ROOT, enable_auth
+
+pytestmark = simulated(size=1)
+
+NAMES = ["1", "2", "x", "y"]
+"""Two keys that sort before the markers, and two after."""
+
+
+async def test_reads_and_watches_skip_the_markers(cluster, connect):
+    await enable_auth(cluster)
+    stock = connect(**ALICE).namespace("a/")
+    async with stock.watch_prefix("") as watch, stock.mirror("") as cache:
+        for name in NAMES:
+            await connect(**ALICE).namespace("a/").put(name, "", retry="exactly_once")
+        assert keys([await watch.next_event(PROMPT) for _ in NAMES]) == NAMES
+        await cache.sync()
+        assert list(cache) == NAMES
+    assert await connect(**ROOT).count("a/", prefix=True) == 2 * len(NAMES)
+
+    assert await stock.count("", prefix=True) == len(NAMES)
+    assert await stock.count("2", "y") == 2
+    for limit in range(6):
+        for order, expected in (("ascend", NAMES), ("descend", NAMES[::-1])):
+            found = await stock.range("", prefix=True, limit=limit, order=order)
+            assert keys(found) == expected[: limit or None]
+            assert (found.count, found.more) == (len(NAMES), 0 < limit < len(NAMES))
+    assert not (await stock.range("1", "x", limit=2)).more
+    pages = [keys(page) async for page in stock.pages("", prefix=True, page_size=3)]
+    assert pages == [NAMES[:3], NAMES[3:]]
+    assert keys((await stock.txn().then(get("", prefix=True)).commit()).responses[0]) == NAMES
+    deleted = await stock.delete_prefix("", prev_kv=True)
+    assert (deleted.deleted, keys(deleted.prev_kvs)) == (len(NAMES), NAMES)
+
+
+async def test_namespaces_share_a_bounded_number_of_leases(cluster, connect, monkeypatch):
+    monkeypatch.setattr(idempotency_keys, "MAX_PREFIXES", 10)
+    await enable_auth(cluster)
+    alice, root = connect(**ALICE), connect(**ROOT)
+    for number in [*range(20), 19, 19]:
+        await alice.namespace(f"a/{number}/").counter("visits").add(1)
+    assert len(await root.leases.list()) == 2
+    assert await root.count("a/", prefix=True) == 2 * 20
+
+
+async def test_markers_move_inside_when_authentication_is_enabled(cluster, connect):
+    counter = connect(**ALICE).namespace("a/").counter("visits")
+    await counter.add(1)
+    await enable_auth(cluster)
+    assert await counter.add(1) == 2
+
+
+async def test_a_denied_key_leaves_the_markers_outside(cluster, connect):
+    await enable_auth(cluster)
+    root, alice = connect(**ROOT), connect(**ALICE)
+    await root.auth.grant_permission("alice", "__etcd_pinwheel/", prefix=True)
+    with pytest.raises(PermissionDenied):
+        await alice.namespace("b/").put("k", "v", retry="exactly_once")
+    await alice.namespace("a/").put("k", "v", retry="exactly_once")
+    assert keys(await root.get_prefix("a/")) == ["a/k"]
