@@ -88,6 +88,8 @@ class Config:
     cluster_id: int | str | None = None
     """The ID that every endpoint must report, under any policy. A string is hexadecimal, as
     etcdctl prints it. With None, ``health_aware`` learns the ID from the endpoints."""
+    namespace: str | None = None
+    """A prefix for every key, as with ``client.namespace(prefix)``."""
     timeout: float = 5.0
     """The default timeout of a call, including its waits and retries."""
     retry: Retry = "safe"
@@ -167,7 +169,7 @@ class Config:
         check_retry_setting(self.retry)
         self._check_chain_settings()
         _check_credentials(self.username, self.password, self.password_file, self.token)
-        for name in ("discovery_srv", "discovery_srv_name"):
+        for name in ("discovery_srv", "discovery_srv_name", "namespace"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
                 raise ConfigError(name, "must be a non-empty string")
         reject_credentials("discovery_srv", self.discovery_srv or "")
@@ -304,6 +306,7 @@ class Settings(TypedDict, total=False):
     balancer_options: Mapping[str, Any]
     zone: str | None
     cluster_id: int | str | None
+    namespace: str | None
     timeout: Duration
     retry: Retry
     retry_policy: RetryPolicyLike | None

@@ -87,6 +87,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "balancer_options": _options,
     "zone": _optional_string,
     "cluster_id": _optional_string,
+    "namespace": _optional_string,
     "timeout": _duration,
     "retry": str,
     "retry_policy": _unsupported,

@@ -13,6 +13,7 @@ from ..interceptors.caller import Caller
 from ..runtime.flow import Flow
 
 _HAVE_RETRY_MODES: Final = frozenset({KV_PUT, KV_DELETE_RANGE, KV_TXN})
+_WITHOUT_NAMESPACES: Final = ("/v3lockpb.", "/v3electionpb.")
 
 
 def call(
@@ -23,7 +24,7 @@ def call(
     timeout: Duration | None,
 ) -> Flow[Reply]:
     """Send a unary request, routed and retried according to its content."""
-    check_request(rpc, request, streaming=False)
+    check_request(caller, rpc, request, streaming=False)
     if endpoint is not None:
         return caller.at(endpoint, rpc, request, timeout)
     return caller.invoke(
@@ -36,7 +37,7 @@ def call(
     )
 
 
-def check_request(rpc: Rpc[Any, Any], request: object, *, streaming: bool) -> None:
+def check_request(caller: Caller, rpc: Rpc[Any, Any], request: object, *, streaming: bool) -> None:
     """Raise InvalidArgument unless the RPC has the expected kind and the request has its type."""
     if not isinstance(rpc, Rpc):
         raise InvalidArgument(f"rpc must be an RPC from etcd_pinwheel.protos.rpcs; got {rpc!r}")
@@ -48,3 +49,5 @@ def check_request(rpc: Rpc[Any, Any], request: object, *, streaming: bool) -> No
             f"the request of {rpc.path} must be a {rpc.request.__name__};"
             f" got {type(request).__name__}"
         )
+    if caller.key_prefix is not None and rpc.path.startswith(_WITHOUT_NAMESPACES):
+        raise InvalidArgument(f"{rpc.path} does not support namespaces; use lock() or election()")

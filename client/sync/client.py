@@ -86,7 +86,8 @@ class Client(Namespace):
             arguments["endpoints"] = endpoints
         self.config = resolve_config(config, arguments=arguments)
         """The client's settings. A view shows those of its client."""
-        super().__init__(SyncCore.of(self.config))
+        core, prefix = SyncCore.of(self.config), self.config.namespace
+        super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)
         environment.current().retain(self)
 
@@ -235,8 +236,11 @@ class Client(Namespace):
         """
         from .drivers.server_stream import responses
 
-        raw.check_request(rpc, request, streaming=True)
-        return responses(self._core, rpc, request, endpoint, timeout, lambda response: response)
+        raw.check_request(self._caller, rpc, request, streaming=True)
+        if (prefix := self._caller.key_prefix) is None:
+            return responses(self._core, rpc, request, endpoint, timeout, lambda response: response)
+        request = prefix.add_to(request)
+        return responses(self._core, rpc, request, endpoint, timeout, prefix.remove_from)
 
     @property
     @shielded

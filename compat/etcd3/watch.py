@@ -123,8 +123,10 @@ class ResponseWatch(watch.Watch):
             raise _translate_error(error) from error
         if not batches:
             return None
-        events = [new_event(event) for batch in batches for event in batch.events]
-        return WatchResponse(batches[0].header or ResponseHeader(), events)
+        events = [event for batch in batches for event in batch.events]
+        if (key_prefix := self._options.key_prefix) is not None:
+            key_prefix.strip_events(events)
+        return WatchResponse(batches[0].header or ResponseHeader(), list(map(new_event, events)))
 
     def close(self) -> None:
         """Cancel the watch, and discard unread responses."""

@@ -1,8 +1,12 @@
 """Namespaces."""
 
+from contextlib import closing
+
 import pytest
 
-from etcd_pinwheel import InvalidArgument, Txn, get, put, value
+from etcd_pinwheel import Config, InvalidArgument, Txn, get, put, value
+from etcd_pinwheel.protos import etcdserverpb as pb
+from etcd_pinwheel.protos import rpcs, v3lockpb
 from tests.support.contract import DEADLINE, TTL, contents, fill, keys
 
 
@@ -77,3 +81,28 @@ def test_short_lived_namespaces_share_markers_that_none_of_them_lists(etcd):
     assert len(etcd.leases.list()) <= leases + 1
     assert etcd.count("tenants/", prefix=True) == 20
     assert etcd.count("", prefix=True) == 21
+
+
+def test_the_setting_confines_the_whole_client(etcd, connect, server):
+    confined = connect([server.endpoint], namespace="ns/")
+    first = fill(etcd, "outside", "ns/a")[0]
+    with confined.lease(TTL) as lease, confined.lock("l", lease=lease) as lock:
+        confined.with_options(timeout=DEADLINE).namespace("inner/").put("b", "2")
+        assert confined.leases.time_to_live(lease, keys=True).keys == (lock.key,)
+        assert keys(etcd.get_prefix("ns/")) == ["ns/a", "ns/inner/b", f"ns/{lock.key.decode()}"]
+    assert keys(confined.call(rpcs.KV_RANGE, pb.RangeRequest(key=b"a")).kvs) == ["a"]
+    create = pb.WatchCreateRequest(key=b"\0", range_end=b"\0", start_revision=first)
+    with closing(confined.stream(rpcs.WATCH_WATCH, pb.WatchRequest(create_request=create))) as raw:
+        assert next(each for each in raw if each.events).events[0].kv.key == b"a"
+    with pytest.raises(InvalidArgument, match="does not support namespaces"):
+        confined.call(rpcs.LOCK_LOCK, v3lockpb.LockRequest(name=b"l"))
+
+
+def test_every_source_has_the_setting(tmp_path):
+    (file := tmp_path / "etcd.toml").write_text('namespace = "ns/"')
+    configs = (
+        Config.from_toml(file),
+        Config.from_url("etcd://host?namespace=ns/"),
+        Config.from_environment({"ETCD_PINWHEEL_NAMESPACE": "ns/"}),
+    )
+    assert [each.namespace for each in configs] == ["ns/"] * 3
