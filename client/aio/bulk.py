@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterable, Callable, Iterable, Mapping
 from typing import Any, Final, TypeVar, overload
 
-from ..arguments import Duration
+from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
@@ -89,6 +89,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         items: Mapping[KeyLike, KeyLike],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
@@ -101,6 +102,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         items: Mapping[Key, KeyLike],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
@@ -113,6 +115,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         items: Iterable[tuple[KeyLike, KeyLike]] | AsyncIterable[tuple[KeyLike, KeyLike]],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
@@ -126,6 +129,7 @@ class AsyncBulk(Configurable[AsyncCore]):
         | AsyncIterable[tuple[KeyLike, KeyLike]],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
@@ -145,6 +149,8 @@ class AsyncBulk(Configurable[AsyncCore]):
         Args:
             items: A mapping, or (key, value) pairs. An iterator is consumed one batch at a time.
             lease: Lease, or lease ID, to attach all keys to. None leaves them without a lease.
+                For a user other than root, etcd needs quadratic time for this, so prefer ``ttl``.
+            ttl: Seconds until the keys expire, instead of ``lease``. Each batch gets its own lease.
             progress: Called with the number of items written so far, whenever it has grown. An
                 exception from it stops the operation.
             batch_size: Maximum number of items per transaction. None means 128, or 127 with
@@ -173,6 +179,7 @@ class AsyncBulk(Configurable[AsyncCore]):
             core.caller,
             items,
             lease=lease,
+            ttl=ttl,
             retry=retry,
             batch_size=batch_size,
             concurrency=concurrency,

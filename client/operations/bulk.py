@@ -17,7 +17,7 @@ from ...protos.errors import TOO_MANY_OPS
 from ...protos.etcdserverpb import TxnRequest, TxnResponse
 from ...protos.rpcs import KV_TXN
 from .. import arguments
-from ..arguments import Duration
+from ..arguments import Duration, Ttl
 from ..bulk_results import DeleteManyResult, GetManyResult, PutManyResult
 from ..error_handler.decision import Idempotency
 from ..error_handler.retry_modes import Retry
@@ -26,6 +26,7 @@ from ..errors import (
     BulkWriteError,
     Compacted,
     FutureRevision,
+    InvalidArgument,
     Refused,
     ReplyTooLarge,
     RequestTooLarge,
@@ -38,7 +39,8 @@ from ..results import KeyValue
 from ..runtime.flow import Flow
 from .batching import MAX_BATCH_BYTES, MAX_TXN_OPS, Batch, BatchQueue, Item
 from .bulk_input import BulkInput
-from .bulk_window import MIN_WINDOW_BYTES, Flight, Window
+from .bulk_window import MIN_WINDOW_BYTES, Flight, LeasePace, Window
+from .lease import to_ttl, write_on_new_lease
 
 Result = TypeVar("Result")
 
@@ -389,8 +391,11 @@ class _BulkWrite(BulkOperation[Result]):
         return partial(self._write, batch)
 
     def _write(self, batch: Batch, caller: Caller) -> Flow[TxnResponse]:
-        request, kind = self._request(batch), Idempotency.NON_IDEMPOTENT
-        return caller.invoke(KV_TXN, request, self._timeout_seconds, kind=kind, retry=self._retry)
+        return self._send(caller, self._request(batch), self._timeout_seconds)
+
+    def _send(self, caller: Caller, request: TxnRequest, seconds: float) -> Flow[TxnResponse]:
+        kind = Idempotency.NON_IDEMPOTENT
+        return caller.invoke(KV_TXN, request, seconds, kind=kind, retry=self._retry)
 
     def _request(self, batch: Batch) -> TxnRequest:
         raise NotImplementedError
@@ -442,21 +447,67 @@ class PutMany(_BulkWrite[PutManyResult]):
     has_values = True
 
     def __init__(
-        self, caller: Caller, items: Any, *, lease: LeaseLike | None, **options: Any
+        self,
+        caller: Caller,
+        items: Any,
+        *,
+        lease: LeaseLike | None,
+        ttl: Ttl | None = None,
+        **options: Any,
     ) -> None:
+        if ttl is not None and lease is not None:
+            raise InvalidArgument("ttl cannot be combined with lease")
         self._lease_id = to_lease_id(lease)
+        self._ttl_seconds = None if ttl is None else to_ttl(ttl)
+        self._pace: LeasePace | None = None
         super().__init__(caller, items, **options)
+        if self._lease_id:  # an input that fits into one batch stays atomic
+            self._pace = LeasePace(self._batch_size)
+
+    def _may_start(self, batch: Batch) -> bool:
+        is_admitted = self._pace is None or self._pace.has_room()
+        return is_admitted and super()._may_start(batch)
+
+    def _operation(self, batch: Batch) -> Operation:
+        if self._ttl_seconds is not None:
+            return partial(self._write_with_ttl, batch, self._ttl_seconds)
+        if self._pace is not None:
+            self._pace.start(batch, len(batch.values))
+        return super()._operation(batch)
+
+    def _write_with_ttl(self, batch: Batch, ttl_seconds: int, caller: Caller) -> Flow[TxnResponse]:
+        """Give a batch its own lease, whose TTL starts just before the write."""
+
+        def write(lease_id: int, seconds: float) -> Flow[TxnResponse]:
+            return self._send(caller, _puts(batch, lease_id), seconds)
+
+        return write_on_new_lease(caller, ttl_seconds, self._timeout_seconds, write)
+
+    def _record(self, batch: Batch, outcome: Outcome) -> None:
+        if self._pace is not None:
+            has_failed = isinstance(outcome, Exception)
+            self._pace.end(batch, None if has_failed else self._window[batch].seconds)
+        super()._record(batch, outcome)
+
+    def _resize_batches(self) -> None:
+        super()._resize_batches()
+        if self._pace is not None:
+            self._queue.max_items = min(self._batch_size, self._pace.limit)
 
     def _request(self, batch: Batch) -> TxnRequest:
-        request = TxnRequest()
-        add, lease_id = request.success.add, self._lease_id
-        for key, value in batch.values.items():
-            put = add().request_put
-            put.key, put.value, put.lease = key, value, lease_id
-        return request
+        return _puts(batch, self._lease_id)
 
     def _result(self) -> PutManyResult:
         return PutManyResult(self._revision, self.done)
+
+
+def _puts(batch: Batch, lease_id: int) -> TxnRequest:
+    request = TxnRequest()
+    add = request.success.add
+    for key, value in batch.values.items():
+        put = add().request_put
+        put.key, put.value, put.lease = key, value, lease_id
+    return request
 
 
 class DeleteMany(_BulkWrite[DeleteManyResult]):

@@ -10,6 +10,9 @@ MIN_WINDOW_BYTES: Final = 64 * 2**10
 TARGET_SHARE: Final = 1 / 8
 """The share of its timeout that a batch should take. The rest is the margin for a link that slows
 down, and for a retry."""
+MIN_LEASE_PUTS: Final = 8
+LEASE_TARGET_SECONDS: Final = 0.25
+"""The time for which puts on one lease may delay the cluster's other writes."""
 
 
 @dataclass(slots=True)
@@ -75,3 +78,44 @@ class Window:
     def end(self, batch: object) -> None:
         """Release the bytes of a batch, whatever its outcome."""
         del self._flights[batch]
+
+
+class LeasePace:
+    """The limit on the puts in flight that attach keys to one lease.
+
+    For each put by a user other than root, etcd checks the permission on every key that the lease
+    already has, and applies nothing else meanwhile. The limit keeps that queue short.
+    """
+
+    def __init__(self, first_puts: int) -> None:
+        self.limit = first_puts
+        self._base_seconds = 0.0
+        """The latency at the lowest limit, which is mostly due to the link and the disk."""
+        self._flights: dict[object, tuple[int, int]] = {}
+        """The puts of each batch, and all that were in flight when it started."""
+
+    def has_room(self) -> bool:
+        """Return whether a batch may start."""
+        return self._in_flight < self.limit
+
+    def start(self, batch: object, puts: int) -> None:
+        """Count a batch as in flight."""
+        self._flights[batch] = puts, self._in_flight + puts
+
+    def end(self, batch: object, seconds: float | None) -> None:
+        """Adapt the limit to the latency of a batch. None means that it failed."""
+        _, queued = self._flights.pop(batch)
+        if seconds is None:
+            return
+        if queued <= MIN_LEASE_PUTS:
+            self._base_seconds = seconds
+        target_seconds = max(LEASE_TARGET_SECONDS, 2 * self._base_seconds)
+        factor = target_seconds / seconds if seconds > 0 else 2.0
+        if factor >= 1:
+            self.limit = max(self.limit, int(queued * min(2.0, factor)))
+        else:  # at least by half, to find out soon whether the link is slow instead
+            self.limit = max(MIN_LEASE_PUTS, min(self.limit, int(queued * min(0.5, factor))))
+
+    @property
+    def _in_flight(self) -> int:
+        return sum(puts for puts, _ in self._flights.values())

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final, TypeVar, overload
 
-from ..arguments import Duration
+from ..arguments import Duration, Ttl
 from ..core.service_base import Configurable
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike
@@ -90,6 +90,7 @@ class Bulk(Configurable[SyncCore]):
         items: Mapping[KeyLike, KeyLike],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
@@ -102,6 +103,7 @@ class Bulk(Configurable[SyncCore]):
         items: Mapping[Key, KeyLike],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
@@ -114,6 +116,7 @@ class Bulk(Configurable[SyncCore]):
         items: Iterable[tuple[KeyLike, KeyLike]],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
@@ -125,6 +128,7 @@ class Bulk(Configurable[SyncCore]):
         items: Mapping[Any, KeyLike] | Iterable[tuple[KeyLike, KeyLike]],
         *,
         lease: LeaseLike | None = None,
+        ttl: Ttl | None = None,
         progress: Callable[[int], object] | None = None,
         batch_size: int | None = None,
         concurrency: int = DEFAULT_CONCURRENCY,
@@ -144,6 +148,8 @@ class Bulk(Configurable[SyncCore]):
         Args:
             items: A mapping, or (key, value) pairs. An iterator is consumed one batch at a time.
             lease: Lease, or lease ID, to attach all keys to. None leaves them without a lease.
+                For a user other than root, etcd needs quadratic time for this, so prefer ``ttl``.
+            ttl: Seconds until the keys expire, instead of ``lease``. Each batch gets its own lease.
             progress: Called with the number of items written so far, whenever it has grown. An
                 exception from it stops the operation.
             batch_size: Maximum number of items per transaction. None means 128, or 127 with
@@ -172,6 +178,7 @@ class Bulk(Configurable[SyncCore]):
             core.caller,
             items,
             lease=lease,
+            ttl=ttl,
             retry=retry,
             batch_size=batch_size,
             concurrency=concurrency,

@@ -2,12 +2,13 @@
 
 import asyncio
 import pickle
+from collections import Counter
 from functools import partial
 
 import pytest
 
 from etcd_pinwheel import BulkWriteError, FutureRevision, InvalidArgument, LeaseNotFound
-from tests.support.contract import TTL, contents
+from tests.support.contract import TTL, contents, granted_ttls
 
 ITEMS = {f"k/{number:03}": str(number) for number in range(130)}
 
@@ -116,3 +117,12 @@ def test_failing_progress_callback(etcd):
     assert (raised.value.written, raised.value.unfinished) == ((b"a",), (b"b",))
     with pytest.raises(ZeroDivisionError):
         etcd.get_many(["b"], progress=lambda _: 1 / 0)
+
+
+def test_a_ttl_gives_each_batch_its_own_lease(etcd):
+    etcd.namespace("ns/").put_many({f"{n:03}": "v" for n in range(300)}, ttl=TTL)
+    keys_per_lease = Counter(kv.lease for kv in etcd.get_prefix("ns/"))
+    assert list(keys_per_lease.values()) == [128, 128, 44]
+    assert granted_ttls(etcd, "ns/") == {TTL}
+    with pytest.raises(InvalidArgument, match="ttl cannot be combined with lease"):
+        etcd.put_many({"k": "v"}, ttl=TTL, lease=1)
