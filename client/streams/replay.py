@@ -8,9 +8,8 @@ A lagging member cannot cause a mismatch, because it has a prefix of the same hi
 
 A replay is never required. It skips revisions that have been compacted or are too far back.
 
-There is no replay through etcd's grpc-proxy. It shares one upstream watch among the watches of a
-range. After a start at a compacted revision, other watches join that dead upstream watch and never
-receive another event.
+Through etcd's grpc-proxy, a replay needs a private range (private_range.py). After a start at a
+compacted revision, other watches of the range would join the dead upstream watch.
 """
 
 from __future__ import annotations

@@ -69,6 +69,11 @@ class Creations:
         """All watches, including closed ones whose request is in flight."""
         return [*self._in_flight.values(), *self._new, *self._resuming]
 
+    @property
+    def is_undecided(self) -> bool:
+        """Whether the server may be grpc-proxy, which the next create request will reveal."""
+        return self.is_proxied is None and self._mode is _Mode.PROBING
+
     def add(self, watcher: Watcher, *, is_new: bool = False) -> None:
         """Queue a watch."""
         (self._new if is_new else self._resuming)[watcher] = None

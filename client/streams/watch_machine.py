@@ -1,7 +1,7 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
 See watcher.py for the rules that prevent gaps, watch_creations.py for the pipelining of create
-requests, and stream.py for the stream's lifecycle.
+requests, private_range.py for grpc-proxy, and stream.py for the stream's lifecycle.
 
 A watch whose buffer is full is *paused*: it is canceled on the server, and re-created at its
 position once half of the buffer has been consumed. A slow or abandoned consumer therefore uses
@@ -46,6 +46,7 @@ from ..errors import (
     Unauthenticated,
 )
 from .history import HistoryCheck
+from .private_range import NONCE_BYTES
 from .progress import ProgressRequests
 from .stream import (
     Actions,
@@ -90,6 +91,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         awaits_tokens: bool = False,
     ) -> None:
         super().__init__(random, linger_seconds=linger_seconds)
+        self._random = random
         self._has_password = has_password
         """Whether the client can get new tokens."""
         self._awaits_tokens = awaits_tokens
@@ -286,8 +288,12 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     # Responses from the server
 
     def _on_created(self, response: WatchResponse, now: float) -> None:
+        was_proxied = self._creations.is_proxied
         watcher = self._creations.finish(response, now)
         self._served(now)
+        if self._creations.is_proxied and not was_proxied:
+            for shared in [each for each in self._live.values() if each.private is None]:
+                self._recreate(shared, now)
         if response.canceled:
             self._recreate_silenced(response.watch_id, now)
         if watcher is None or watcher.state is WatcherState.ENDED:
@@ -298,11 +304,20 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         elif is_other_cluster(watcher, response.header):
             self._cancel_on_server(response.watch_id)
             self._end(watcher, history_lost(watcher, watcher.known_revision, response.header))
+        elif self._may_skip_events(watcher, response.header):
+            self._cancel_on_server(response.watch_id)
+            self._enqueue(watcher, now, is_new=not watcher.created)
         else:
             self._on_accepted(watcher, response)
             self._progress.schedule_refresh(now)
         if self.phase is Phase.OPEN:
             self._create_next(now)
+
+    def _may_skip_events(self, watcher: Watcher, created: ResponseHeader) -> bool:
+        """Return whether a watch must be created again, in case it needs a private range."""
+        if self._creations.is_undecided:
+            return watcher.is_far_behind(created) or watcher.is_made_up(created)
+        return bool(self._creations.is_proxied) and not (watcher.private or watcher.must_share)
 
     def _on_accepted(self, watcher: Watcher, response: WatchResponse) -> None:
         self._token_rejections.clear()
@@ -335,7 +350,11 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """End a watch that the server rejected, unless a new token may help."""
         watcher.state = WatcherState.CREATING
         watcher.is_unblocking = False
-        if not self._has_password:
+        is_widened = watcher.private is not None and watcher.private.surplus_from is not None
+        if is_widened and isinstance(error, PermissionDenied):
+            watcher.must_share = True
+            self._enqueue(watcher, now, is_new=not watcher.created)
+        elif not self._has_password:
             self._end(watcher, error)
         elif is_about_token(error) and (
             self._survives(watcher, error) or watcher.token_rejections.add(now)
@@ -397,12 +416,20 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         elif watcher.retries_for_prev_kv(events):
             self._recreate(watcher, now)
         else:
-            bytes_before = watcher.buffered_bytes
+            bytes_before, was_far_behind = watcher.buffered_bytes, watcher.is_far_behind(header)
             if watcher.append(events, header, response.ByteSize(), complete=complete):
                 self._buffered_bytes += watcher.buffered_bytes - bytes_before
                 self._do(Notify(watcher))
                 if watcher.is_full(self._max_bytes(watcher)):
                     self._pause(watcher)
+                elif was_far_behind and self._may_be_merged(watcher, header):
+                    self._recreate(watcher, now)
+
+    def _may_be_merged(self, watcher: Watcher, header: ResponseHeader) -> bool:
+        """Return whether grpc-proxy may drop the rest of a shared range's history."""
+        may_be_proxied = self._creations.is_proxied or self._creations.is_undecided
+        is_shared = bool(may_be_proxied) and watcher.private is None
+        return is_shared and watcher.next_revision <= header.revision
 
     # Requests to the server
 
@@ -420,8 +447,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             watcher.state = WatcherState.CREATING
             watcher.attempts += 1
             watcher.requests_before = self._progress.sent
-            may_replay = not self._creations.is_proxied
-            request = watcher.creation(self._opened, watch_id, may_replay=may_replay)
+            nonce = self._random.randbytes(NONCE_BYTES) if self._creations.is_proxied else None
+            request = watcher.creation(self._opened, watch_id, nonce)
             self._send(WatchRequest(create_request=request))
         if not self._creations:
             self._resumed_at = min(self._resumed_at, now)

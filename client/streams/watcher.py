@@ -26,6 +26,7 @@ from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from ...protos.mvccpb import Event
 from ..channel.credentials import TokenRejections
 from . import DEFAULT_BUFFER_BYTES
+from .private_range import BATCH_REVISIONS, PrivateRange, private_range
 from .replay import Replay
 
 NO_ID: Final = -1
@@ -89,8 +90,10 @@ class Watcher:
         "is_unblocking",
         "known_revision",
         "max_outage_seconds",
+        "must_share",
         "next_revision",
         "notify_resumed",
+        "private",
         "replay",
         "request",
         "requests_before",
@@ -128,6 +131,10 @@ class Watcher:
         self.next_revision = request.start_revision
         """The position: the first revision not yet received."""
         self.replay = Replay()
+        self.private: PrivateRange | None = None
+        """The range of the latest create request, if it had to be private."""
+        self.must_share = False
+        """Whether the watch cannot have a private range."""
         self.is_unblocking = False
         """Whether the watch is being re-created only to let the server report progress."""
         self.known_revision = known_revision
@@ -166,12 +173,19 @@ class Watcher:
         """Return whether the watch has history that it has not verified on this stream."""
         return self.replay.is_pending or (self.created and stream != self._stream)
 
-    def creation(self, stream: int, watch_id: int, *, may_replay: bool) -> WatchCreateRequest:
-        """Return the request that starts or resumes this watch."""
-        self.replay.is_pending = may_replay and self.needs_replay(stream)
-        self._stream = stream
+    def creation(self, stream: int, watch_id: int, nonce: bytes | None) -> WatchCreateRequest:
+        """Return the request that starts or resumes this watch. A nonce is for grpc-proxy."""
         request = WatchCreateRequest()
         request.CopyFrom(self.request)
+        self.private = None
+        if nonce is not None and not self.must_share:
+            self.private = private_range(request.key, request.range_end, nonce)
+            self.must_share = self.private is None
+        if self.private is not None:
+            request.range_end = self.private.end
+        may_replay = nonce is None or self.private is not None
+        self.replay.is_pending = may_replay and self.needs_replay(stream)
+        self._stream = stream
         request.watch_id = watch_id
         request.start_revision = self.replay.begin(
             self.next_revision, starts_early=self.is_unblocking
@@ -195,17 +209,29 @@ class Watcher:
         self.token_rejections.clear()
         self.cluster_id = self.cluster_id or header.cluster_id
         self.header = header
-        # grpc-proxy makes up headers that have only the start revision, which may be in the future
-        if header.cluster_id or header.revision != self.replay.start:
+        if not self.is_made_up(header):
             self.known_revision = max(self.known_revision, header.revision)
+
+    def is_made_up(self, header: ResponseHeader) -> bool:
+        """Return whether grpc-proxy has added the watch to another, and responded by itself.
+
+        Such a header has only the start revision, which may be in the future.
+        """
+        return not header.cluster_id and header.revision == self.replay.start
+
+    def is_far_behind(self, header: ResponseHeader) -> bool:
+        """Return whether the history up to a header's revision may take several responses."""
+        return 0 < self.next_revision <= header.revision - BATCH_REVISIONS
 
     # Responses from the server
 
     def visible(self, events: Sequence[Event]) -> Sequence[Event]:
         """Return the events that are meant for the application."""
-        if self._is_hidden is None:
-            return events
-        return [event for event in events if not self._is_hidden(event.kv.key)]
+        if self.private is not None and (end := self.private.surplus_from) is not None:
+            events = [event for event in events if event.kv.key < end]
+        if self._is_hidden is not None:
+            events = [event for event in events if not self._is_hidden(event.kv.key)]
+        return events
 
     def retries_for_prev_kv(self, events: Sequence[Event]) -> bool:
         """Return whether to drop these events and request them again, to get their ``prev_kv``.

@@ -3,6 +3,7 @@
 from collections import deque
 from random import Random
 
+from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     OpenStream,
@@ -11,15 +12,20 @@ from etcd_pinwheel.client.streams.stream import (
     SendMessage,
     SetTimer,
 )
+from etcd_pinwheel.client.streams.watch_creations import Creations
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
 from etcd_pinwheel.client.streams.watcher import Watcher
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
 
+class _OnEtcd(Creations):
+    is_proxied = property(lambda self: False, lambda self, verdict: None)
+
+
 def without_probes(machine):
-    """Return the machine as if it knew that its server is etcd, for tests that script responses."""
-    machine._creations.is_proxied = False
+    """Return the machine as if it knew that its server is etcd, for tests that script watch IDs."""
+    machine._creations = _OnEtcd()
     return machine
 
 
@@ -32,6 +38,10 @@ class Member:
         self.first_id = 0
         self.denied = set()
         """The keys that may not be watched."""
+        self.denies_ranges = False
+        self.shared_ranges = set()
+        """The ranges that another client of grpc-proxy watches. A watch on one of them is merged
+        into that client's after its first response."""
         self.revision = 1
         self.compacted = 0
         self.history = []
@@ -75,7 +85,7 @@ class Member:
             self._respond(-1)
 
     def _create(self, request):
-        if request.key in self.denied:
+        if request.key in self.denied or (self.denies_ranges and request.range_end):
             reason = "etcdserver: permission denied"
             self._respond(-1, created=True, canceled=True, cancel_reason=reason)
             return
@@ -91,13 +101,17 @@ class Member:
 
     def _send_events(self, watch_ids=()):
         for watch_id in watch_ids or self._positions:
-            key, position = self.watches[watch_id].key, self._positions[watch_id]
-            events = [e for e in self.history if e.kv.key == key and e.kv.mod_revision >= position]
+            watch, position = self.watches[watch_id], self._positions[watch_id]
+            key, end = watch.key, watch.range_end or watch.key + b"\0"
+            events = [e for e in self.history if e.kv.mod_revision >= position]
+            events = [e for e in events if key <= e.kv.key < end]
             # Older releases also compact a deletion at the compaction revision (etcd#18089)
             events = [e for e in events if e.type == e.PUT or e.kv.mod_revision > self.compacted]
             self._positions[watch_id] = max(position, self.revision + 1)
-            if events:
-                self._respond(watch_id, events=events)
+            if (key, watch.range_end) in self.shared_ranges:
+                events = events[:BATCH_REVISIONS]
+            for first in range(0, len(events), BATCH_REVISIONS):
+                self._respond(watch_id, events=events[first : first + BATCH_REVISIONS])
 
     def _respond(self, watch_id, **fields):
         header = ResponseHeader(revision=self.revision, cluster_id=7)

@@ -41,16 +41,18 @@ def failures_of_idle_client(url, metrics, *, logins=0, **settings):
     before = handled(metrics)
 
     def is_done():
-        new = handled(metrics) - before
+        now = handled(metrics)
+        new = now - opened
         return (
             new["OK", "Range"] + new["OK", "MemberList"] >= 3
-            and new["OK", "Authenticate"] >= logins
+            and (now - before)["OK", "Authenticate"] >= logins
         )
 
     endpoints = [url, url.replace("127.0.0.1", "localhost")]
     # The second watch reveals the kind of server, which the stream would otherwise test for later
     with Client(endpoints, **FAST, **settings) as client, client.watch("a"), client.watch("a"):
         client.put("a", "")
+        opened = handled(metrics)  # grpc-proxy reads a watch's keys to check the permission
         eventually(is_done, 30)
         return {key for key in handled(metrics) - before if key[0] != "OK"}
 

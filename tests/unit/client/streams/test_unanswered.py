@@ -135,7 +135,7 @@ def test_renewals_of_an_earlier_stream_do_not_count_for_a_later_one() -> None:
 def test_a_failed_write_does_not_make_earlier_creations_unsent() -> None:
     machine, first = creation()
     machine.opened(0.0)
-    machine.received(WatchResponse(created=True, watch_id=0), 0.1)
+    machine.received(WatchResponse(header={"revision": 1}, created=True, watch_id=0), 0.1)
     second = Watcher(WatchCreateRequest(key=b"l"), buffer_events=1)
     machine.add(second, 0.2)
     machine.broke(NOT_WRITTEN, 0.3)

@@ -61,7 +61,7 @@ def test_a_server_that_ignores_requested_ids_gets_one_request_at_a_time(script):
     """grpc-proxy responds out of order, so its responses could not be matched."""
     script.member.uses_requested_ids = False
     watchers = start(script, 10)
-    assert script.settle() == 10
+    assert script.settle() == 10 + 2, "the first two are created again, with private ranges"
     assert_served(script, watchers)
 
 
@@ -79,7 +79,7 @@ def test_each_stream_probes_its_server(script):
     script.member.uses_requested_ids = False
     script.disconnect()
     script.reconnect()
-    assert script.settle() == 10
+    assert script.settle() == 10 + 2
     assert_served(script, watchers)
 
 

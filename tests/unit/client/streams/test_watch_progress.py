@@ -28,13 +28,14 @@ from etcd_pinwheel.client.streams.watch_machine import WatchMachine
 from etcd_pinwheel.client.streams.watcher import Watcher, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
+from tests.support.client.watch_script import without_probes
 
 
 class Script:
     """A fake pump, and a member that creates watches but drops all other requests."""
 
     def __init__(self) -> None:
-        self.machine = WatchMachine(Random(1))
+        self.machine = without_probes(WatchMachine(Random(1)))
         self.now = 100.0
         self.alarm: float | None = None
         self.asked: list[float] = []

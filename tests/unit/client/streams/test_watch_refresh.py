@@ -168,7 +168,7 @@ def test_unblocking_is_not_reported_as_a_resumption(script):
 
 
 @pytest.mark.parametrize("watches", [1, 3])
-def test_grpc_proxy_gets_no_background_requests_and_no_replay(script, watches):
+def test_grpc_proxy_gets_no_background_requests(script, watches):
     script.member.uses_requested_ids = False
     watchers = [script.watch() for _ in range(watches)]
     script.write()
@@ -179,7 +179,6 @@ def test_grpc_proxy_gets_no_background_requests_and_no_replay(script, watches):
     script.member.notify_progress()
     script.settle()
     compact_and_restart(script)
-    assert [request.start_revision for request in script.sent("create")] == [8] * watches
     script.write()
     assert [script.taken(watcher) for watcher in watchers] == [[2, 8]] * watches
 
@@ -195,8 +194,8 @@ def test_background_requests_start_after_a_move_from_grpc_proxy_to_a_member(scri
     assert watcher.next_revision == 3
 
 
-@pytest.mark.parametrize(("is_proxied", "start"), [(True, 3), (False, 2)])
-def test_the_server_is_identified_once_before_the_first_replay(script, is_proxied, start):
+@pytest.mark.parametrize("is_proxied", [True, False])
+def test_the_server_is_identified_once_before_the_first_replay(script, is_proxied):
     script.member.uses_requested_ids = not is_proxied
     watcher = script.watch()
     script.write()
@@ -205,8 +204,9 @@ def test_the_server_is_identified_once_before_the_first_replay(script, is_proxie
         script.disconnect()
         script.reconnect()
         script.settle()
-        starts = [request.start_revision for request in script.sent("create")]
-        assert starts == [0] * probes + [start]
+        requests = script.sent("create")
+        assert [request.start_revision for request in requests] == [0] * probes + [2]
+        assert bool(requests[-1].range_end) == is_proxied
         assert len(script.member.watches) == 1
     script.write()
     assert script.taken(watcher) == [2, 3]

@@ -37,18 +37,19 @@ from etcd_pinwheel.protos.etcdserverpb import (
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 from tests.support.effort import scaled
 
-KEYS = (b"a", b"b", b"c")
+KEYS = (b"a", b"a\0", b"c")
 Change = tuple[int, bytes]
 
 
 @dataclass
 class ServerWatcher:
     key: bytes
-    every_key: bool
+    range_end: bytes
     next_revision: int
 
     def wants(self, key: bytes) -> bool:
-        return self.every_key or key == self.key
+        end = self.range_end or self.key + b"\0"
+        return self.key <= key and (end == b"\0" or key < end)
 
 
 @dataclass
@@ -56,6 +57,7 @@ class FakeEtcd:
     """A cluster's history, and the one stream that the client has open, to one member."""
 
     random: Random
+    uses_requested_ids: bool
     revision: int = 1
     applied: int = 1
     """The revision that the member has applied. Invariant: compacted <= applied <= revision."""
@@ -100,9 +102,10 @@ class FakeEtcd:
 
     def _create(self, request: WatchCreateRequest) -> None:
         assert self.watchers is not None
-        watch_id, self.next_id = self.next_id, self.next_id + 1
+        if not (watch_id := self.uses_requested_ids and request.watch_id):
+            watch_id, self.next_id = self.next_id, self.next_id + 1
         start = request.start_revision or self.applied + 1
-        self.watchers[watch_id] = ServerWatcher(request.key, bool(request.range_end), start)
+        self.watchers[watch_id] = ServerWatcher(request.key, request.range_end, start)
         self.wire.append(WatchResponse(header=self.header(), watch_id=watch_id, created=True))
 
     def serve(self) -> None:
@@ -161,14 +164,14 @@ class Client:
 class Resumption(RuleBasedStateMachine):
     clients = Bundle("clients")
 
-    @initialize(seed=st.integers(0, 2**32))
-    def begin(self, seed: int) -> None:
+    @initialize(seed=st.integers(0, 2**32), is_proxied=st.booleans())
+    def begin(self, seed: int, is_proxied: bool) -> None:
         self.now = 0.0
         self.alarm: float | None = None
         self.opening = False
         self.read_from: int | None = None
         """The revision at which the read in flight was requested, or None if there is none."""
-        self.etcd = FakeEtcd(Random(seed))
+        self.etcd = FakeEtcd(Random(seed), uses_requested_ids=not is_proxied)
         self.machine = WatchMachine(Random(seed))
         self.everyone: list[Client] = []
         self.largest = 1
@@ -256,8 +259,9 @@ class Resumption(RuleBasedStateMachine):
     )
     def watch(self, key: bytes, every_key: bool, ahead: int, buffer_events: int) -> Client:
         start = 0 if ahead == 0 else max(self.etcd.compacted + 1, self.etcd.revision + ahead)
+        key, range_end = (b"\0", b"\0") if every_key else (key, b"")
         request = WatchCreateRequest(
-            key=key, range_end=b"\0" if every_key else b"", start_revision=start, fragment=True
+            key=key, range_end=range_end, start_revision=start, fragment=True
         )
         watcher = Watcher(request, buffer_events=buffer_events)
         client = Client(watcher, key, every_key, start)
