@@ -9,9 +9,10 @@ from typing import TypeAlias
 from ...balancers.api import Health, Identity, LeaderFound, Probe
 from ..errors import ClientClosed
 from ..runtime.flow import Flow, Metadata, T, with_metadata
-from . import probe
+from . import grpc_proxy, probe
 from .cluster_guard import CHECK_TIMEOUT_SECONDS
 from .connection import EarlyCall
+from .credentials import Token
 from .failure_reason import cause
 from .member_list import MemberList
 from .query_auth import QueryAuth
@@ -90,6 +91,12 @@ class Queries:
     def list_members(self, subchannel: Subchannel, then: Then[MemberList | str]) -> None:
         """Ask a member for its member list. The result of a failure is its reason."""
         self._spawn(probe.list_members(subchannel, CHECK_TIMEOUT_SECONDS), then, str)
+
+    def detect_grpc_proxy(self, subchannel: Subchannel, token: Token) -> None:
+        """Find out, once for each endpoint, whether it is etcd's grpc-proxy."""
+        if subchannel.tally.is_grpc_proxy is None and not subchannel.tally.is_learner:
+            subchannel.tally.is_grpc_proxy = False
+            self._spawn(grpc_proxy.detect(subchannel, token), lambda _: None, lambda _: None)
 
     def _query(
         self, subchannel: Subchannel, flow: Flow[T], then: Then[T], failed: Callable[[str], T]

@@ -193,6 +193,7 @@ class Tally:
         "failures",
         "health",
         "is_down",
+        "is_grpc_proxy",
         "is_learner",
         "is_reachable",
         "member_id",
@@ -213,6 +214,8 @@ class Tally:
         """Whether the last failed attempt was refused, so that no silent member hides there."""
         self.is_learner = False
         """Whether the last query found a learner."""
+        self.is_grpc_proxy: bool | None = None
+        """Whether the endpoint is etcd's grpc-proxy, or None if it has not been asked."""
 
 
 class Access:

@@ -250,7 +250,9 @@ class ClientCore(Generic[AnyPump]):
         else:
             kind, code = NotSent, Code.UNAVAILABLE
             text = "nothing was sent: no endpoint served the stream"
-        if isinstance(machine.last_error, CallError):  # e.g. that the only endpoint is a learner
+        if diagnosis := machine.diagnose():
+            text = f"{text}; {diagnosis}"
+        elif isinstance(machine.last_error, CallError):  # e.g. that the only endpoint is a learner
             text = f"{text}; last error: {machine.last_error.text}"
         error: CallError = kind(
             text,

@@ -39,11 +39,10 @@ from itertools import chain, count
 from random import Random
 from typing import Final, NamedTuple, TypeAlias
 
-from ...protos.errors import Code
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..error_handler.classification import is_about_token, nothing_came_of
-from ..errors import PermissionDenied, TimedOut, Unauthenticated
+from ..errors import PermissionDenied, Unauthenticated
 from .renewal_streams import RenewalStream, Request, StreamDemand
 from .stream import (
     Actions,
@@ -421,6 +420,9 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         self._backlog.discard(renewal)
         self._count_timeout(renewal.response_timeout_seconds, -1)
         renewal.is_over, renewal.loss = True, renewal.loss or reason
+        is_unrenewed = reason in (LossReason.EXPIRED, LossReason.UNANSWERED)
+        if is_unrenewed and not isinstance(renewal.cause, Unauthenticated) and self.diagnose():
+            renewal.cause = self._unanswered("not renewed", LEASE_LEASE_KEEP_ALIVE)
         self._do(Notify(renewal))
         if not self._renewals:
             self._schedule.clear()
@@ -549,7 +551,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 self._cancel(stream)
                 self._on_failure(stream, None, now)
             else:
-                self._abandon_stream(_unanswered(), now)
+                text = "no response to the keep-alive request"
+                self._abandon_stream(self._unanswered(text, LEASE_LEASE_KEEP_ALIVE), now)
                 self._silent_streams += 1
                 if self._silent_streams >= 2 and self._renewals and len(self._streams) == 1:
                     self._demand.start_period(now)
@@ -631,12 +634,3 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     def _cancel(self, stream: _Stream) -> None:
         del self._streams[stream.number]
         self._do(OnExtraStream(stream.number, CancelStream()))
-
-
-def _unanswered() -> TimedOut:
-    return TimedOut(
-        "no response to the keep-alive request",
-        code=Code.DEADLINE_EXCEEDED,
-        rpc=LEASE_LEASE_KEEP_ALIVE.path,
-        attempts=1,
-    )

@@ -13,6 +13,7 @@ from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
+from ..channel import grpc_proxy
 from ..channel.runtime import Runtime
 from ..channel.subchannel import Subchannel
 from ..errors import EtcdError, NotSent, PermissionDenied
@@ -181,7 +182,11 @@ class Pump(Generic[Q, R]):
         login = self.caller.stream_token(self._rpc)
         attempt.token = yield from self._guarded("interceptor", login)
         tried = [self._last_endpoint] if self._last_endpoint and not number else []
-        return (yield from self._guarded("balancer", self.caller.place(self._rpc, tried=tried)))
+        subchannel = yield from self._guarded("balancer", self.caller.place(self._rpc, tried=tried))
+        if attempt.token is not None:
+            self.caller.channel.queries.detect_grpc_proxy(subchannel, attempt.token)
+            self.machine.diagnose = partial(grpc_proxy.diagnose, subchannel.tally, self._rpc)
+        return subchannel
 
     def _guarded(self, part: Part, flow: Flow[X]) -> Flow[X]:
         """Run a flow, and turn a bug in the application's code into a failure to open."""

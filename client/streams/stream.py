@@ -32,14 +32,17 @@ or renews does not open a new stream each time.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from random import Random
-from typing import Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final, Generic, TypeAlias, TypeVar
 
+from ...protos.errors import Code
 from ...protos.etcdserverpb import ResponseHeader
+from ...protos.rpc import Rpc
 from ..error_handler.backoff import BackoffSequence
+from ..errors import TimedOut
 
 Q = TypeVar("Q")
 R = TypeVar("R")
@@ -155,6 +158,8 @@ class StreamMachine(Generic[Q, R]):
         self.closed_by: Exception | None = None
         """The error that the machine was closed with."""
         self.linger_seconds = linger_seconds
+        self.diagnose: Callable[[], str] = lambda: ""
+        """Returns a known reason why the stream is not served, if any. The pump sets it."""
         self._backoff = BackoffSequence(random)
         self._actions: list[Action[Q]] = []
         self._requests = 0
@@ -271,6 +276,11 @@ class StreamMachine(Generic[Q, R]):
         """Record that the server has responded on the stream, rather than just accepted it."""
         if self._served_since is None:
             self._served_since = now
+
+    def _unanswered(self, text: str, rpc: Rpc[Any, Any]) -> TimedOut:
+        """Return the error for a request that the stream has not served."""
+        text = "; ".join(filter(None, (text, self.diagnose())))
+        return TimedOut(text, code=Code.DEADLINE_EXCEEDED, rpc=rpc.path, attempts=1)
 
     def _abandon_stream(self, error: Exception, now: float) -> None:
         """Cancel an unresponsive stream so that it reopens on another endpoint."""

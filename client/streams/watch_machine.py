@@ -26,7 +26,6 @@ from random import Random
 from typing import Final
 
 from ...ordered_set import OrderedSet
-from ...protos.errors import Code
 from ...protos.etcdserverpb import (
     ResponseHeader,
     WatchCancelRequest,
@@ -42,7 +41,6 @@ from ..errors import (
     NotEtcd,
     PermissionDenied,
     ReplyTooLarge,
-    TimedOut,
     Unauthenticated,
 )
 from .history import HistoryCheck
@@ -254,7 +252,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._outage_check_at <= now:
             self._end_outages(now)
         if self._creations.deadline is not None and self._creations.deadline <= now:
-            self._abandon_stream(_unanswered(), now)
+            text = f"watch not created within {CREATE_TIMEOUT_SECONDS} s"
+            self._abandon_stream(self._unanswered(text, WATCH_WATCH), now)
         if self._history.retry_at is not None and self._history.retry_at <= now:
             self._history.retry_at = None
             self._check_history()
@@ -572,11 +571,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
 def _cancellation(watch_id: int) -> WatchRequest:
     return WatchRequest(cancel_request=WatchCancelRequest(watch_id=watch_id))
-
-
-def _unanswered() -> TimedOut:
-    text = f"watch not created within {CREATE_TIMEOUT_SECONDS} s"
-    return TimedOut(text, code=Code.DEADLINE_EXCEEDED, rpc=WATCH_WATCH.path, attempts=1)
 
 
 def _outage_ends(watcher: Watcher) -> float:

@@ -10,13 +10,13 @@ from tests.support.secured.etcds import ENVIRONMENT
 
 
 @contextmanager
-def grpc_proxy(endpoint, data_dir):
+def grpc_proxy(endpoint, data_dir, *options):
     """Run etcd's own proxy in front of a member, and yield its endpoint."""
     ports = ReservedPorts(1)
     address = f"127.0.0.1:{ports.numbers[0]}"
     flags = [f"--endpoints={endpoint}", f"--listen-addr={address}", f"--data-dir={data_dir}"]
     flags.append(f"--advertise-client-url={address}")
-    command = [ETCD, "grpc-proxy", "start", *flags]
+    command = [ETCD, "grpc-proxy", "start", *flags, *options]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL, env=ENVIRONMENT) as process:
         try:
             with Client(address, timeout=30) as probe:

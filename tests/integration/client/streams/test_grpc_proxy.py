@@ -1,0 +1,100 @@
+"""Watches, leases and large responses through etcd's grpc-proxy, with authentication."""
+
+from contextlib import ExitStack
+
+import pytest
+
+from etcd_pinwheel import Client, LeaseLost, OutcomeUnknown, ReplyTooLarge, TimedOut
+from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
+from etcd_pinwheel.server_stub.local import FaultProxy
+from tests.support.client.grpc_proxy import grpc_proxy
+from tests.support.real_etcds import since
+from tests.support.secured.etcds import ALICE, secured
+from tests.support.waiting import eventually
+
+pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["etcd"])]
+
+SOON = 30.0
+BACKLOG = 2 * BATCH_REVISIONS + 200
+
+
+@pytest.fixture
+def stack():
+    with ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture
+def etcd(make, stack):
+    return stack.enter_context(secured(make=make))
+
+
+@pytest.fixture
+def root(etcd, stack):
+    return stack.enter_context(Client(etcd.endpoints, username="root", password="root's"))
+
+
+@pytest.fixture
+def address(etcd, stack, tmp_path):
+    limit = "--max-recv-bytes=2000000"
+    return stack.enter_context(grpc_proxy(etcd.endpoints[0], tmp_path, limit))
+
+
+@pytest.fixture
+def connect(address, stack):
+    def connect(endpoint=address, **settings):
+        return stack.enter_context(Client(endpoint, **{"timeout": SOON, **ALICE, **settings}))
+
+    return connect
+
+
+@pytest.mark.parametrize(
+    ("key", "prefix"),
+    [("a/", True), ("a/k", False), ("only", False)],
+    ids=["prefix", "key", "key that is the only one permitted"],
+)
+def test_a_slow_consumer_gets_every_event(etcd, root, connect, key, prefix):
+    etcd.ctl("role", "grant-permission", "of-a", "read", "only")
+    fast = connect().watch(key, prefix=prefix, buffer_events=BACKLOG + 1).open()
+    slow = connect().watch(key, prefix=prefix, buffer_events=10).open()
+    revisions = [root.put(key, "").revision for _ in range(BACKLOG)]
+    for watch in fast, slow:
+        assert [watch.next_event(SOON).kv.mod_revision for _ in revisions] == revisions
+
+
+def test_a_reconnected_cache_has_no_stale_values(root, address, connect, stack):
+    link = stack.enter_context(FaultProxy(address))
+    stack.enter_context(connect().mirror("a/"))
+    cache = stack.enter_context(connect(link.endpoint).mirror("a/"))
+    link.refuse()
+    for number in range(BACKLOG):
+        root.put(f"a/{number}", "")
+    link.heal()
+    eventually(lambda: len(cache) == BACKLOG)
+
+
+def test_an_applied_write_with_an_oversized_response_is_not_refused(root, connect):
+    root.put_many({f"a/{number}": bytes(500_000) for number in range(5)})
+    with pytest.raises((ReplyTooLarge, OutcomeUnknown)):
+        connect().delete_prefix("a/", prev_kv=True)
+    assert root.count("a/", prefix=True) == 0
+
+
+@since("3.7")
+@pytest.mark.parametrize("ttl", [2, 7], ids=["no response", "a response with the remaining TTL"])
+def test_a_lease_that_the_proxy_cannot_renew_names_the_cause(connect, caplog, ttl):
+    client = connect()
+    with client.lease(ttl) as lease:
+        client.put("a/k", "", lease=lease)
+        assert lease.lost.wait(SOON)
+        with pytest.raises(LeaseLost) as raised:
+            lease.lost.check()
+    assert "grpc-proxy, which renews leases without" in str(raised.value.__cause__)
+    assert "grpc_proxy_with_authentication" in caplog.text
+
+
+def test_a_watch_that_the_proxy_cannot_create_names_the_cause(etcd, connect):
+    with connect().watch("a/first"):
+        etcd.outdate_tokens()
+        with pytest.raises(TimedOut, match="grpc-proxy, which creates all watches with the token"):
+            connect().watch("a/second", timeout=3).open()
