@@ -64,7 +64,7 @@ def to_retry_policy(value: RetryPolicyLike | None) -> RetryPolicy | None:
         return value
     if isinstance(value, BaseRetrying):
         # tenacity's default is not to wait, which would flood a cluster that is recovering
-        wait = None if not value.wait or isinstance(value.wait, wait_none) else value.wait
+        wait = None if isinstance(value.wait, wait_none | None) else value.wait
         return RetryPolicy(wait=wait, stop=value.stop, before_sleep=value.before_sleep)
     raise InvalidArgument(
         f"retry_policy must be a RetryPolicy or a tenacity.Retrying; got {value!r}"

@@ -27,7 +27,7 @@ class MarkerFilter:
 
     def is_marker(self, key: bytes) -> bool:
         """Return whether a key is a marker."""
-        return key.startswith(self._prefix) and is_slot_name(key[len(self._prefix) :])
+        return key.startswith(self._prefix) and bool(is_slot_name(key[len(self._prefix) :]))
 
     def may_be_in(self, key: bytes, range_end: bytes) -> bool:
         """Return whether a range of several keys can have markers."""

@@ -6,6 +6,7 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from itertools import pairwise
 from typing import NamedTuple
 
+from etcd_pinwheel import CallError
 from etcd_pinwheel.testing import LocalMemberError
 
 from .record import Span
@@ -262,6 +263,37 @@ async def restore(world, fault, members):
         for member in world.members:
             if member not in members:
                 await _replace(world, member)
+
+
+# The applications' surroundings. Only plan.py's _combine draws these.
+
+
+@kind(weight=0)
+async def open_breakers(world, fault, _):
+    """Make an interceptor of every application raise."""
+    world.is_breaker_open = True
+    await asyncio.sleep(fault.seconds)
+    world.is_breaker_open = False
+
+
+@kind(weight=0, amounts=(0.01, 15))
+async def rotate_password(world, fault, _):
+    """Change the user's password, and tell the applications ``amount`` seconds later."""
+    if world.plan.user:
+        async with world.locks["membership"]:  # a restore would bring back the old password
+            world.is_password_stale, password = True, "another long password"
+            while not await _set_password(world, password):  # noqa: ASYNC110
+                await asyncio.sleep(1)
+            await asyncio.sleep(fault.amount)
+            world.is_password_stale, world.password = False, password
+
+
+async def _set_password(world, password):
+    with suppress(CallError):
+        async with world.administrator() as etcd:
+            await etcd.auth.set_password(world.plan.user, password)
+            return True
+    return False
 
 
 async def _replace(world, member):

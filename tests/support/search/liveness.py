@@ -7,6 +7,7 @@ from etcd_pinwheel import AnswerLost, WrongCluster
 from .ledger import SMALL
 from .limits import DETECTION_SECONDS, STOP_SECONDS
 from .oracle import MAX_WRITE_SECONDS, STUCK, UNREACHABLE
+from .proxies import is_oversized
 from .recipes import TTL_SECONDS
 from .record import Violation
 from .safety import may_use_stray
@@ -29,7 +30,9 @@ def has_failed(record, call):
     if isinstance(call.error, WrongCluster):
         periods = record.oracle.periods(call.app, call.start - DETECTION_SECONDS, call.end)
         return all(period.reaches_majority for period in periods)
-    return call.error is not None and not isinstance(call.error, AnswerLost)
+    return not (
+        call.error is None or isinstance(call.error, AnswerLost) or is_oversized(call.error)
+    )
 
 
 def _check_calls(record, app):

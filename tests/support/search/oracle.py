@@ -112,7 +112,7 @@ class Oracle:
             host, states = world.hosts[app.name], {}
             for member, (state, seconds) in inside.items():
                 trip = self._round_trip(cluster, world.load_balancer or host, member)
-                if host.is_paused or seconds + trip > MAX_WRITE_SECONDS:
+                if host.is_paused or world.blocks_apps or seconds + trip > MAX_WRITE_SECONDS:
                     state = UNREACHABLE
                 states[member.client_url] = state
             yield app, Situation(term, states)

@@ -9,11 +9,13 @@ from dataclasses import dataclass, replace
 from random import Random
 
 from .faults import KINDS
-from .recipes import RECIPES
+from .recipes import COMBINED_RECIPES, RECIPES
 
 CLIENTS = 6
 CHEAP_RECIPES = ("watch", "lease")
 """The recipes that any plan may have. Each of the others is limited to half of the plans."""
+FIRST_COMBINED_SEED = 54_000
+"""Earlier seeds draw none of the ingredients of ``_combine``, because tests record their plans."""
 INTERVAL_SECONDS = {"busy": (0.15, 0.6), "quiet": (1, 12), "new": (2, 5)}
 
 
@@ -38,6 +40,9 @@ class App:
     interceptor: str | None = None
     zone: int = 0
     recipes: tuple[str, ...] = ()
+    scope: str = "shared"
+    """Where the namespace comes from: one object, the client's ``setting``, or an object
+    ``per_call``, which also has a view with a request ID."""
 
     @property
     def timeout_seconds(self):
@@ -67,9 +72,15 @@ class Plan:
     peer_latency_seconds: float = 0.0
     policy: str = "health_aware"
     user: str | None = None
+    """``root``, ``app``, or ``tenant``, who may access only the namespace."""
+    awaits_token_indexes: bool = False
     namespace: str = ""
+    proxy: str | None = None
     apps: tuple[App, ...] = ()
     faults: tuple[Fault, ...] = ()
+
+    def has_fault(self, kind):
+        return any(fault.kind == kind for fault in self.faults)
 
     @property
     def lists_members(self):
@@ -111,13 +122,14 @@ def draw(seed):
     access = {"direct": 5, "zones": 2, "dns": 1, "load_balancer": 1, "checked_load_balancer": 1}
     policies = {"health_aware": 17, "round_robin": 1, "pinned_single": 1, "pinned_multi": 1}
     count = dice.pick("faults", {1: 1, 2: 2, 3: 2})
-    recipes = [name for name in RECIPES if name in CHEAP_RECIPES or dice.chance(name, 0.5)]
+    recipes = [name for name in RECIPES if name not in COMBINED_RECIPES]
+    recipes = [name for name in recipes if name in CHEAP_RECIPES or dice.chance(name, 0.5)]
     apps = [_draw_app(Dice(seed, "app", n), f"c{n + 1}", size, recipes) for n in range(CLIENTS)]
     faults = [_draw_fault(Dice(seed, "fault", number), size) for number in range(count)]
     spared = tuple(rank for rank in range(size) if rank != faults[0].targets[0])
     if count > 1 and spared and dice.chance("spared", 0.15):  # leaves no member unaffected
         faults[1] = replace(faults[1], targets=spared)
-    return Plan(
+    plan = Plan(
         seed,
         size=size,
         access=dice.pick("access", access),
@@ -126,8 +138,38 @@ def draw(seed):
         user=dice.pick("user", {None: 4, "root": 1, "app": 1}),
         namespace=dice.pick("namespace", {"": 2, "tenant/": 1}),
         apps=tuple(apps),
-        faults=tuple(sorted(faults, key=lambda fault: fault.start_seconds)),
+        faults=_in_order(faults),
     )
+    return _combine(plan) if seed >= FIRST_COMBINED_SEED else plan
+
+
+def _combine(plan):
+    """Add combinations of passwords, restores, proxies, namespaces and views."""
+    dice = Dice(plan.seed, "combined")
+    user = dice.pick("user", {None: 2, "root": 1, "app": 1, "tenant": 1})
+    faults = list(plan.faults)
+    kinds = {None: 4, "restore": 2, "open_breakers": 2, "rotate_password": 3 if user else 0}
+    if kind := dice.pick("fault", kinds):
+        faults[2:] = [_draw_fault(Dice(plan.seed, "combined", "fault"), plan.size, kind)]
+    return replace(
+        plan,
+        user=user,
+        awaits_token_indexes=user is not None,
+        namespace="tenant/" if user == "tenant" or dice.chance("namespace", 0.4) else "",
+        proxy=dice.pick("proxy", {None: 3, "grpc_proxy": 2, "gateway": 1}),
+        apps=tuple(_combine_app(Dice(plan.seed, "combined", app.name), app) for app in plan.apps),
+        faults=_in_order(faults),
+    )
+
+
+def _combine_app(dice, app):
+    recipes = [each for each in COMBINED_RECIPES if not app.is_new and dice.chance(each, 0.15)]
+    scope = dice.pick("scope", {"shared": 1, "setting": 1, "per_call": 1})
+    return replace(app, recipes=(*app.recipes, *recipes), scope=scope)
+
+
+def _in_order(faults):
+    return tuple(sorted(faults, key=lambda fault: fault.start_seconds))
 
 
 def _draw_app(dice, name, size, recipes):
@@ -148,8 +190,8 @@ def _draw_app(dice, name, size, recipes):
     )
 
 
-def _draw_fault(dice, size):
-    name = dice.pick("kind", {name: kind.weight for name, kind in KINDS.items()})
+def _draw_fault(dice, size, name=None):
+    name = name or dice.pick("kind", {name: kind.weight for name, kind in KINDS.items()})
     kind = KINDS[name]
     count = min(size, dice.pick("count", {1: 5, 2: 1, math.inf: 3}))
     return Fault(

@@ -4,20 +4,23 @@ import asyncio
 from contextlib import suppress
 from itertools import count
 
-from etcd_pinwheel import CallError, StreamError
+from etcd_pinwheel import BulkWriteError, CallError, StreamError
 from tests.support.consistency.conversion import to_watched
 
 from .ledger import SMALL
-from .record import Span, Watched
+from .record import BreakerOpen, Span, Watched
 
 TTL_SECONDS = 10
 RETRY_SECONDS = 0.2
 HOLD_SECONDS = 3
+LAG_SECONDS = 3
 JOB_INTERVAL_SECONDS = 8
 _POLL_SECONDS = 0.25
-_EXPECTED = (CallError, StreamError)
+_EXPECTED = (CallError, StreamError, BreakerOpen)
 
 RECIPES = {}
+COMBINED_RECIPES = ("slow_watch", "fenced_lock", "registration", "bulk")
+"""The recipes that only plan.py's ``_combine`` draws."""
 
 
 def recipe(function):
@@ -26,7 +29,7 @@ def recipe(function):
     async def repeat(world, app, etcd):
         while not world.closing.is_set():
             with suppress(*_EXPECTED):
-                await function(world, app, etcd, world.record.apps[app])
+                await function(world, app, world.scope(app, etcd), world.record.apps[app])
             await asyncio.sleep(RETRY_SECONDS)
 
     RECIPES[function.__name__] = repeat
@@ -44,6 +47,29 @@ async def watch(world, app, etcd, seen):
                 watched.batches.append((world.now, to_watched(batch)))
         except _EXPECTED as error:
             watched.end, watched.error = world.now, error
+
+
+@recipe
+async def slow_watch(world, app, etcd, seen):
+    """Let a small buffer overflow, and replace the watch now and then as the manual describes."""
+    watched, start, position = None, world.now, {}
+    try:
+        while True:
+            async with etcd.watch_prefix(
+                SMALL, prev_kv=True, buffer_events=2, **position
+            ) as events:
+                if watched is None:
+                    seen.slow_watches.append(watched := Watched(start, events.revision, world.now))
+                await asyncio.sleep(0 if world.now > world.record.finished_at else LAG_SECONDS)
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(LAG_SECONDS):
+                        async for batch in events.batches():
+                            watched.batches.append((world.now, to_watched(batch)))
+                position = {"start_revision": events.revision + 1}
+    except _EXPECTED as error:
+        if watched is not None:
+            watched.end = world.now
+            watched.error = error if isinstance(error, StreamError) else None
 
 
 @recipe
@@ -77,6 +103,39 @@ async def lock(world, app, etcd, seen):
 
 
 @recipe
+async def fenced_lock(world, app, etcd, seen):
+    """Test a lock's condition in the namespace above the lock's."""
+    name = f"lock-of-{app.name}".encode()
+    async with etcd.namespace("recipes/").lock(name, ttl=TTL_SECONDS) as held:
+        while not held.lost.is_set():
+            start = world.now
+            if not (await etcd.txn().when(held.condition).commit()).succeeded:
+                found = await etcd.get(b"recipes/" + held.key)
+                if found and found.create_revision == held.fence:
+                    seen.false_conditions.append(Span(start, world.now, held.fence))
+            await asyncio.sleep(JOB_INTERVAL_SECONDS)
+
+
+@recipe
+async def registration(world, app, etcd, seen):
+    services = etcd.namespace("recipes/")
+    async with services.register(app.name, "10.0.0.9:80", ttl=TTL_SECONDS, drain=0):
+        while world.now < world.record.finished_at:  # noqa: ASYNC110
+            await asyncio.sleep(1)
+        seen.is_registered = await services.count(f"services/{app.name}/", prefix=True) > 0
+        await world.closing.wait()
+
+
+@recipe
+async def bulk(world, app, etcd, seen):
+    keys = [f"recipes/bulk/{app.name}/{world.now:.3f}/{n}".encode() for n in range(3)]
+    with suppress(*_EXPECTED, BulkWriteError):
+        await etcd.put_many(dict.fromkeys(keys, b"v"), ttl=TTL_SECONDS, batch_size=2)
+        seen.bulk_keys += keys
+    await asyncio.sleep(JOB_INTERVAL_SECONDS)
+
+
+@recipe
 async def jobs(world, app, etcd, seen):
     queue = etcd.queue("recipes/jobs")
     async with asyncio.TaskGroup() as group:
@@ -98,7 +157,7 @@ async def _produce(world, app, queue, seen):
         start, payload, failure = world.now, f"{app.name} {number}", None
         try:
             await queue.put(payload)
-        except CallError as error:
+        except (CallError, BreakerOpen) as error:
             failure = error
         seen.jobs_put[payload] = Span(start, world.now, failure)
         await asyncio.sleep(JOB_INTERVAL_SECONDS)

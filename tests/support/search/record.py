@@ -13,6 +13,10 @@ from .ledger import Ledger
 from .oracle import Oracle
 
 
+class BreakerOpen(Exception):
+    """The exception of an application's interceptor."""
+
+
 class Span(NamedTuple):
     """An interval, and the fault, member or result that it belongs to."""
 
@@ -81,12 +85,20 @@ class AppRecord:
 
     calls: list = field(default_factory=list)
     watches: list = field(default_factory=list)
+    slow_watches: list = field(default_factory=list)
+    """The watches of a consumer that lags on purpose, and resumes them itself."""
     cache: dict | None = None
     """The watch cache's keys and values at the end."""
     lost_leases: list = field(default_factory=list)
     """Spans from the grant to the loss, with the reason."""
     locks: list = field(default_factory=list)
     """Spans in which the application believed that it held the lock, with the fencing token."""
+    false_conditions: list = field(default_factory=list)
+    """Spans in which a lock's condition was false although its key still existed afterward."""
+    bulk_keys: list = field(default_factory=list)
+    """The keys that ``put_many`` reported as written."""
+    is_registered: bool = False
+    """Whether the application's service instance existed at the end."""
     jobs_put: dict = field(default_factory=dict)
     """The span of each payload's ``put``, with its error."""
     jobs_taken: list = field(default_factory=list)

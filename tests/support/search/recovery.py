@@ -2,6 +2,7 @@
 
 from .ledger import SMALL
 from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, RECOVERY_SECONDS
+from .proxies import is_oversized
 from .record import Violation
 
 _MIN_CALLS = 5
@@ -25,7 +26,8 @@ def _check_calls(record, app):
     recovered_at = max(record.repaired_at + seconds, last.start + DETECTION_SECONDS)
     for call in record.apps[app].calls:
         is_slow = call.end - call.start > HEALTHY_CALL_SECONDS
-        if call.start > recovered_at and (call.error or is_slow):
+        is_failed = call.error and not is_oversized(call.error)
+        if call.start > recovered_at and (is_failed or is_slow):
             yield Violation("recovery.call", app, call.start, str(call), call)
 
 
@@ -36,6 +38,8 @@ def _check_recipes(record, app, last_revision):
         yield Violation("recovery.detection", app, end, text)
     if "watch" in app.recipes and not (seen.watches and seen.watches[-1].position >= last_revision):
         yield Violation("recovery.watch", app, end, "the watch missed the last event")
+    if "registration" in app.recipes and not seen.is_registered:
+        yield Violation("recovery.registration", app, end, "the instance is absent")
     if "lock" in app.recipes and not any(each.start > record.repaired_at for each in seen.locks):
         yield Violation("recovery.lock", app, end, "never got the lock again")
 
@@ -49,7 +53,8 @@ def _check_routing(record, app):
     writers = [call.header.member_id for call in calls if call.is_write]
     leader = record.oracle.periods(app)[-1].leader
     # Only root may ask a member whether it leads
-    if len(writers) >= _MIN_CALLS and leader and not plan.has_load_balancer and plan.user != "app":
+    may_ask = plan.user in (None, "root")
+    if len(writers) >= _MIN_CALLS and leader and not plan.has_load_balancer and may_ask:
         direct = writers.count(leader[0])
         if 2 * direct < len(writers):
             text = f"sent {direct} of {len(writers)} writes to the leader"

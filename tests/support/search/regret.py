@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from .limits import MIN_REGRET_CALLS, MIN_REGRET_SHARE, REGRET_SEEDS
 from .liveness import has_failed
+from .proxies import is_oversized
 from .record import Violation
 from .runner import run
 
@@ -36,7 +37,8 @@ def _regrets(record, min_calls):
     if not suspects:  # even a perfect twin would not be materially better
         return {}
     twin = run(replace(record.plan, policy="round_robin"), faults_only=True, original=record)
-    served = {(c.app, c.number) for c in twin.calls if c.header and not twin.is_from_stray(c)}
+    responded = [call for call in twin.calls if call.header or is_oversized(call.error)]
+    served = {(c.app, c.number) for c in responded if not twin.is_from_stray(c)}
     found = {}
     for group in suspects:
         calls, failed = groups[group], failures[group]

@@ -12,11 +12,12 @@ from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
 from etcd_pinwheel.testing import simulate
 from tests.support.consistency.model import Put
 
-from .etcd_behavior import dropping_proposals
+from .etcd_behavior import awaiting_token_indexes, dropping_proposals
 from .faults import inject
 from .ledger import LARGE, SMALL
 from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, OBSERVATION_SECONDS, RECOVERY_SECONDS
 from .plan import App
+from .proxies import PROXIES
 from .record import Call, Record
 from .workload import LARGE_KEY, make_call, run_app
 from .world import World
@@ -45,6 +46,9 @@ def run(plan, *, faults_only=False, original=None):
         logging.disable()
         if any(fault.variant == "drops" for fault in plan.faults):
             cleanup.enter_context(dropping_proposals())
+        if plan.awaits_token_indexes:
+            cleanup.enter_context(awaiting_token_indexes())
+        cleanup.enter_context(PROXIES[plan.proxy]())
         options = {"deadline_seconds": _DEADLINE_SECONDS, "replay": f"{COMMAND} --seed {plan.seed}"}
         try:
             simulate(scenario, seed=plan.seed, size=plan.size, flags=_FLAGS, **options)

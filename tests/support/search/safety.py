@@ -28,6 +28,7 @@ def check(record):
     for app in apps:
         yield from _check_watches(record, app, histories)
         yield from _check_cache(record, app, histories[-1])
+        yield from _check_results(record, app)
     yield from _check_locks(record, apps)
     if all(app in apps for app in record.plan.apps if "jobs" in app.recipes):
         yield from _check_jobs(record)
@@ -111,7 +112,7 @@ def _operations(record, history, call, times):
 
 
 def _check_watches(record, app, histories):
-    for watched in record.apps[app].watches:
+    for watched in (*record.apps[app].watches, *record.apps[app].slow_watches):
         problems = [
             _watch_problem(record, watched, history)
             for history in histories
@@ -153,6 +154,16 @@ def _check_cache(record, app, history):
     stored = {key: each.value for key, each in history.timeline.states[-1].items()}
     if "cache" in app.recipes and cache != stored:
         yield Violation("safety.cache", app, record.finished_at, f"has {cache}, not {stored}")
+
+
+def _check_results(record, app):
+    seen = record.apps[app]
+    for start, end, fence in seen.false_conditions:
+        if not record.ledger.was_restored(start, end):
+            yield Violation("safety.condition", app, start, f"false for the held lock {fence}")
+    commits = [values for each in record.ledger.epochs for _, values in each.commits.values()]
+    if missing := set(seen.bulk_keys).difference(*commits):
+        yield Violation("safety.bulk", app, record.finished_at, f"never wrote {min(missing)}")
 
 
 def _check_locks(record, apps):

@@ -12,7 +12,7 @@ from tests.support.consistency.model import Delete, Get, Put, Read, Txn
 
 from .ledger import LARGE, SMALL, abridge
 from .recipes import RECIPES
-from .record import Call
+from .record import BreakerOpen, Call
 
 KEYS = [SMALL + b"%d" % number for number in range(4)]
 LARGE_KEY = LARGE + b"0"
@@ -74,7 +74,9 @@ async def make_call(world, etcd, call):
     world.record.apps[call.app].calls.append(call)
     async with world.connect(call.app) if etcd is None else nullcontext(etcd) as client:
         try:
-            result, outcome = await _send(client, call.prefix, request)
+            result, outcome = await _send(world.scope(call.app, client), call.prefix, request)
+        except BreakerOpen:  # nothing was sent
+            world.record.apps[call.app].calls.remove(call)
         except CallError as error:
             call.error = error
         else:

@@ -3,12 +3,14 @@
 import asyncio
 from collections import defaultdict
 from contextlib import asynccontextmanager, suppress
-from itertools import combinations
+from itertools import combinations, count
 
 from etcd_pinwheel import AsyncClient, Endpoint, Interceptor
 from etcd_pinwheel.testing import LocalMemberError
 
 from .limits import DETECTION_SECONDS, RECOVERY_SECONDS
+from .proxies import GATEWAY_HEADER
+from .record import BreakerOpen
 
 PASSWORD = "a long password"
 
@@ -21,6 +23,19 @@ class Tagging(Interceptor):
 
     def before(self, call):
         call.metadata["x-tenant"] = "acme"
+
+    on_stream = before
+
+
+class Breaker(Interceptor):
+    """An interceptor that raises during the ``open_breakers`` fault."""
+
+    def __init__(self, world):
+        self._world = world
+
+    def before(self, call):
+        if self._world.is_breaker_open:
+            raise BreakerOpen
 
     on_stream = before
 
@@ -45,6 +60,9 @@ class World:
         self.modified = {}
         """The revision of the last put of each key, which transactions compare with."""
         self.closing = asyncio.Event()
+        self.password = PASSWORD
+        self.is_password_stale = self.is_breaker_open = False
+        self._request_ids = count()
         if self.plan.peer_latency_seconds:
             for pair in combinations(cluster, 2):
                 cluster.delay(*pair, self.plan.peer_latency_seconds)
@@ -57,6 +75,11 @@ class World:
     def is_lull(self):
         """Whether the run is only waiting out the recovery time, with less traffic to save CPU."""
         return 2 * DETECTION_SECONDS < self.now - self.record.repaired_at < RECOVERY_SECONDS
+
+    @property
+    def blocks_apps(self):
+        """Whether the applications cannot use any member, however healthy."""
+        return self.is_password_stale or self.is_breaker_open
 
     def by_role(self, ranks):
         """Return members by rank, where the leader comes first."""
@@ -75,44 +98,74 @@ class World:
         return None
 
     async def enable_auth(self):
-        async with AsyncClient(self.cluster.endpoints, balancer="round_robin") as etcd:
+        async with self._plain_client(self.cluster.endpoints) as etcd:
             await etcd.auth.add_role("app")
             for prefix in ("tenant/", "small/", "large/", "recipes/", "__etcd_pinwheel/"):
                 await etcd.auth.grant_permission("app", prefix, prefix=True)
             for name in ("root", "app"):
                 await etcd.auth.add_user(name, PASSWORD)
                 await etcd.auth.grant_role(name, name)
+            if self.plan.user == "tenant":
+                await etcd.auth.add_role("tenant")
+                await etcd.auth.grant_permission("tenant", self.plan.namespace, prefix=True)
+                await etcd.auth.add_user("tenant", PASSWORD)
+                await etcd.auth.grant_role("tenant", "tenant")
+            if self.plan.has_fault("rotate_password"):
+                await etcd.auth.add_user("administrator", PASSWORD)
+                await etcd.auth.grant_role("administrator", "root")
             await etcd.auth.enable()
+
+    def administrator(self):
+        """Return a client that may manage users, and whose password never changes."""
+        endpoints = [member.endpoint for member in self.members if not member._is_standalone]
+        return self._plain_client(endpoints, username="administrator", password=PASSWORD)
 
     @asynccontextmanager
     async def operator(self):
         """Open a client that is not under test, on a host that no fault affects."""
         leader = await self.cluster.wait_for_leader()
-        async with AsyncClient(leader.endpoint, balancer="round_robin", **self._login()) as client:
+        async with self._plain_client(leader.endpoint, **self._login()) as client:
             yield self._namespaced(client)
 
     @asynccontextmanager
     async def connect(self, app):
         """Open an application's client, and yield its view or namespace."""
         settings = {"balancer": self.plan.policy, **self._login(), **self._addresses(app)}
+        interceptors = [Breaker(self)] if self.plan.has_fault("open_breakers") else []
         if app.interceptor:
-            settings["interceptors"] = [Tagging(app.interceptor == "per_attempt")]
+            interceptors.append(Tagging(app.interceptor == "per_attempt"))
+        if app.scope == "setting" and self.plan.namespace:
+            settings["namespace"] = self.plan.namespace
         if not app.view_timeout_seconds:
             settings["retry"] = app.retry
-        async with AsyncClient(**settings) as client:
+        async with AsyncClient(**settings, **self._headers(), interceptors=interceptors) as client:
             if not app.is_new:
                 self.clients[app] = client
-            etcd = self._namespaced(client)
+            etcd = self._namespaced(client) if app.scope == "shared" else client
             if app.view_timeout_seconds:
                 options = {"timeout": app.view_timeout_seconds, "metadata": {"x-app": app.name}}
                 etcd = etcd.with_options(retry=app.retry, **options)
             yield etcd
 
+    def scope(self, app, etcd):
+        """Return the object for one call or one run of a recipe on a connected client."""
+        if app.scope != "per_call":
+            return etcd
+        request_id = str(next(self._request_ids))
+        return self._namespaced(etcd).with_options(metadata={"x-request-id": request_id})
+
+    def _plain_client(self, endpoints, **login):
+        return AsyncClient(endpoints, balancer="round_robin", **self._headers(), **login)
+
+    def _headers(self):
+        return {"metadata": GATEWAY_HEADER} if self.plan.proxy == "gateway" else {}
+
     def _namespaced(self, client):
         return client.namespace(self.plan.namespace) if self.plan.namespace else client
 
     def _login(self):
-        return {"username": self.plan.user, "password": PASSWORD} if self.plan.user else {}
+        password = (lambda: self.password) if self.plan.has_fault("rotate_password") else PASSWORD
+        return {"username": self.plan.user, "password": password} if self.plan.user else {}
 
     def _addresses(self, app):
         if self.load_balancer:
