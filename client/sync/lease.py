@@ -19,6 +19,7 @@ from contextlib import suppress
 from functools import partial
 from types import TracebackType
 from typing import Self
+from weakref import WeakValueDictionary
 
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..arguments import Duration, Ttl
@@ -308,6 +309,8 @@ class LeaseLoss(LossSignal):
         self._refresh = refresh
         """Marks the lease as lost if its deadline has passed."""
         self._clock = clock
+        self._followers: WeakValueDictionary[int, LossSignal] = WeakValueDictionary()
+        """The signals that this one sets too. Its references can be listed without a lock."""
 
     @property
     def reason(self) -> LossReason | None:
@@ -330,6 +333,16 @@ class LeaseLoss(LossSignal):
         """
         if reason := self.reason:
             raise LeaseLost(self._renewal.lease_id, reason.value) from self._renewal.cause
+
+    def notify(self) -> None:
+        """Wake the waiters of this signal and of its followers.
+
+        :meta private:
+        """
+        super().notify()
+        for reference in self._followers.valuerefs():
+            if (follower := reference()) is not None:
+                follower.notify()
 
 
 def check_lease(ttl: Ttl | None, lease: object | None) -> None:

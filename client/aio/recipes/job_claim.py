@@ -45,6 +45,7 @@ from ..release import unless_rejected
 from ..sweeper import AsyncSweeper
 from ..watch import AsyncWatch
 from .job_dedup import look_up
+from .job_loss import AsyncJobLoss
 
 FIRST_JOBS: Final = 16
 """Initial number of jobs to read. The limit doubles while all of them are claimed."""
@@ -79,6 +80,7 @@ class AsyncJobClaim:
         self.lease = lease
         self.namespace = core.caller.full_key(b"")
         self.taken: Taken | None = None
+        self.lost: AsyncJobLoss | None = None
         self._withdrawal: Txn | None = None
         """Transaction that undoes the last claim, or None if that claim can have no effect."""
         self._on_close: Txn | None = None
@@ -185,7 +187,7 @@ class AsyncJobClaim:
         if taken is None or await self._fail_if_exhausted(taken):
             self._forget_withdrawal()
         else:
-            self.taken = taken
+            self.taken, self.lost = taken, AsyncJobLoss(self._core, self.lease, taken.claim)
             self._set_on_close(self._refund_or_release(taken))
         return True
 
@@ -261,6 +263,7 @@ class AsyncJobClaim:
 
     async def _remove_by(self, commit: Callable[[], Awaitable[TxnResult]]) -> None:
         assert self.taken is not None
+        self._stop_checks()
         try:
             if is_lost(await commit()):
                 raise ClaimLost(self.taken.claim.key, "its lease is gone")
@@ -301,6 +304,7 @@ class AsyncJobClaim:
     async def _release_with(self, candidates: list[Txn]) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
+        self._stop_checks()
         self._set_on_close(candidates[0] if candidates else None)
         try:
             if candidates:
@@ -329,6 +333,10 @@ class AsyncJobClaim:
         self._set_on_close(None)
         self._note_release()
         await self._end_lease()
+
+    def _stop_checks(self) -> None:
+        if self.lost is not None:
+            self.lost.stop_checks()
 
     def _note_release(self) -> None:
         """Have the claim deleted again if a snapshot restore brings it back on a live lease."""

@@ -271,9 +271,9 @@ class AsyncJob:
 
     @property
     def lost(self) -> AsyncLeaseLoss:
-        """True once the lease is lost. Another worker may then run the same job."""
+        """True once the lease or the claim is lost. Another worker may then run the same job."""
         assert self._claim.lease is not None
-        return self._claim.lease.lost
+        return self._claim.lease.lost if self._claim.lost is None else self._claim.lost
 
     @undone_by(lambda job, _: job._claim.withdraw())
     async def open(self) -> Self:

@@ -46,6 +46,7 @@ from ..release import unless_rejected
 from ..sweeper import Sweeper
 from ..watch import Watch
 from .job_dedup import look_up
+from .job_loss import JobLoss
 
 FIRST_JOBS: Final = 16
 """Initial number of jobs to read. The limit doubles while all of them are claimed."""
@@ -80,6 +81,7 @@ class JobClaim:
         self.lease = lease
         self.namespace = core.caller.full_key(b"")
         self.taken: Taken | None = None
+        self.lost: JobLoss | None = None
         self._withdrawal: Txn | None = None
         """Transaction that undoes the last claim, or None if that claim can have no effect."""
         self._on_close: Txn | None = None
@@ -186,7 +188,7 @@ class JobClaim:
         if taken is None or self._fail_if_exhausted(taken):
             self._forget_withdrawal()
         else:
-            self.taken = taken
+            self.taken, self.lost = taken, JobLoss(self._core, self.lease, taken.claim)
             self._set_on_close(self._refund_or_release(taken))
         return True
 
@@ -262,6 +264,7 @@ class JobClaim:
 
     def _remove_by(self, commit: Callable[[], TxnResult]) -> None:
         assert self.taken is not None
+        self._stop_checks()
         try:
             if is_lost(commit()):
                 raise ClaimLost(self.taken.claim.key, "its lease is gone")
@@ -302,6 +305,7 @@ class JobClaim:
     def _release_with(self, candidates: list[Txn]) -> None:
         """Commit the first transaction that is not rejected, then revoke the dedicated lease."""
         core = self._core
+        self._stop_checks()
         self._set_on_close(candidates[0] if candidates else None)
         try:
             if candidates:
@@ -330,6 +334,10 @@ class JobClaim:
         self._set_on_close(None)
         self._note_release()
         self._end_lease()
+
+    def _stop_checks(self) -> None:
+        if self.lost is not None:
+            self.lost.stop_checks()
 
     def _note_release(self) -> None:
         """Have the claim deleted again if a snapshot restore brings it back on a live lease."""

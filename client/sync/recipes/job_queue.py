@@ -270,9 +270,9 @@ class Job:
 
     @property
     def lost(self) -> LeaseLoss:
-        """True once the lease is lost. Another worker may then run the same job."""
+        """True once the lease or the claim is lost. Another worker may then run the same job."""
         assert self._claim.lease is not None
-        return self._claim.lease.lost
+        return self._claim.lease.lost if self._claim.lost is None else self._claim.lost
 
     @undone_by(lambda job, _: job._claim.withdraw())
     def open(self) -> Self:

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcd_pinwheel import InvalidArgument, LossReason
+from etcd_pinwheel import ClaimLost, InvalidArgument, LeaseLost, LossReason
 from etcd_pinwheel.protos import rpcs
 from tests.support.client.interceptors import interceptor
 from tests.support.faults.simulated import PROMPT, followers, now, simulated
@@ -72,3 +72,44 @@ async def test_a_brief_lock_costs_no_read(connect):
         await asyncio.sleep(TTL / 6 - PROMPT)
     await asyncio.sleep(TTL)
     assert rpcs.KV_RANGE not in [call.rpc for call in calls]
+
+
+async def test_a_worker_learns_that_its_claim_is_gone_although_its_lease_is_alive(etcd, direct):
+    queue, reasons = etcd.queue("q"), []
+    await queue.put("job")
+    async with etcd.lease(TTL) as lease:
+        job = await queue.take(lease=lease).open()
+        job.lost.add_callback(reasons.append)
+        assert not await job.lost.wait(3 * TTL)
+        for key in (await direct.leases.time_to_live(lease.id, keys=True)).keys:
+            await direct.delete(key)
+        assert await job.lost.wait(TTL / 3 + PROMPT)
+        assert (reasons, lease.lost.reason) == ([LossReason.DELETED], None)
+        with pytest.raises(ClaimLost):
+            job.lost.check()
+
+
+async def test_a_jobs_signal_follows_its_lease(etcd, direct):
+    queue, reasons = etcd.queue("q"), []
+    await queue.put("job")
+    async with etcd.lease(TTL) as lease:
+        job = await queue.take(lease=lease).open()
+        job.lost.add_callback(reasons.append)
+        await etcd.leases.revoke(lease.id)
+        assert await job.lost.wait(PROMPT)
+        await asyncio.sleep(PROMPT)
+        assert reasons == [LossReason.EXPIRED]
+        with pytest.raises(LeaseLost):
+            job.lost.check()
+
+
+async def test_a_finished_job_is_neither_read_nor_lost(connect):
+    calls = []
+    etcd = connect(interceptors=[interceptor(before=calls.append)])
+    await etcd.queue("q").put("job")
+    async with etcd.lease(TTL) as lease:
+        async with etcd.queue("q").take(lease=lease) as job:
+            pass
+        calls.clear()
+        assert not await job.lost.wait(3 * TTL)
+        assert not calls

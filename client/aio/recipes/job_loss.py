@@ -1,0 +1,70 @@
+"""The signal that tells a worker that it has lost its job."""
+
+from __future__ import annotations
+
+from ...core.claim_checks import HeldKey
+from ...errors import ClaimLost
+from ...results import KeyValue
+from ...streams.keep_alive import LossReason
+from ..drivers.core import AsyncCore
+from ..lease import AsyncLease, AsyncLeaseLoss
+
+
+class AsyncJobLoss(AsyncLeaseLoss):
+    """The loss signal of a job's lease, which is also set if the claim's key may be gone."""
+
+    def __init__(self, core: AsyncCore, lease: AsyncLease, claim: KeyValue) -> None:
+        super().__init__(lease.lost._renewal, lease.lost._refresh)
+        self._key = claim.key
+        self._own_reason: LossReason | None = None
+        self._own_cause: Exception | None = None
+        self._checks = core.claim_checks()
+        self._held = HeldKey(
+            core.caller.full_key(claim.key),
+            claim.create_revision,
+            lease.ttl,
+            core.caller.options.metadata,
+            lambda: self._end(LossReason.DELETED, None),
+            lambda cause: self._end(LossReason.after(cause), cause),
+        )
+        self._is_checked = True
+        self._checks.add(self._held)
+        lease.lost._followers[id(self)] = self
+        if lease.lost:
+            self.notify()
+
+    @property
+    def reason(self) -> LossReason | None:
+        """The reason for the loss, or None while the worker holds the job."""
+        return self._own_reason or super().reason
+
+    @property
+    def cause(self) -> Exception | None:
+        """The error that caused the loss, if any."""
+        return self._own_cause if self._own_reason else super().cause
+
+    def check(self) -> None:
+        """Raise an error if the job is lost.
+
+        Raises:
+            LeaseLost: The lease is gone, or must be assumed to be gone.
+            ClaimLost: The lease is alive, but the claim is gone or could not be verified.
+        """
+        if self._own_reason:
+            raise ClaimLost(self._key, self._own_reason.value) from self._own_cause
+        super().check()
+
+    def stop_checks(self) -> None:
+        """Stop reading the claim's key, which the worker is about to delete.
+
+        :meta private:
+        """
+        self._is_checked = False
+        self._checks.remove(self._held)
+
+    def _end(self, reason: LossReason, cause: Exception | None) -> None:
+        was_checked = self._is_checked
+        self.stop_checks()
+        if was_checked and self.reason is None:
+            self._own_cause, self._own_reason = cause, reason
+            self.notify()
