@@ -79,6 +79,8 @@ nav:
       - Errors: client/errors.md
       - Interceptors: client/interceptors.md
       - TLS and authentication: client/users.md
+      - Proxies: client/proxies.md
+      - Snapshot restores: client/restores.md
       - Observability: client/monitoring.md
       - Threads, forks and web servers: client/processes.md
       - Transports: client/transports.md
