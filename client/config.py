@@ -23,7 +23,7 @@ from typing import (
 )
 
 from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_async, is_text, is_token
-from .config_sources.precedence import collect, merge
+from .config_sources.precedence import PASSWORD_SETTINGS, collect, merge
 from .config_sources.proxy import parse_proxy
 from .config_sources.schema import (
     DEFAULT_POLICY,
@@ -104,11 +104,13 @@ class Config:
     exactly_once_prefix: str = EXACTLY_ONCE_PREFIX
     """The prefix of the marker keys that exactly-once writes use."""
     username: str | None = None
-    """The user to authenticate as. It requires ``password`` or ``password_file``."""
-    password: str | Callable[[], str] | None = field(default=None, repr=False)
-    """The user's password, or a function that returns the current one at each login."""
+    """The user to authenticate as. It requires one of the next three settings."""
+    password: str | None = field(default=None, repr=False)
+    """The user's password."""
     password_file: PathLike | None = None
     """A file with the user's password, which is read at each login."""
+    password_provider: Callable[[], str] | None = None
+    """A function that returns the user's password, which is called at each login."""
     token: str | Callable[[], str] | None = field(default=None, repr=False)
     """A pre-issued token, or a function that returns the current one. The function is called again
     when etcd rejects its token."""
@@ -168,16 +170,20 @@ class Config:
             raise ConfigError("exactly_once_prefix", "must be a non-empty string")
         check_retry_setting(self.retry)
         self._check_chain_settings()
-        _check_credentials(self.username, self.password, self.password_file, self.token)
+        _check_credentials(self)
+        if self.password_file is not None:  # the application may change its working directory
+            path = os.path.abspath(os.path.expanduser(self.password_file))
+            object.__setattr__(self, "password_file", path)
         for name in ("discovery_srv", "discovery_srv_name", "namespace"):
             if getattr(self, name) is not None and not _is_text(getattr(self, name)):
                 raise ConfigError(name, "must be a non-empty string")
         reject_credentials("discovery_srv", self.discovery_srv or "")
-        if self.srv_resolver is not None and not callable(self.srv_resolver):
-            raise ConfigError("srv_resolver", "must be callable")
-        for name in ("srv_resolver", "password", "token"):
-            if is_async(getattr(self, name)):
-                raise ConfigError(name, "must not be async; it runs on a thread, so it may block")
+        for name in ("srv_resolver", "password_provider", "token"):
+            function = getattr(self, name)
+            if name != "token" and function is not None and not callable(function):
+                raise ConfigError(name, "must be callable")
+            if is_async(function):
+                raise ConfigError(name, "must be a plain function; got an async function")
         for name in ("balancer_options", "grpc_options"):
             check_table(name, getattr(self, name))
         _check_channel_arguments(self.grpc_options)
@@ -314,8 +320,9 @@ class Settings(TypedDict, total=False):
     metadata: Mapping[str, MetadataValue] | None
     exactly_once_prefix: str
     username: str | None
-    password: str | Callable[[], str] | None
+    password: str | None
     password_file: PathLike | None
+    password_provider: Callable[[], str] | None
     token: str | Callable[[], str] | None
     ca: PathLike | bytes | None
     cert: PathLike | bytes | None
@@ -394,25 +401,28 @@ def _check_policy(value: Any) -> None:
         raise ConfigError("balancer", problem)
 
 
-def _check_credentials(username: Any, password: Any, password_file: Any, token: Any) -> None:
+def _check_credentials(config: Config) -> None:
     """Require a username with a password, a token, or neither. Errors quote no secret."""
-    given = {"username": username, "password": password, "password_file": password_file}
-    names = [name for name, value in given.items() if value is not None]
+    token = config.token
+    passwords = [name for name in PASSWORD_SETTINGS if getattr(config, name) is not None]
+    names = ["username"] * (config.username is not None) + passwords
     if token is not None:
         if names:
-            raise ConfigError("token", f"cannot be combined with a {names[0]}")
+            raise ConfigError("token", f"cannot be combined with {names[0]}")
         if not callable(token) and not is_token(token):
             raise ConfigError("token", f"{TOKEN_FORMAT}, or a function that returns one")
-    if password is not None and password_file is not None:
-        raise ConfigError("password_file", "cannot be combined with a password")
+    if len(passwords) > 1:
+        raise ConfigError(passwords[1], f"cannot be combined with {passwords[0]}")
     if len(names) == 1:
-        missing = "username" if username is None else "password"
+        missing = "username" if passwords else "password"
         raise ConfigError(missing, f"is required when {names[0]} is set")
-    if username is not None and not _is_text(username):
-        raise ConfigError("username", "must be a non-empty string")
-    if password is not None and not (_is_text(password) or callable(password)):
-        raise ConfigError("password", "must be a non-empty string, or a function that returns one")
-    path = os.fspath(password_file) if isinstance(password_file, os.PathLike) else password_file
+    if callable(config.password):
+        raise ConfigError("password", "must be a string; pass a function as password_provider")
+    for name in ("username", "password"):
+        if getattr(config, name) is not None and not _is_text(getattr(config, name)):
+            raise ConfigError(name, "must be a non-empty string")
+    file = config.password_file
+    path = os.fspath(file) if isinstance(file, os.PathLike) else file
     if path is not None and (not _is_text(path) or "\0" in path):
         raise ConfigError("password_file", "must be the path of a file")
 

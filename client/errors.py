@@ -443,6 +443,9 @@ class PermissionDenied(Refused):
 class Unauthenticated(Refused):
     """The token or password is missing, invalid or expired."""
 
+    _is_rotating = False
+    """Whether the application supplies a password that has worked before, and may soon again."""
+
 
 class Corrupt(Refused):
     """The member's store has diverged from the other members', so it has stopped serving."""

@@ -25,8 +25,8 @@ _NO_PINGS: Final = {"keepalive_time": 1e6, "keepalive_timeout": 1e6}
 _CLUSTER_SETTINGS: Final = frozenset(
     {
         *("endpoints", "discovery_srv", "discovery_srv_name", "srv_resolver", "sync_interval"),
-        *("username", "password", "password_file", "token", "ca", "cert", "key", "server_name"),
-        *("proxy", "zone", "cluster_id", "namespace"),
+        *("username", "password", "password_file", "password_provider", "token"),
+        *("ca", "cert", "key", "server_name", "proxy", "zone", "cluster_id", "namespace"),
     }
 )
 """Settings that describe the user's cluster. The benchmark connects only to its own."""

@@ -12,7 +12,7 @@ from ..errors import ClientClosed, Compacted
 from ..operations.kv import range_
 from ..results import KeyValue
 from ..runtime.async_waiting import sleep
-from ..streams.release import RETRY_SECONDS
+from ..streams.release import retry_delay
 from ..streams.watch import WatchFilter, watch_after
 from .drivers.core import AsyncCore
 
@@ -71,7 +71,7 @@ class KeyDeletion:
             except Exception as failure:
                 if not retries_in_background(failure):
                     break
-            await sleep(RETRY_SECONDS)
+                await sleep(retry_delay(failure))
         if self._stopped:
             return
         if revision:

@@ -14,7 +14,7 @@ from ..error_handler.retry_modes import retries_in_background
 from ..runtime import events
 from ..runtime.async_background import Work
 from ..runtime.async_waiting import shielded, sleep
-from ..streams.release import RETRY_SECONDS, Backlog
+from ..streams.release import Backlog, retry_delay
 
 MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
@@ -59,7 +59,7 @@ async def drain(backlog: Backlog[Work], is_closed: Callable[[], object]) -> None
             await release()
         except Exception as error:
             if retries_in_background(error) and not is_closed():
-                await sleep(RETRY_SECONDS)
+                await sleep(retry_delay(error))
                 backlog.add(release)
 
 

@@ -117,6 +117,7 @@ class Tokens:
         """The token to send, or None if a login is required."""
         self.logins = 0
         """The number of logins started."""
+        self.has_logged_in = False
         self._lock = threading.Lock()
         self._in_flight = False
         self._rejection: CallError | None = None
@@ -134,7 +135,7 @@ class Tokens:
         return self._in_flight
 
     def read(self, name: str, source: Callable[[], str]) -> Flow[Any]:
-        """Call the application's function for a secret. A failure may pass, so it is NotSent."""
+        """Call the application's function for a secret. Any failure raises NotSent."""
         self.awaited_function = name
         try:
             return (yield CallBlocking(source))
@@ -184,7 +185,7 @@ class Tokens:
         """Finish the login with an existing token object."""
         with self._lock:
             self._in_flight = False
-            self.token = token
+            self.token, self.has_logged_in = token, True
             return token
 
     def refused(self, rejection: CallError) -> None:
@@ -218,9 +219,10 @@ class Credentials(Tokens):
         """Return the request for a login, with the current password. Raises NotSent."""
         password = self._password
         if callable(password):
-            password = yield from self.read("password", password)
+            password = yield from self.read("password_provider", password)
         if not (is_text(password) and password):
-            problem = "the function 'password' must return a non-empty string"
+            got = "an empty string" if password == "" else type(password).__name__
+            problem = f"the function 'password_provider' must return a non-empty string; got {got}"
             raise NotSent(problem, code=Code.UNAUTHENTICATED)
         return AuthenticateRequest(name=self.username, password=password)
 

@@ -16,8 +16,7 @@ class PasswordFile:
     """A function that returns the password in a file, without its line ending."""
 
     def __init__(self, path: PathLike) -> None:
-        # Resolved now, because the application may change its working directory
-        self._path = os.path.abspath(os.path.expanduser(path))
+        self._path = os.fspath(path)
 
     def __call__(self) -> str:
         """Read the file. Raises ConfigError, which never quotes the contents."""

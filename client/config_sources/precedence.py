@@ -18,6 +18,8 @@ from .suggestions import is_injected
 
 ENVIRONMENT_PREFIX: Final = "ETCD_PINWHEEL_"
 CONFIG_VARIABLE: Final = f"{ENVIRONMENT_PREFIX}CONFIG"
+PASSWORD_SETTINGS: Final = ("password", "password_file", "password_provider")
+"""The sources of a password, which exclude each other."""
 
 
 def collect(
@@ -103,10 +105,12 @@ def _with_exclusions(given: Mapping[str, Any]) -> dict[str, Any]:
         settings.setdefault("discovery_srv", None)
     elif given.get("discovery_srv") is not None:
         settings["endpoints"] = ()
+    no_password = dict.fromkeys(PASSWORD_SETTINGS)
+    has_password = any(given.get(name) is not None for name in PASSWORD_SETTINGS)
     if given.get("token") is not None:
-        settings = {"username": None, "password": None, "password_file": None, **settings}
-    elif any(given.get(name) is not None for name in ("username", "password", "password_file")):
+        settings = {"username": None, **no_password, **settings}
+    elif has_password or given.get("username") is not None:
         settings["token"] = None
-    if "password" in given or given.get("password_file") is not None:
-        settings = {"password": None, "password_file": None, **settings}
+    if has_password or "password" in given:
+        settings = {**no_password, **settings}
     return settings

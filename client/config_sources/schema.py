@@ -97,6 +97,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "username": _optional_string,
     "password": _optional_string,
     "password_file": _optional_string,
+    "password_provider": _unsupported,
     "token": _optional_string,
     "ca": _optional_string,
     "cert": _optional_string,

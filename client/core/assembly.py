@@ -124,7 +124,7 @@ def _authenticate_queries(config: Config, caller: Caller) -> None:
 def _credentials(config: Config) -> Credentials | PreissuedToken | None:
     if config.token is not None:
         return PreissuedToken(config.token)
-    password = config.password
+    password = config.password or config.password_provider
     if config.password_file is not None:
         from ..channel.password_file import PasswordFile
 

@@ -36,19 +36,20 @@ _TEMPORARY: Final = (NotSent, OutcomeUnknown, NoLeader, LearnerCannotServe, TooM
 
 def is_temporary(error: Exception) -> bool:
     """Return whether the error is transient, so that the same request may succeed later."""
+    if isinstance(error, Unauthenticated):
+        return error._is_rotating
     return isinstance(error, _TEMPORARY) and not isinstance(error, ReplyTooLarge | NoSpace)
 
 
 def retries_in_background(error: Exception) -> bool:
     """Return whether work that has no caller should be retried, and log an unexpected error.
 
-    An interceptor may raise anything for a while, as a circuit breaker does. A password may be
-    rejected for a while during its rotation.
+    An interceptor may raise anything for a while, as a circuit breaker does.
     """
     if not events.is_expected(error):
         events.unexpected_error(error)
         return True
-    return is_temporary(error) or isinstance(error, Unauthenticated)
+    return is_temporary(error)
 
 
 def check_retry_setting(value: Any) -> None:

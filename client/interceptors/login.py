@@ -152,6 +152,8 @@ class Login:
         except CallError as error:
             if error.text == table.AUTH_NOT_ENABLED.text:
                 return credentials.succeeded("", self._clock())
+            if isinstance(error, Unauthenticated) and isinstance(credentials, Credentials):
+                error._is_rotating = credentials.is_external and credentials.has_logged_in
             if isinstance(error, _FINAL):
                 credentials.refused(error)
             else:
@@ -176,7 +178,7 @@ def _outcome(flow: Flow[Token]) -> Flow[Token | BaseException]:
 
 def _copy(error: CallError) -> CallError:
     """Copy an error that several calls raise, so that each has its own traceback."""
-    return type(error)(
+    copied = type(error)(
         error.text,
         code=error.code,
         rpc=error.rpc,
@@ -186,3 +188,6 @@ def _copy(error: CallError) -> CallError:
         reasons=error.reasons,
         advice=error.advice,
     )
+    if isinstance(error, Unauthenticated) and isinstance(copied, Unauthenticated):
+        copied._is_rotating = error._is_rotating
+    return copied

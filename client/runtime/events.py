@@ -216,9 +216,10 @@ def stream_moved(rpc: str, endpoint: str, reason: str) -> None:
 
 def grpc_proxy_with_authentication(endpoint: str) -> None:
     """Log that a stream with a token goes through etcd's grpc-proxy, which cannot serve it."""
-    event = "grpc_proxy_with_authentication"
     advice = "leases may expire and watches may hang; connect to the members directly"
-    _emit("warning", event, (endpoint,), endpoint=endpoint, advice=advice)
+    _emit(
+        "warning", "grpc_proxy_with_authentication", (endpoint,), endpoint=endpoint, advice=advice
+    )
 
 
 def connection_replaced(endpoint: str, member_id: int) -> None:

@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Final, Generic, TypeVar
 
 from ..arguments import Duration, seconds
+from ..errors import Unauthenticated
 
 RELEASE_SECONDS: Final = 2.0
 """Longer than most leader elections, and well within Docker's 10-second stop timeout."""
@@ -21,6 +22,11 @@ RETRY_SECONDS: Final = 0.2
 """The delay before retrying a release that failed with a transient error."""
 
 Task = TypeVar("Task")
+
+
+def retry_delay(error: Exception) -> float:
+    """Return the seconds before a background retry. Each login costs etcd a password hash."""
+    return 2.0 if isinstance(error, Unauthenticated) else RETRY_SECONDS
 
 
 def closing_seconds(timeout: Duration | None) -> float:

@@ -13,7 +13,7 @@ from ..errors import ClientClosed, Compacted
 from ..operations.kv import range_
 from ..results import KeyValue
 from ..runtime.waiting import sleep
-from ..streams.release import RETRY_SECONDS
+from ..streams.release import retry_delay
 from ..streams.watch import WatchFilter, watch_after
 from .drivers.core import SyncCore
 
@@ -72,7 +72,7 @@ class KeyDeletion:
             except Exception as failure:
                 if not retries_in_background(failure):
                     break
-            sleep(RETRY_SECONDS)
+                sleep(retry_delay(failure))
         if self._stopped:
             return
         if revision:

@@ -15,7 +15,7 @@ from ..error_handler.retry_modes import retries_in_background
 from ..runtime import events
 from ..runtime.background import Work
 from ..runtime.waiting import shielded, sleep
-from ..streams.release import RETRY_SECONDS, Backlog
+from ..streams.release import Backlog, retry_delay
 
 MAX_WORKERS: Final = 8
 """The maximum number of concurrent releases when a client closes."""
@@ -60,7 +60,7 @@ def drain(backlog: Backlog[Work], is_closed: Callable[[], object]) -> None:
             release()
         except Exception as error:
             if retries_in_background(error) and not is_closed():
-                sleep(RETRY_SECONDS)
+                sleep(retry_delay(error))
                 backlog.add(release)
 
 

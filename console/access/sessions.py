@@ -180,7 +180,8 @@ class Sessions:
 
 def as_user(config: Config, user: str, password: str) -> Config:
     """Return a configuration for another user, without the original password or token."""
-    return replace(config, username=user, password=password, password_file=None, token=None)
+    others: dict[str, Any] = {"password_file": None, "password_provider": None, "token": None}
+    return replace(config, username=user, password=password, **others)
 
 
 async def has_auth_enabled(config: Config) -> bool:

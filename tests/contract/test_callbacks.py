@@ -95,5 +95,5 @@ def test_a_function_whose_body_would_not_run_is_rejected(etcd, name, function):
 
 @pytest.mark.parametrize("setting", ["token", "srv_resolver"])
 def test_a_setting_rejects_an_async_function(setting):
-    with pytest.raises(ConfigError, match=f"^{setting}: must not be async"):
+    with pytest.raises(ConfigError, match=f"^{setting}: must be a plain function"):
         Client(**{setting: coroutine})

@@ -41,6 +41,8 @@ TYPES = {
     "str | BalancingPolicy": "string or `BalancingPolicy`",
     "str | None": "string",
     "str | Callable[[], str] | None": "string or callable",
+    "Callable[[], str] | None": "callable",
+    "PathLike | None": "path",
     "Retry": "string",
     "RetryPolicyLike | None": "`RetryPolicy` or `tenacity.Retrying`",
     "Sequence[Interceptor]": "list of `Interceptor`s",

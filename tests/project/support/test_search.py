@@ -9,8 +9,9 @@ from etcd_pinwheel import AsyncClient, AsyncJobQueue, AsyncMirror, AsyncWatch, N
 from etcd_pinwheel.client.interceptors import Code
 from tests.support.search import __main__ as command
 from tests.support.search.faults import KINDS
-from tests.support.search.plan import App, Fault, Plan, draw
+from tests.support.search.plan import FIRST_COMBINED_SEED, App, Fault, Plan, draw
 from tests.support.search.properties import check
+from tests.support.search.proxies import PROXIES
 from tests.support.search.recipes import RECIPES
 from tests.support.search.runner import run
 from tests.support.search.shrink import shrink
@@ -55,7 +56,8 @@ def test_client_with_every_recipe_survives_a_leader_kill():
 
 
 def test_seeds_draw_every_kind_of_fault_and_recipe():
-    plans = [draw(seed) for seed in range(100)]
+    plans = [draw(FIRST_COMBINED_SEED + number) for number in range(100)]
+    assert {plan.proxy for plan in plans} == set(PROXIES)
     assert {fault.kind for plan in plans for fault in plan.faults} == set(KINDS)
     assert {name for plan in plans for app in plan.apps for name in app.recipes} == set(RECIPES)
     assert {len(plan.faults) for plan in plans} == {1, 2, 3}

@@ -164,8 +164,9 @@ class World:
         return client.namespace(self.plan.namespace) if self.plan.namespace else client
 
     def _login(self):
-        password = (lambda: self.password) if self.plan.has_fault("rotate_password") else PASSWORD
-        return {"username": self.plan.user, "password": password} if self.plan.user else {}
+        if self.plan.user and self.plan.has_fault("rotate_password"):
+            return {"username": self.plan.user, "password_provider": lambda: self.password}
+        return {"username": self.plan.user, "password": PASSWORD} if self.plan.user else {}
 
     def _addresses(self, app):
         if self.load_balancer:

@@ -1,5 +1,7 @@
 """Passwords from a file or a function."""
 
+import os
+
 import pytest
 
 from etcd_pinwheel import Client, Config, ConfigError, NotSent
@@ -44,8 +46,14 @@ def test_an_unusable_file_is_named_but_not_quoted(tmp_path, contents, problem):
 
 
 def test_a_function_that_fails():
-    assert "the function 'password' failed: KeyError" in error_of_login(password=lambda: {}["x"])
-    assert "must return a non-empty string" in error_of_login(password=lambda: b"bytes")
+    failure = error_of_login(password_provider=lambda: {}["x"])
+    assert "the function 'password_provider' failed: KeyError" in failure
+    assert "non-empty string; got bytes" in error_of_login(password_provider=lambda: b"bytes")
+
+
+def test_a_relative_file_is_resolved_once(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert Config(username="u", password_file="f").password_file == str(tmp_path / "f")
 
 
 @pytest.mark.parametrize(
@@ -54,6 +62,9 @@ def test_a_function_that_fails():
         ({"password_file": "f"}, "username"),
         ({"username": "u", "password": "p", "password_file": "f"}, "password_file"),
         ({"username": "u", "password_file": 3}, "password_file"),
+        ({"username": "u", "password": str}, "password"),
+        ({"username": "u", "password_provider": "p"}, "password_provider"),
+        ({"username": "u", "password_file": "f", "password_provider": str}, "password_provider"),
         ({"token": "t", "password_file": "f"}, "token"),
     ],
 )
@@ -69,8 +80,8 @@ def test_a_higher_source_replaces_the_other_form():
     from_url = resolve_config(typed, arguments={"endpoints": "etcd://u@host?password_file=g"})
     configs = from_file, typed, from_url, as_user(from_file, "visitor", "q")
     assert [(each.password, each.password_file) for each in configs] == [
-        (None, "f"),
+        (None, os.path.abspath("f")),
         ("p", None),
-        (None, "g"),
+        (None, os.path.abspath("g")),
         ("q", None),
     ]
