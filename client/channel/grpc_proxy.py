@@ -20,8 +20,8 @@ from .quorum_read import is_unanswered
 from .subchannel import Subchannel, Tally
 
 _LIMITATIONS: Final = {
-    LEASE_LEASE_KEEP_ALIVE.path: "renews leases without the user's token, which etcd rejects "
-    "since 3.4.42, 3.5.28 and 3.6.9",
+    LEASE_LEASE_KEEP_ALIVE.path: "renews leases without the user's token (etcd requires it "
+    "since 3.4.42, 3.5.28 and 3.6.9)",
     WATCH_WATCH.path: "creates all watches with the token of its first watch, even after that "
     "token has expired",
 }

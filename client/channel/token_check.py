@@ -38,15 +38,15 @@ from .quorum_read import is_unanswered
 from .subchannel import Subchannel
 
 RESPONSE_SECONDS: Final = 0.3
-"""The least time that a member gets to check the token. A wrong verdict costs only a login."""
+"""The minimum time that a member gets to check the token. A wrong verdict costs only a login."""
 ROUND_TRIPS: Final = 4
-"""The time that it gets on a slow link."""
+"""That time on a slow link, in round trips."""
 CONTROL_SECONDS: Final = 3.0
 """The timeout of the request without a token."""
 MAX_WAIT_SECONDS: Final = 0.5
 """The time for which requests wait for the check of a new connection."""
 INTERVAL_SECONDS: Final = 1.0
-"""The least time between two checks of one connection."""
+"""The minimum time between two checks of one connection."""
 SETTLED_SECONDS: Final = 30.0
 """A member that has never accepted a younger token may just be lagging. A new token would make it
 wait even longer."""

@@ -35,7 +35,7 @@ Spawn: TypeAlias = Callable[[Flow[None], Callable[[None], None]], None]
 
 CHECKS_PER_TTL: Final = 3
 RETRIES_PER_TTL: Final = 6
-"""A read without a response is joined by another, because it may be waiting for a hung member."""
+"""A read without a response is hedged, because it may be waiting for a hung member."""
 
 
 @dataclass(eq=False, slots=True)
@@ -65,7 +65,7 @@ class HeldKey:
 
     @property
     def due_at(self) -> float:
-        """When the key needs its next read, or is lost."""
+        """The time of the next read or of the loss."""
         if self.verified_at < self.asked_at:
             return min(self.retry_at, self.deadline)
         return self.asked_at + self.ttl_seconds / CHECKS_PER_TTL
@@ -96,7 +96,7 @@ class ClaimChecks:
         self._held.pop(held, None)
 
     def close(self) -> None:
-        """Stop checking for good."""
+        """Stop checking permanently."""
         with self._lock:
             self._is_closed = True
             self._held.clear()

@@ -250,10 +250,10 @@ class ClientCore(Generic[AnyPump]):
         else:
             kind, code = NotSent, Code.UNAVAILABLE
             text = "nothing was sent: no endpoint served the stream"
-        if diagnosis := machine.diagnose():
-            text = f"{text}; {diagnosis}"
-        elif isinstance(machine.last_error, CallError):  # e.g. that the only endpoint is a learner
+        if isinstance(machine.last_error, CallError):  # e.g. that the only endpoint is a learner
             text = f"{text}; last error: {machine.last_error.text}"
+        if attempts and (diagnosis := machine.diagnose()) not in text:
+            text = f"{text}; {diagnosis}"
         error: CallError = kind(
             text,
             code=code,

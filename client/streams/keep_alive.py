@@ -421,8 +421,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         self._count_timeout(renewal.response_timeout_seconds, -1)
         renewal.is_over, renewal.loss = True, renewal.loss or reason
         is_unrenewed = reason in (LossReason.EXPIRED, LossReason.UNANSWERED)
-        if is_unrenewed and not isinstance(renewal.cause, Unauthenticated) and self.diagnose():
-            renewal.cause = self._unanswered("not renewed", LEASE_LEASE_KEEP_ALIVE)
+        if is_unrenewed and renewal.cause is None and self.diagnose():
+            renewal.cause = self._unanswered("the lease was not renewed", LEASE_LEASE_KEEP_ALIVE)
         self._do(Notify(renewal))
         if not self._renewals:
             self._schedule.clear()

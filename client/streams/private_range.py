@@ -18,7 +18,7 @@ BATCH_REVISIONS: Final = 1000
 """The most revisions in one response of etcd's (``watchBatchMaxRevs``)."""
 NONCE_BYTES: Final = 12
 _LAST: Final = b"\xff" * 64
-"""A narrowed range lacks only keys that have this at the very end of the range."""
+"""The narrowed range of the prefix ``p`` excludes only keys that start with ``p + _LAST``."""
 
 
 class PrivateRange(NamedTuple):

@@ -26,6 +26,7 @@ from .stream import (
     Actions,
     CancelStream,
     CheckPermission,
+    FindChange,
     Notify,
     OnExtraStream,
     OpenStream,
@@ -121,6 +122,9 @@ class Pump(Generic[Q, R]):
                 case ReadRevision(key):
                     flow = read_revision(self.caller, key)
                     callbacks += self._spawn(flow, self.machine.revision_read, None)
+                case FindChange():
+                    search = find_change(self.caller, action)
+                    callbacks += self._spawn(search, self.machine.change_found, None)
                 case ReadVersion(stream):
                     version_read = partial(self.machine.version_read, stream)
                     endpoint = self._last_endpoint
@@ -183,7 +187,7 @@ class Pump(Generic[Q, R]):
         attempt.token = yield from self._guarded("interceptor", login)
         tried = [self._last_endpoint] if self._last_endpoint and not number else []
         subchannel = yield from self._guarded("balancer", self.caller.place(self._rpc, tried=tried))
-        if attempt.token is not None:
+        if attempt.token is not None and attempt.token.metadata:
             self.caller.channel.queries.detect_grpc_proxy(subchannel, attempt.token)
             self.machine.diagnose = partial(grpc_proxy.diagnose, subchannel.tally, self._rpc)
         return subchannel
@@ -232,6 +236,24 @@ def read_revision(caller: Caller, key: bytes) -> Flow[ResponseHeader | None]:
         events.unexpected_error(error)
         return None
     return reply.header
+
+
+def find_change(caller: Caller, wanted: FindChange) -> Flow[bytes | None]:
+    """Return a key that was last written in some revisions, or None if the read finds none."""
+    request = RangeRequest(
+        key=wanted.key,
+        range_end=wanted.range_end,
+        min_mod_revision=wanted.first_revision,
+        revision=wanted.last_revision,
+        keys_only=True,
+        limit=1,
+    )
+    try:
+        reply = yield from caller.invoke(KV_RANGE, request)
+    except Exception as error:
+        events.unexpected_error(error)
+        return None
+    return reply.kvs[0].key if reply.kvs else None
 
 
 def read_version(caller: Caller, endpoint: str) -> Flow[str | None]:

@@ -5,7 +5,7 @@ sync) reports one event at a time, and executes the returned actions in order::
 
     pump -> machine     opened, received, broke, woken, and requests from watches and leases
     machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, ReadRevision,
-                        CheckPermission, ReadVersion, OnExtraStream
+                        CheckPermission, FindChange, ReadVersion, OnExtraStream
 
 Rule 2: OpenStream is followed by ``opened`` and later ``broke``, or by ``broke`` alone. After
 CancelStream, the pump reports no further events for that stream.
@@ -127,6 +127,16 @@ class CheckPermission:
 
 
 @dataclass(frozen=True, slots=True)
+class FindChange:
+    """Find a key that was last written in these revisions, and report it to ``change_found``."""
+
+    key: bytes
+    range_end: bytes
+    first_revision: int
+    last_revision: int
+
+
+@dataclass(frozen=True, slots=True)
 class ReadVersion:
     """Read the etcd version of the stream's member, and report it to ``version_read``."""
 
@@ -143,6 +153,7 @@ Action: TypeAlias = (
     | Notify
     | ReadRevision
     | CheckPermission
+    | FindChange
     | ReadVersion
 )
 Actions: TypeAlias = Sequence[Action[Q]]
@@ -219,6 +230,10 @@ class StreamMachine(Generic[Q, R]):
         self, subject: object, error: Exception | None, now: float
     ) -> Actions[Q]:
         """Handle the result of CheckPermission. ``error`` is None if the keys are readable."""
+        raise NotImplementedError
+
+    def change_found(self, key: bytes | None, now: float) -> Actions[Q]:
+        """Handle the result of FindChange. ``key`` is None if there is none or the read failed."""
         raise NotImplementedError
 
     def version_read(self, stream: int, version: str | None, now: float) -> Actions[Q]:

@@ -72,7 +72,7 @@ class Creations:
     @property
     def is_undecided(self) -> bool:
         """Whether the server may be grpc-proxy, which the next create request will reveal."""
-        return self.is_proxied is None and self._mode is _Mode.PROBING
+        return not self.is_proxied and self._mode is _Mode.PROBING
 
     def add(self, watcher: Watcher, *, is_new: bool = False) -> None:
         """Queue a watch."""

@@ -52,6 +52,15 @@ def interrupted(watcher: Watcher, cause: Exception | None) -> WatchInterrupted:
     return error
 
 
+def stalled(watcher: Watcher) -> WatchInterrupted:
+    """Return the error for a watch whose history does not pass through grpc-proxy."""
+    return WatchInterrupted(
+        f"etcd's grpc-proxy does not deliver the events from revision {watcher.next_revision};"
+        " they probably exceed its --max-recv-bytes, so raise that limit or read the keys again",
+        next_revision=watcher.next_revision,
+    )
+
+
 def is_other_cluster(watcher: Watcher, header: ResponseHeader) -> bool:
     """Return whether a response comes from a different cluster than the watch was created on."""
     known = watcher.cluster_id

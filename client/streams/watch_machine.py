@@ -1,7 +1,7 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
 See watcher.py for the rules that prevent gaps, watch_creations.py for the pipelining of create
-requests, private_range.py for grpc-proxy, and stream.py for the stream's lifecycle.
+requests, private_range.py and catch_up.py for grpc-proxy, and stream.py for the stream's lifecycle.
 
 A watch whose buffer is full is *paused*: it is canceled on the server, and re-created at its
 position once half of the buffer has been consumed. A slow or abandoned consumer therefore uses
@@ -43,6 +43,7 @@ from ..errors import (
     ReplyTooLarge,
     Unauthenticated,
 )
+from .catch_up import CatchUps
 from .history import HistoryCheck
 from .private_range import NONCE_BYTES
 from .progress import ProgressRequests
@@ -62,6 +63,7 @@ from .watch_errors import (
     history_lost,
     interrupted,
     is_other_cluster,
+    stalled,
 )
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
@@ -115,6 +117,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """IDs that were canceled on the server, but whose events may still arrive."""
         self._progress = ProgressRequests(random)
         self._history = HistoryCheck()
+        self._catch_ups = CatchUps()
         self._outage_check_at = _NEVER
         """Invariant: no later than the earliest ``max_outage`` deadline of any unserved watch."""
 
@@ -179,6 +182,17 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                 if stream == self._opened:  # otherwise the stream has already been replaced
                     self._reopen(CancelStream(token_refused=error is None), None, now)
                 self._enqueue(watcher, now)
+        return self._settle(now)
+
+    def change_found(self, key: bytes | None, now: float) -> Actions[WatchRequest]:
+        """Re-create a watch that has missed a change, or end it if that did not help before."""
+        match self._catch_ups.finish_read(key):
+            case watcher, False:
+                self._recreate(watcher, now)
+            case watcher, True:
+                self._end(watcher, stalled(watcher))
+            case _:
+                pass
         return self._settle(now)
 
     def version_read(self, stream: int, version: str | None, now: float) -> Actions[WatchRequest]:
@@ -257,6 +271,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._history.retry_at is not None and self._history.retry_at <= now:
             self._history.retry_at = None
             self._check_history()
+        if read := self._catch_ups.start_read(now):
+            self._do(read)
         if self.phase is Phase.OPEN:
             self._on_progress_timers(now)
 
@@ -276,7 +292,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _next_time(self) -> float | None:
         earliest = self._outage_check_at
-        times = [self._creations.deadline, self._history.retry_at]
+        times = [self._creations.deadline, self._history.retry_at, self._catch_ups.due_at]
         if self.phase is Phase.OPEN:
             times += self._progress.refresh_at, self._progress.overdue_at
         for time in times:
@@ -309,6 +325,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         else:
             self._on_accepted(watcher, response)
             self._progress.schedule_refresh(now)
+            self._expect_history(watcher, response.header, now)
         if self.phase is Phase.OPEN:
             self._create_next(now)
 
@@ -423,6 +440,12 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                     self._pause(watcher)
                 elif was_far_behind and self._may_be_merged(watcher, header):
                     self._recreate(watcher, now)
+                elif was_far_behind:
+                    self._expect_history(watcher, header, now)
+
+    def _expect_history(self, watcher: Watcher, header: ResponseHeader, now: float) -> None:
+        if self._creations.is_proxied:
+            self._catch_ups.expect(watcher, header.revision, now)
 
     def _may_be_merged(self, watcher: Watcher, header: ResponseHeader) -> bool:
         """Return whether grpc-proxy may drop the rest of a shared range's history."""
@@ -542,6 +565,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._paused.discard(watcher)
         self._denied.pop(watcher, None)
         self._history.discard(watcher)
+        self._catch_ups.discard(watcher)
         self._progress.discard(watcher)
         watcher.end(error)
         self._do(Notify(watcher))

@@ -1,11 +1,13 @@
 """A watch machine connected to a model of one etcd member. No I/O, no clock."""
 
 from collections import deque
+from math import inf
 from random import Random
 
 from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
+    FindChange,
     OpenStream,
     ReadRevision,
     ReadVersion,
@@ -21,6 +23,7 @@ from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
 class _OnEtcd(Creations):
     is_proxied = property(lambda self: False, lambda self, verdict: None)
+    is_undecided = False
 
 
 def without_probes(machine):
@@ -39,6 +42,8 @@ class Member:
         self.denied = set()
         """The keys that may not be watched."""
         self.denies_ranges = False
+        self.max_events = BATCH_REVISIONS
+        """A larger response silences the watch, like one that exceeds grpc-proxy's size limit."""
         self.shared_ranges = set()
         """The ranges that another client of grpc-proxy watches. A watch on one of them is merged
         into that client's after its first response."""
@@ -110,6 +115,8 @@ class Member:
             self._positions[watch_id] = max(position, self.revision + 1)
             if (key, watch.range_end) in self.shared_ranges:
                 events = events[:BATCH_REVISIONS]
+            if len(events[:BATCH_REVISIONS]) > self.max_events:
+                self._positions[watch_id], events = inf, []
             for first in range(0, len(events), BATCH_REVISIONS):
                 self._respond(watch_id, events=events[first : first + BATCH_REVISIONS])
 
@@ -146,6 +153,10 @@ class WatchScript:
                 case OpenStream():
                     self.streams += 1
                     self.do(self.machine.opened(self.now))
+                case FindChange(key, _, first, last):
+                    history = [each.kv for each in self.member.history if each.kv.key == key]
+                    is_changed = any(first <= kv.mod_revision <= last for kv in history)
+                    self.do(self.machine.change_found(key if is_changed else None, self.now))
                 case ReadVersion(stream):
                     self.version_reads += 1
                     self.do(self.machine.version_read(stream, self.member.version, self.now))

@@ -4,7 +4,15 @@ from contextlib import ExitStack
 
 import pytest
 
-from etcd_pinwheel import Client, LeaseLost, OutcomeUnknown, ReplyTooLarge, TimedOut
+from etcd_pinwheel import (
+    Client,
+    LeaseLost,
+    OutcomeUnknown,
+    ReplyTooLarge,
+    TimedOut,
+    WatchInterrupted,
+)
+from etcd_pinwheel.client.streams import catch_up
 from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
 from etcd_pinwheel.server_stub.local import FaultProxy
 from tests.support.client.grpc_proxy import grpc_proxy
@@ -71,6 +79,15 @@ def test_a_reconnected_cache_has_no_stale_values(root, address, connect, stack):
         root.put(f"a/{number}", "")
     link.heal()
     eventually(lambda: len(cache) == BACKLOG)
+
+
+def test_history_above_the_size_limit_raises(root, connect, monkeypatch):
+    monkeypatch.setattr(catch_up, "SILENCE_SECONDS", 1.0)
+    first, *_ = (root.put(f"a/{number}", bytes(500_000)).revision for number in range(5))
+    client = connect()
+    watch = client.watch_prefix("a/", start_revision=first).open()
+    with pytest.raises(WatchInterrupted, match="max-recv-bytes"):
+        watch.next_event(SOON)
 
 
 def test_an_applied_write_with_an_oversized_response_is_not_refused(root, connect):
