@@ -89,7 +89,7 @@ class Config:
     """The ID that every endpoint must report, under any policy. A string is hexadecimal, as
     etcdctl prints it. With None, ``health_aware`` learns the ID from the endpoints."""
     namespace: str | None = None
-    """A prefix for every key, as with ``client.namespace(prefix)``."""
+    """A prefix for every key, as with ``client.namespace(prefix)``. Permissions stay absolute."""
     timeout: float = 5.0
     """The default timeout of a call, including its waits and retries."""
     retry: Retry = "safe"

@@ -38,6 +38,14 @@ class KeyRange:
         both = KeyRange(max(self.start, other.start), min(ends, default=FROM_KEY))
         return both if both.end == FROM_KEY or both.start < both.end else None
 
+    def relative_to(self, prefix: bytes) -> KeyRange | None:
+        """Return the part inside a namespace without its prefix, or None if there is none."""
+        part = self.part(KeyRange(prefix + b"\0", prefix_end(prefix)))
+        if part is None:
+            return None
+        end = FROM_KEY if part.end == prefix_end(prefix) else part.end.removeprefix(prefix)
+        return KeyRange(part.start.removeprefix(prefix), end)
+
     def is_within(self, ranges: Iterable[KeyRange]) -> bool:
         """Check whether any one of the ranges contains this whole range."""
         return any(each.part(self) == self for each in ranges)

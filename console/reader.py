@@ -33,6 +33,7 @@ class Reader:
         self._etcd = etcd
         self._tells_progress: bool | None = None
         self._streams: set[str] = set()
+        self.namespace = (etcd.config.namespace or "").encode()
         self.get = etcd.get
         self.range = etcd.range
         self.count = etcd.count

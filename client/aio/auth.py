@@ -218,7 +218,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
 
         Args:
             role: The role name.
-            key: The key, or the start of the range.
+            key: The key, or the start of the range. The ``namespace`` setting does not apply.
             range_end: Exclusive end of the range. None selects only ``key``.
             prefix: Select all keys that start with ``key``.
             from_key: Select all keys greater than or equal to ``key``.
@@ -256,7 +256,7 @@ class AsyncAuth(ServiceBase[AsyncCore]):
 
         Args:
             role: The role name.
-            key: The key, or the start of the range.
+            key: The key, or the start of the range. The ``namespace`` setting does not apply.
             range_end: Exclusive end of the range. None selects only ``key``.
             prefix: Select all keys that start with ``key``.
             from_key: Select all keys greater than or equal to ``key``.

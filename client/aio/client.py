@@ -340,7 +340,8 @@ class AsyncClient(AsyncNamespace):
         for name, value in (("prefix", start), ("dest_prefix", there)):
             if value.startswith(OWN_KEYS):
                 raise InvalidArgument(f"{name} must not start with {OWN_KEYS!r}")
-        if (destination._owner or destination) is (self._owner or self) and overlap(start, there):
+        keys = self._core.caller.full_key(start), destination._core.caller.full_key(there)
+        if (destination._owner or destination) is (self._owner or self) and overlap(*keys):
             raise InvalidArgument(
                 f"dest_prefix must not overlap prefix in one cluster; got {there!r} and {start!r}"
             )

@@ -217,7 +217,7 @@ class Auth(ServiceBase[SyncCore]):
 
         Args:
             role: The role name.
-            key: The key, or the start of the range.
+            key: The key, or the start of the range. The ``namespace`` setting does not apply.
             range_end: Exclusive end of the range. None selects only ``key``.
             prefix: Select all keys that start with ``key``.
             from_key: Select all keys greater than or equal to ``key``.
@@ -255,7 +255,7 @@ class Auth(ServiceBase[SyncCore]):
 
         Args:
             role: The role name.
-            key: The key, or the start of the range.
+            key: The key, or the start of the range. The ``namespace`` setting does not apply.
             range_end: Exclusive end of the range. None selects only ``key``.
             prefix: Select all keys that start with ``key``.
             from_key: Select all keys greater than or equal to ``key``.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from ...client.errors import PermissionDenied, Refused
@@ -70,12 +70,18 @@ async def _permitted_ranges(etcd: Reader) -> tuple[Sequence[KeyRange], Sequence[
             permissions = [each for role in roles for each in await etcd.permissions_of(role)]
     except Refused:  # Authentication is disabled, and the user does not exist.
         permissions = [_EVERYTHING]
-    readable = merged(map(range_of, (each for each in permissions if each.read)))
+    readable = _in_namespace(etcd.namespace, (each for each in permissions if each.read))
     if denial is not None and (not readable or readable == [ALL_KEYS]):
         raise denial
     if denial is None and readable != [ALL_KEYS]:  # Authentication is disabled.
         return [ALL_KEYS], [ALL_KEYS]
-    return readable, merged(map(range_of, (each for each in permissions if each.write)))
+    return readable, _in_namespace(etcd.namespace, (each for each in permissions if each.write))
+
+
+def _in_namespace(prefix: bytes, permissions: Iterable[Permission]) -> list[KeyRange]:
+    """Return the permitted ranges as a client with this namespace names them."""
+    parts = (each.relative_to(prefix) for each in merged(map(range_of, permissions)))
+    return [part for part in parts if part is not None]
 
 
 _EVERYTHING: Final = Permission(b"\0", b"\0", read=True, write=True)

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from etcd_pinwheel import Config, InvalidArgument, Txn, get, put, value
+from etcd_pinwheel import Config, InvalidArgument, MirrorConflict, Txn, get, put, value
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs, v3lockpb
 from tests.support.contract import DEADLINE, TTL, contents, fill, keys
@@ -106,3 +106,32 @@ def test_every_source_has_the_setting(tmp_path):
         Config.from_environment({"ETCD_PINWHEEL_NAMESPACE": "ns/"}),
     )
     assert [each.namespace for each in configs] == ["ns/"] * 3
+
+
+@pytest.mark.parametrize(("prefix", "dest_prefix"), [("p/sub/", "a/p/"), ("x/", "a/x/y/")])
+def test_a_mirror_finds_an_overlap_across_namespaces(etcd, server, connect, prefix, dest_prefix):
+    etcd.put("a/p/keep", "")
+    source = connect([server.endpoint], namespace="a/")
+    with pytest.raises(MirrorConflict, match="the destination is the source itself"):
+        source.make_mirror(etcd, prefix=prefix, dest_prefix=dest_prefix, overwrite=True).open()
+    assert etcd.count("a/", prefix=True) == 1
+
+
+def test_a_mirror_may_keep_its_prefix_in_another_namespace(etcd, server, connect):
+    etcd.put("a/p/k", "v")
+    with connect([server.endpoint], namespace="a/").make_mirror(
+        connect([server.endpoint], namespace="b/"), prefix="p/"
+    ) as mirror:
+        mirror.sync()
+    assert etcd.get("b/p/k").text == "v"
+
+
+def test_the_namespace_hides_a_marker_prefix_that_lies_in_it(server, connect):
+    etcd = connect([server.endpoint], namespace="app/", exactly_once_prefix="app/once/")
+    etcd.put("k", "v", retry="exactly_once")
+    assert [kv.key for kv in etcd.get_prefix("")] == [b"k"]
+
+
+def test_a_claims_condition_works_in_a_raw_transaction(etcd):
+    with etcd.namespace("ns/").lock("l", ttl=TTL) as lock:
+        assert etcd.call(rpcs.KV_TXN, Txn().when(lock.condition).to_request()).succeeded

@@ -14,6 +14,7 @@ from ....protos.rpcs import KV_TXN
 from ...errors import (
     Compacted,
     KeyNotFound,
+    LeaseNotFound,
     MirrorConflict,
     PermissionDenied,
     Refused,
@@ -36,7 +37,6 @@ from ...recipes.mirroring.copying import (
 )
 from ...recipes.mirroring.progress import (
     MIRRORS,
-    OWN_KEYS,
     UNCOUNTED,
     MirrorProgress,
     overlap,
@@ -46,10 +46,12 @@ from ...recipes.mirroring.progress import (
 from ...recipes.mirroring.takeover import Destination, Source, interference, obstacle
 from ...results import KeyValue, RangeResult
 from ..kv import AsyncKV
+from ..lease import AsyncLeases
 
 MAX_OPS: Final = 128
 """etcd's default for ``--max-txn-ops``."""
 MIN_OPS: Final = 8
+PROBE_TTL_SECONDS: Final = 60
 MAX_CLAIMS: Final = 100
 """Attempts to take over the progress key between two writes of another mirror."""
 
@@ -100,10 +102,12 @@ class AsyncMirrorCopy:
         now = environment.utc_now()
         facts = await look_at(source, found, self._route.prefix)
         is_source = facts.cluster_id == cluster_id and await self._is_the_store_of(source)
-        if is_source and overlap(self._route.prefix, self._route.dest_prefix):
+        prefix = source._core.caller.full_key(self._route.prefix)
+        dest_prefix = self._kv._core.caller.full_key(self._route.dest_prefix)
+        if is_source and overlap(prefix, dest_prefix):
             raise MirrorConflict(
                 "the destination is the source itself, and the prefixes"
-                f" {shown(self._route.prefix)} and {shown(self._route.dest_prefix)} overlap"
+                f" {shown(prefix)} and {shown(dest_prefix)} overlap"
             )
         if is_source or facts.cluster_id != cluster_id:
             await self._check_is_no_loop(source, cluster_id)
@@ -213,18 +217,20 @@ class AsyncMirrorCopy:
         """Return whether a source and a destination with equal cluster IDs are the same cluster.
 
         Equal IDs are not proof, because all single-member clusters with default flags share one.
-        This writes a probe key to the destination and looks for it in the source.
+        This grants a lease in the destination and looks for it in the source. Unlike a key, a lease
+        is outside of every namespace and needs no permission.
         """
-        probe = (
-            OWN_KEYS + b"same-store/" + environment.current().random.randbytes(16).hex().encode()
+        leases, probe = (
+            AsyncLeases(self._kv._core),
+            environment.current().random.getrandbits(62) + 1,
         )
-        await self._kv.put(probe)
+        await leases.grant(PROBE_TTL_SECONDS, id=probe)
         try:
-            with suppress(PermissionDenied):
-                return await source.get(probe) is not None
+            return (await AsyncLeases(source._core).time_to_live(probe)).granted_ttl > 0
+        except LeaseNotFound:
             return False
         finally:
-            await self._kv.delete(probe)
+            await leases.revoke(probe)
 
     # Replication
 

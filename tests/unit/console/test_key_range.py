@@ -43,3 +43,11 @@ def test_all_keys_are_a_range():
     assert b"\xff\xff" in KeyRange.prefix(b"\xff")
     assert ALL_KEYS.part(KeyRange.one(b"a")) == KeyRange.one(b"a")
     assert KeyRange.one(b"a").part(KeyRange.one(b"b")) is None
+
+
+def test_a_range_relative_to_a_namespace():
+    assert KeyRange.prefix(b"b/x/").relative_to(b"b/") == KeyRange.prefix(b"x/")
+    assert KeyRange.prefix(b"b/x/").relative_to(b"") == KeyRange.prefix(b"b/x/")
+    assert KeyRange.prefix(b"a/").relative_to(b"b/") is None
+    for outer in (b"", b"b", b"b/"):
+        assert KeyRange.prefix(outer).relative_to(b"b/") == KeyRange.prefix(b"")
