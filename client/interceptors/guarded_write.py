@@ -103,10 +103,13 @@ def commit(sender: SubRequests, request: TxnRequest) -> Flow[TxnResponse]:
 
 def are_markers_denied(sender: SubRequests) -> Flow[bool]:
     """Return whether a write was denied because of its marker, as opposed to its own keys."""
-    if sender.slot is None:
-        return True
-    never = Compare(target=Compare.VERSION, result=Compare.LESS, key=sender.slot.key, version=0)
-    request = TxnRequest(compare=[never], success=[_put(sender.slot, b"")])
+    return sender.slot is None or (yield from _is_denied(sender, sender.slot))
+
+
+def _is_denied(sender: SubRequests, slot: Slot) -> Flow[bool]:
+    """Return whether the user may not write a slot's key, without writing it."""
+    never = Compare(target=Compare.VERSION, result=Compare.LESS, key=slot.key, version=0)
+    request = TxnRequest(compare=[never], success=[_put(slot, b"")])
     try:
         yield from sender.send(KV_TXN, request, kind=Idempotency.IDEMPOTENT, retry=True)
     except CallError as error:
@@ -241,7 +244,7 @@ def _slot(sender: SubRequests) -> Flow[Slot]:
         except LeaseNotFound:
             sender.keys.end(slot.lease)
         except PermissionDenied:
-            if slot.lease.prefixes <= {sender.prefix}:
+            if slot.lease.prefixes <= {sender.prefix} or (yield from _is_denied(sender, slot)):
                 raise
             sender.keys.end(slot.lease)  # etcd also checks the permission on the lease's other keys
         except NoSpace as error:

@@ -17,6 +17,7 @@ from typing import Final
 
 from ... import environment
 from ..config import EXACTLY_ONCE_PREFIX
+from ..metadata import Metadata
 from ..runtime.clock import clock_that_counts_sleep
 
 MIN_TTL_SECONDS: Final = 60
@@ -27,6 +28,8 @@ CALLS_PER_TTL: Final = 4
 MAX_PREFIXES: Final = 256
 """The number of namespaces whose slots share a lease. etcd checks a restricted user's permission on
 every key of a lease before it attaches another."""
+MAX_USERS: Final = 1024
+"""The number of tokens in metadata whose slots are remembered."""
 
 is_slot_name: Final = re.compile(rb"[0-9a-f]{32}/\d+").fullmatch
 """Matches what follows the prefix in a slot's key: the IDs of the client and the slot."""
@@ -75,12 +78,28 @@ class IdempotencyKeys:
         """The clock that leases are measured by."""
         self._random = random or environment.current().random
         self._ttl_seconds = max(MIN_TTL_SECONDS, _whole(CALLS_PER_TTL * timeout_seconds))
+        self._timeout_seconds = timeout_seconds
         self._lock = threading.Lock()
+        self._by_tokens: dict[Metadata, IdempotencyKeys] = {}
+        """The least recently used comes first."""
         self._owner = b""
         self._created = 0
         self._lease: KeyLease | None = None
         self._free: dict[bytes, list[Slot]] = {}
         """By prefix. Invariant: all belong to the current lease."""
+
+    def of_user(self, tokens: Metadata) -> IdempotencyKeys:
+        """Return the slots for the token in a call's metadata, whose user may be anyone."""
+        if not tokens:
+            return self
+        with self._lock:
+            keys = self._by_tokens.pop(tokens, None) or IdempotencyKeys(
+                self.prefix, self._random, timeout_seconds=self._timeout_seconds, clock=self.clock
+            )
+            self._by_tokens[tokens] = keys
+            if len(self._by_tokens) > MAX_USERS:
+                del self._by_tokens[next(iter(self._by_tokens))]
+            return keys
 
     def operation_id(self) -> bytes:
         """Return an ID that no other operation of any client has."""

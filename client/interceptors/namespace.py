@@ -46,7 +46,8 @@ class NamespaceInterceptor(Interceptor):
 
     def __init__(self, prefix: bytes, marker_prefix: bytes = EXACTLY_ONCE_PREFIX.encode()) -> None:
         self.prefix: Final = prefix
-        self.markers: Final = MarkerFilter(prefix + marker_prefix)
+        is_inside = marker_prefix.startswith(prefix)
+        self.markers: Final = MarkerFilter(marker_prefix if is_inside else prefix + marker_prefix)
         self._end: Final = prefix_end(prefix)
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:

@@ -37,7 +37,6 @@ class Job:
         if not run_id:
             raise InvalidArgument("a run ID is required; pass --rdzv-id")
         prefix = f"{options.prefix}jobs/{quote(run_id, safe='')}/"
-        # A namespaced client would put the exactly-once markers among the store's keys.
         self._etcd = etcd
         self._state = f"{prefix}state"
         self._store = f"{prefix}store/"

@@ -4,6 +4,8 @@ import pytest
 
 from etcd_pinwheel import PermissionDenied, get
 from etcd_pinwheel.client.interceptors import idempotency_keys
+from etcd_pinwheel.protos import rpcs
+from etcd_pinwheel.protos.etcdserverpb import AuthenticateRequest
 from tests.support.contract import keys
 from tests.support.faults.simulated import PROMPT, simulated
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
@@ -45,9 +47,9 @@ async def test_namespaces_share_a_bounded_number_of_leases(cluster, connect, mon
     await enable_auth(cluster)
     alice, root = connect(**ALICE), connect(**ROOT)
     for number in [*range(20), 19, 19]:
-        await alice.namespace(f"a/{number}/").counter("visits").add(1)
+        await alice.namespace(f"a{number}/").counter("visits").add(1)
     assert len(await root.leases.list()) == 2
-    assert await root.count("a/", prefix=True) == 2 * 20
+    assert await root.count("a", prefix=True) == 2 * 20
 
 
 async def test_markers_move_inside_when_authentication_is_enabled(cluster, connect):
@@ -65,3 +67,34 @@ async def test_a_denied_key_leaves_the_markers_outside(cluster, connect):
         await alice.namespace("b/").put("k", "v", retry="exactly_once")
     await alice.namespace("a/").put("k", "v", retry="exactly_once")
     assert keys(await root.get_prefix("a/")) == ["a/k"]
+
+
+async def test_namespaces_share_the_markers_of_their_permitted_parent(cluster, connect):
+    await enable_auth(cluster)
+    alice = connect(**ALICE)
+    for number in range(5):
+        await alice.namespace(f"a/{number}/").counter("visits").add(1)
+    assert len(await alice.namespace("a/").get_prefix("")) == 5
+    assert await connect(**ROOT).count("a/", prefix=True) == 5 + 1
+
+
+async def test_a_forbidden_namespace_costs_no_lease(cluster, connect):
+    await enable_auth(cluster)
+    alice = connect(**ALICE)
+    for _ in range(5):
+        await alice.namespace("a/").counter("visits").add(1)
+        with pytest.raises(PermissionDenied):
+            await alice.namespace("z/").put("k", "v", retry="exactly_once")
+    assert len(await connect(**ROOT).leases.list()) == 1
+
+
+async def test_views_with_tokens_keep_one_lease_for_each_user(cluster, connect):
+    await enable_auth(cluster)
+    etcd, tokens = connect(), {}
+    for prefix, login in (("a/", ALICE), ("z/", ROOT)):
+        request = AuthenticateRequest(name=login["username"], password=login["password"])
+        tokens[prefix] = (await etcd.call(rpcs.AUTH_AUTHENTICATE, request)).token
+    for prefix, token in [*tokens.items()] * 5:
+        view = etcd.with_options(metadata={"token": token})
+        await view.namespace(prefix).counter("visits").add(1)
+    assert len(await connect(**ROOT).leases.list()) == 2
