@@ -44,6 +44,14 @@ def _is_from_etcd(value: str) -> bool:
     return bool(SIMPLE_TOKEN.fullmatch(text)) or claims_of(text).keys() >= {"username", "revision"}
 
 
+def reject_second_token(metadata: Metadata) -> None:
+    """Raise InvalidArgument for a token in ``authorization`` that ``token`` would override."""
+    if len({str(value).removeprefix("Bearer ") for _, value in tokens_in(metadata)}) > 1:
+        raise InvalidArgument(
+            "metadata 'token' and 'authorization' hold different etcd tokens; use 'token' for both"
+        )
+
+
 def reject_other_token(metadata: Metadata) -> None:
     """Raise InvalidArgument for a token that the client's own credentials would override."""
     for name, _ in tokens_in(metadata):

@@ -34,7 +34,7 @@ from ..metadata import Metadata, override
 from ..runtime.clock import monotonic
 from ..runtime.flow import AttemptFailed, Flow
 from ..telemetry.observer import Observer
-from ..tokens import reject_other_token
+from ..tokens import reject_other_token, reject_second_token
 from .api import Interceptor, Proceed, chain
 from .attempts import CallState
 from .auth import AuthInterceptor
@@ -159,6 +159,7 @@ class Caller:
         """Return a caller with the same chain and other options."""
         if self.credentials is not None:
             reject_other_token(options.metadata)
+        reject_second_token(override(self.channel.queries.metadata, options.metadata))
         view = copy(self)
         view.options = options
         return view

@@ -64,3 +64,8 @@ async def test_the_cluster_id_check_works_with_a_gateways_header(cluster, connec
         cluster.reset_connections(cluster.app, member)
     await asyncio.sleep(1)
     assert all(each.standing.eligible for each in etcd.endpoints.values())
+
+
+async def test_a_view_cannot_add_a_token_that_the_clients_would_override(connect):
+    with pytest.raises(InvalidArgument, match="different etcd tokens"):
+        connect(metadata={"token": "root's"}).with_options(metadata=TOKENS[1])
