@@ -34,6 +34,7 @@ from .quorum_read import (
     read_status,
 )
 from .subchannel import Subchannel
+from .token_check import RESPONSE_SECONDS, ROUND_TRIPS
 
 HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(
     "/grpc.health.v1.Health/Check", HealthCheckRequest, HealthCheckResponse
@@ -214,7 +215,8 @@ def identify(
             tally.is_learner |= is_from_learner(failed)
             if failed.text not in TOKEN_REJECTIONS:
                 continue
-            response = yield from _respond_to_user(subchannel, timeout_seconds, auth)
+            round_trip = clock() - started
+            response = yield from _respond_to_user(subchannel, timeout_seconds, round_trip, auth)
         if response is not None:
             ids = response.header.cluster_id, response.header.member_id
             return Identity(*ids, tally.is_learner, clock() - started)
@@ -224,15 +226,19 @@ def identify(
     return Identity(seconds=clock() - started)  # not etcd, so calls fail with the server's error
 
 
-def _respond_to_user(subchannel: Subchannel, seconds: float, auth: QueryAuth) -> Flow[Any]:
+def _respond_to_user(
+    subchannel: Subchannel, seconds: float, round_trip: float, auth: QueryAuth
+) -> Flow[Any]:
     """Return a response with a header, or None, from a member that rejects anonymous requests.
 
     It has taken a gateway's ``authorization`` header for a token. The client cannot log in through
-    connections that have not been identified yet, so it may have to log in on this one.
+    connections that have not been identified yet, so it may have to log in on this one. That
+    includes a token that hangs after a restore (token_check.py).
     """
     if token := auth.token_for(subchannel):
+        patience = min(seconds, max(RESPONSE_SECONDS, ROUND_TRIPS * round_trip))
         with suppress(AttemptFailed):
-            return (yield Send(subchannel, KV_TXN, TxnRequest(), seconds, token.metadata))
+            return (yield Send(subchannel, KV_TXN, TxnRequest(), patience, token.metadata))
     with suppress(AttemptFailed, CallError):
         return (yield from auth.log_in_on(subchannel, seconds))
     return None

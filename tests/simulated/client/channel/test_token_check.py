@@ -56,6 +56,12 @@ async def test_the_first_write_succeeds(cluster, log_in, policy):
     await etcd.put("k", "v")
 
 
+async def test_the_cluster_id_check_passes_a_gateway_despite_the_old_token(cluster, log_in):
+    etcd = await log_in(metadata={"authorization": "Bearer for-a-gateway"})
+    await restore(cluster, etcd)
+    await etcd.put("k", "v", timeout=3)
+
+
 async def test_streams_recover(cluster, connect, log_in, policy):
     etcd = await log_in(balancer=policy)
     async with etcd.mirror("flags/", str) as flags:
