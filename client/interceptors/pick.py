@@ -132,14 +132,14 @@ class PickInterceptor(Interceptor):
         """Wait until the balancer picks an endpoint, or raise the call's error when time is up."""
         channel, state = self._channel, self._tracker.state_of(call)
         latest = min(call.deadline, call.clock() + call.options.endpoint_timeout)
-        is_counted = False
+        is_counted = is_late = False
         try:
             while True:
                 seen = channel.version
                 now = call.clock()
                 # Checked before the pick, or an endpoint that connects in between looks like a hold
                 starts_hold = not is_counted and channel.holds(request)
-                subchannel = channel.pick(request, now, state.tried)
+                subchannel = None if is_late else channel.pick(request, now, state.tried)
                 if subchannel is not None:
                     return subchannel
                 if starts_hold:
@@ -155,6 +155,8 @@ class PickInterceptor(Interceptor):
                         raise self._tracker.error(state, now)
                     state.is_held = False
                 yield AwaitChange(seen, channel.seconds_to_wait(until - now))
+                # An attempt would only time out, with an error that hides the cause of the wait
+                is_late = call.deadline - call.clock() < MIN_ATTEMPT_SECONDS
         finally:
             channel.hold_ended(state)
 
