@@ -385,6 +385,8 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(51365, id="read_waits_after_the_budget_runs_out"),
         pytest.param(52581, id="restore_between_two_samples"),
         pytest.param(52882, id="expiring_calls_cut_every_login_short"),
+        pytest.param(54113, id="endpoint_arrives_at_the_deadline"),
+        pytest.param(54196, id="old_token_hangs_the_cluster_id_check"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

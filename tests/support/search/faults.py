@@ -274,6 +274,7 @@ async def open_breakers(world, fault, _):
     world.is_breaker_open = True
     await asyncio.sleep(fault.seconds)
     world.is_breaker_open = False
+    world.unblocked_at = world.now
 
 
 @kind(weight=0, amounts=(0.01, 15))
@@ -286,6 +287,7 @@ async def rotate_password(world, fault, _):
                 await asyncio.sleep(1)
             await asyncio.sleep(fault.amount)
             world.is_password_stale, world.password = False, password
+            world.unblocked_at = world.now
 
 
 async def _set_password(world, password):

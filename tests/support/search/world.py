@@ -4,6 +4,7 @@ import asyncio
 from collections import defaultdict
 from contextlib import asynccontextmanager, suppress
 from itertools import combinations, count
+from math import inf
 
 from etcd_pinwheel import AsyncClient, Endpoint, Interceptor
 from etcd_pinwheel.testing import LocalMemberError
@@ -13,6 +14,8 @@ from .proxies import GATEWAY_HEADER
 from .record import BreakerOpen
 
 PASSWORD = "a long password"
+MAX_BACKOFF_SECONDS = 2
+"""The documented limit of the backoff between attempts to open a stream."""
 
 
 class Tagging(Interceptor):
@@ -62,6 +65,7 @@ class World:
         self.closing = asyncio.Event()
         self.password = PASSWORD
         self.is_password_stale = self.is_breaker_open = False
+        self.unblocked_at = -inf
         self._request_ids = count()
         if self.plan.peer_latency_seconds:
             for pair in combinations(cluster, 2):
@@ -78,8 +82,12 @@ class World:
 
     @property
     def blocks_apps(self):
-        """Whether the applications cannot use any member, however healthy."""
-        return self.is_password_stale or self.is_breaker_open
+        """Whether the applications cannot use any member, however healthy.
+
+        Nothing tells a client that these faults have ended, so it first sits out its backoff.
+        """
+        is_backing_off = self.now < self.unblocked_at + MAX_BACKOFF_SECONDS
+        return self.is_password_stale or self.is_breaker_open or is_backing_off
 
     def by_role(self, ranks):
         """Return members by rank, where the leader comes first."""
