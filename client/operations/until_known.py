@@ -33,6 +33,7 @@ def until_known(
     """
     ambiguous_failures: list[AttemptError] = []
     attempts, elapsed_seconds = 0, 0.0
+    rejection: Refused | None = None
     backoff = BackoffSequence(environment.new_random(), FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
     while True:
         new_failures: list[AttemptError] = []
@@ -49,7 +50,10 @@ def until_known(
                     raise _unknown(
                         ambiguous_failures[-1], error, attempts, elapsed_seconds
                     ) from error
+                if rejection and type(error) is NotSent and not error.attempts:
+                    raise rejection from None  # the last round was too short to reach a member
                 raise
+            rejection = error if isinstance(error, Refused) else None
         else:
             if unanswered is not None:
                 unanswered += ambiguous_failures + new_failures
