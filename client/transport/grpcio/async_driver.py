@@ -182,6 +182,8 @@ class GrpcioConnection:
     ) -> GrpcioStream:
         if self._is_lost:
             raise not_connected()
+        if only is not None and rpc.client_streaming:
+            only = iter([only])
         return GrpcioStream(multi_callable(self.channel, rpc), metadata, timeout_seconds, only)
 
 
