@@ -8,12 +8,15 @@ from etcd_pinwheel import BulkWriteError, CallError, StreamError
 from tests.support.consistency.conversion import to_watched
 
 from .ledger import SMALL
+from .proxies import BATCH_REVISIONS
 from .record import BreakerOpen, Span, Watched
 
 TTL_SECONDS = 10
 RETRY_SECONDS = 0.2
 HOLD_SECONDS = 3
 LAG_SECONDS = 3
+SMALL_BUFFER = BATCH_REVISIONS + 2
+"""A smaller one would overflow after each response, and the new watch would hide a gap."""
 JOB_INTERVAL_SECONDS = 8
 _POLL_SECONDS = 0.25
 _EXPECTED = (CallError, StreamError, BreakerOpen)
@@ -56,7 +59,7 @@ async def slow_watch(world, app, etcd, seen):
     try:
         while True:
             async with etcd.watch_prefix(
-                SMALL, prev_kv=True, buffer_events=2, **position
+                SMALL, prev_kv=True, buffer_events=SMALL_BUFFER, **position
             ) as events:
                 if watched is None:
                     seen.slow_watches.append(watched := Watched(start, events.revision, world.now))
