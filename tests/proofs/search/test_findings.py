@@ -394,9 +394,9 @@ def test_whole_plan_breaks_no_rule(seed):
 
 
 OPEN_SEEDS = {
-    **dict.fromkeys([44125, 47077, 47861, 51224, 53799], "holding"),
+    **dict.fromkeys([44125, 47077, 47861, 53799], "holding"),
     **dict.fromkeys([41036, 46673, 47354, 47717], "draining"),
-    47249: "bulky_failover",
+    **dict.fromkeys([47249, 54075], "bulky_failover"),
     **dict.fromkeys([38288, 45983, 46120, 47134]),
 }
 """The seeds that still break a rule, and the trade-off that causes it, if any."""
