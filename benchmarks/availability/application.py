@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from etcd_pinwheel import AsyncClient, CallError, Client, ClientClosed
 
-VARIANTS: Final = {
+VARIANTS: Final[dict[str, tuple[type[Any], Any]]] = {
     f"{client.__name__}, {transport}": (client, transport)
     for client in (Client, AsyncClient)
     for transport in ("http2", "grpcio")

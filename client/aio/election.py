@@ -105,7 +105,7 @@ class AsyncElection:
         while True:
             leadership = await self._campaign_with_retries(value, ttl)
             try:
-                result = await run_until(leadership.lost.wait, partial(call, work, leadership))
+                result = await run_until(leadership.lost.wait, partial(_work_as, leadership, work))
                 if not leadership.lost:
                     return cast("T", result)
             except Exception:
@@ -350,3 +350,9 @@ class AsyncLeaderWatch:
             earlier._end()
         if self._closed:
             watch._end()
+
+
+async def _work_as(
+    leadership: AsyncLeadership, work: Callable[[AsyncLeadership], object]
+) -> object:
+    return await call(work, leadership)

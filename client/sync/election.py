@@ -106,7 +106,7 @@ class Election:
         while True:
             leadership = self._campaign_with_retries(value, ttl)
             try:
-                result = run_until(leadership.lost.wait, partial(call, work, leadership))
+                result = run_until(leadership.lost.wait, partial(_work_as, leadership, work))
                 if not leadership.lost:
                     return cast("T", result)
             except Exception:
@@ -351,3 +351,7 @@ class LeaderWatch:
             earlier._end()
         if self._closed:
             watch._end()
+
+
+def _work_as(leadership: Leadership, work: Callable[[Leadership], object]) -> object:
+    return call(work, leadership)
