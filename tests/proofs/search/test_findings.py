@@ -387,6 +387,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(52882, id="expiring_calls_cut_every_login_short"),
         pytest.param(54113, id="endpoint_arrives_at_the_deadline"),
         pytest.param(54196, id="old_token_hangs_the_cluster_id_check"),
+        pytest.param(57181, id="response_has_the_size_of_its_request"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
@@ -397,7 +398,7 @@ OPEN_SEEDS = {
     **dict.fromkeys([44125, 47077, 47861, 53799], "holding"),
     **dict.fromkeys([41036, 46673, 47354, 47717], "draining"),
     **dict.fromkeys([47249, 54075], "bulky_failover"),
-    **dict.fromkeys([38288, 45983, 46120, 47134]),
+    **dict.fromkeys([38288, 45983, 46120, 47134, 57085]),
 }
 """The seeds that still break a rule, and the trade-off that causes it, if any."""
 

@@ -3,12 +3,14 @@
 import pytest
 
 from etcd_pinwheel import OutcomeUnknown, ReplyTooLarge, RequestTooLarge
+from etcd_pinwheel.client.error_handler.size_limits import Oversized, oversized
 from etcd_pinwheel.client.interceptors import AttemptFailed, Code
 from etcd_pinwheel.client.operations import kv
+from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from tests.support.client.scene import A, Scene
 
-SIZE = PutRequest(key=b"k", value=b"v" * 100, prev_kv=True).ByteSize()
+SIZE = PutRequest(key=b"k", value=b"v" * 100).ByteSize()
 EITHER_WAY = [
     "grpc: received message larger than max ({} vs. 64)",
     "grpc: received message after decompression larger than max ({} vs. 64)",
@@ -22,7 +24,7 @@ EITHER_WAY = [
 def error_of_put(text, code=Code.RESOURCE_EXHAUSTED):
     scene = Scene("health_aware", A)
     with pytest.raises((OutcomeUnknown, RequestTooLarge)) as raised:
-        scene.script(kv.put(scene.call, "k", "v" * 100, prev_kv=True), AttemptFailed(code, text))
+        scene.script(kv.put(scene.call, "k", "v" * 100), AttemptFailed(code, text))
     return type(raised.value)
 
 
@@ -52,3 +54,23 @@ def test_some_errors_are_always_about_the_response(text):
 )
 def test_a_limit_of_another_implementation_leaves_the_outcome_unknown(code, text):
     assert error_of_put(text, code) is OutcomeUnknown
+
+
+PUT = pb.PutRequest(key=b"k", value=bytes(300_000))
+SWAP = pb.TxnRequest(success=[{"request_put": PUT}], failure=[{"request_range": {"key": b"k"}}])
+OTHER = pb.TxnRequest(success=[{"request_put": PUT}], failure=[{"request_range": {"key": b"l"}}])
+
+
+@pytest.mark.parametrize(
+    ("message", "limit", "expected"),
+    [
+        (pb.PutRequest(key=b"k", value=PUT.value, prev_kv=True), 250_000, Oversized.RESPONSE),
+        (SWAP, 250_000, Oversized.RESPONSE),
+        (OTHER, 250_000, Oversized.REQUEST),
+        (SWAP, 2 * 2**20, Oversized.REQUEST),
+    ],
+    ids=["prev_kv", "compare and swap", "another key", "etcd's own limit"],
+)
+def test_a_response_with_the_previous_value_may_have_the_requests_size(message, limit, expected):
+    text = f"grpc: received message larger than max ({message.ByteSize()} vs. {limit})"
+    assert oversized(text, message) is expected
