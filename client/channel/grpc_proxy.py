@@ -1,6 +1,6 @@
 """Detection of etcd's grpc-proxy, whose streams go silent when authentication is enabled.
 
-The proxy serves its clients' streams from upstream streams of its own, and does not pass on their
+The proxy serves its clients' streams from separate upstream streams, and does not pass on their
 errors. No request of a client can change which token those streams carry, so the client can only
 name the cause.
 """
