@@ -111,8 +111,10 @@ class LeaderTracker:
         has_voter = any(each.health.may_reach_quorum for each in self._members.fallback)
         return has_voter and self.state(now) is LeaderState.IN_DOUBT
 
-    def member_failed(self, member: Member, now: float) -> None:
+    def member_failed(self, member: Member, now: float, *, is_rejection: bool = False) -> None:
         """Doubt the leader, unless it is known to be another member that is in good health."""
+        if is_rejection and self.doubt_at == self._failed_at:
+            return  # it reports the same outage, so the checks that wait for its end still count
         leader = self.member
         is_elsewhere = leader is not None and leader is not member and leader.health.in_rotation
         if self._options.leader_aware and not is_elsewhere:

@@ -96,7 +96,7 @@ class Policy:
             case Probed(endpoint, report) if member := known.get(endpoint):
                 actions = detector.probed(member, report, now)
             case FailedOver(endpoint, failure) if member := known.get(endpoint):
-                leader.member_failed(member, now)
+                leader.member_failed(member, now, is_rejection=failure is Failure.UNAVAILABLE)
                 reason = f"failed over: {failure.name.lower()}"
                 actions = detector.suspect(member, Trigger.FAILED, reason, now)
             case TimerFired():

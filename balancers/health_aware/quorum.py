@@ -125,7 +125,9 @@ class QuorumSearch:
     def _rank(self, member: Member, leader: Member | None, now: float) -> tuple[float, ...]:
         """Order members for a check. They take turns, and a leader needs the fewest hops."""
         sent_at, is_late = self._checks[member].sent_at, member.is_late(now)
-        turn = sent_at if sent_at >= self._started_at else -inf
+        # A check that passed but was too old to end the search does not use up a turn
+        has_failed = sent_at >= self._started_at and member.confirmed_at < sent_at
+        turn = sent_at if has_failed else -inf
         is_out = not member.health.in_rotation
         return turn, is_out, is_late, (member is leader) == is_late, not member.is_local
 

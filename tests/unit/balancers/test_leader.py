@@ -11,6 +11,7 @@ from etcd_pinwheel.balancers import (
     Disconnected,
     DoneInfo,
     Event,
+    FailedOver,
     Failure,
     FindLeader,
     Health,
@@ -311,3 +312,32 @@ def test_another_cluster_in_the_same_term_has_its_own_leader():
     client.cluster.id, client.cluster.leader = 2, C
     client.load(WRITE)
     assert set(spread(client.load(WRITE))) == {C}
+
+
+def hold_a_write_through_a_long_election():
+    client = warm()
+    client.cluster.leader = None
+    client.report(FailedOver(A, Failure.UNAVAILABLE))
+    write = client.start(WRITE)
+    client.run(6)
+    assert len(client.times_of(CheckQuorum)) == 3
+    return client, write
+
+
+def test_further_rejections_do_not_void_the_checks_that_wait_for_the_election():
+    client, write = hold_a_write_through_a_long_election()
+    client.report(FailedOver(A, Failure.UNAVAILABLE))
+    client.elect(C)
+    client.run(0.01)
+    assert write.succeeded
+
+
+@pytest.mark.parametrize("stuck", [A, B, C])
+def test_a_member_that_passes_a_void_check_gets_the_next_one(stuck):
+    client, write = hold_a_write_through_a_long_election()
+    client.report(FailedOver(A, Failure.BROKEN))
+    client.report(QuorumChecked(stuck, Health(serving=True, has_leader=False)))
+    client.cluster.silent.add(stuck)
+    client.elect(A if stuck == C else C)
+    client.run(1)
+    assert write.sent_at is not None
