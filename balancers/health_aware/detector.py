@@ -5,9 +5,10 @@ consecutive failed calls, a failover, or silence while other members respond, an
 a fraction of the endpoints. A probe fails if the member is unresponsive, not serving, leaderless, a
 learner, corrupt or lagging.
 
-Rule 2: recovery. A member returns after its first successful quorum call or linearizable probe.
-Only a member that is ejected repeatedly stays out for a minimum time. A member that lost its
-connection serves as soon as it reconnects, because etcd accepts clients only once it has a leader.
+Rule 2: recovery. A member returns after its first successful quorum call or linearizable probe,
+unless that request was slow while another member was fast. Only a member that is ejected repeatedly
+stays out for a minimum time. A member that lost its connection serves as soon as it reconnects,
+because etcd accepts clients only once it has a leader.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from random import Random
 from ..api import Action, Drain, Failure, Health, Identity
 from .health import Trigger
 from .members import Member, Members
-from .options import REVIEW_SECONDS, HealthAwareOptions
+from .options import LATENCY_MULTIPLE, REVIEW_SECONDS, HealthAwareOptions
 from .probes import Prober
 
 
@@ -92,10 +93,9 @@ class FailureDetector:
         reason = f"{health.failures} calls in a row failed: {failure.name.lower()}"
         return [*self.eject(member, reason, now), *self._prober.probe(member, now, charged=True)]
 
-    def reached_quorum(self, member: Member, now: float) -> None:
+    def reached_quorum(self, member: Member, sent_at: float, now: float) -> None:
         """Restore an ejected member that has served a request which needs a quorum."""
-        health = member.health
-        if health.ejection_reason and health.read_proves_recovery and health.hold_until <= now:
+        if member.health.read_proves_recovery and self._may_restore(member, sent_at, now):
             self._restore(member, now)
 
     def review(self, now: float) -> list[Action]:
@@ -139,7 +139,7 @@ class FailureDetector:
             member.latency.on_round_trip((now - schedule.sent_at) / requests, now)
         if report.applied_index:
             self._watermark.observe(report.applied_index, now)
-        if health.ejection_reason and health.hold_until <= now and probe and probe.linearizable:
+        if probe and probe.linearizable and self._may_restore(member, schedule.sent_at, now):
             self._restore(member, now)
             return []
         return self._prober.found_healthy(member, now)
@@ -157,7 +157,7 @@ class FailureDetector:
             member.on_quorum_response(sent_at, now)
             self._members.latest.set(self._members.quorum_latency(sent_at, now), now)
             member.health.clear_open_failures()
-            self.reached_quorum(member, now)
+            self.reached_quorum(member, sent_at, now)
         return []
 
     def _problem(self, report: Health, now: float) -> str:
@@ -207,6 +207,13 @@ class FailureDetector:
         self._members.rebuild_pools()
         drains = self._members.rotation and member.health.claim_drain()
         return [Drain(member.endpoint)] if drains else []
+
+    def _may_restore(self, member: Member, sent_at: float, now: float) -> bool:
+        """Return whether a request that has just reached a quorum ends the member's ejection."""
+        if not member.health.ejection_reason or now < member.health.hold_until:
+            return False
+        usual = self._members.quorum_latency(sent_at, now) if self._members.rotation else inf
+        return now - sent_at <= max(self._options.probe_timeout, LATENCY_MULTIPLE * usual)
 
     def _restore(self, member: Member, now: float) -> None:
         member.health.recover(now)

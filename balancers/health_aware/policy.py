@@ -245,7 +245,7 @@ class Policy:
             health = member.health
             if (health.failures or health.ejection_reason) and kind is not _STREAM:
                 health.clear_failures()
-                self._detector.reached_quorum(member, now)
+                self._detector.reached_quorum(member, now - seconds, now)
             if request.is_small:
                 member.on_quorum_response(now - seconds, now)
                 actions = self._confirm(member, now - seconds, now)

@@ -194,3 +194,14 @@ def test_one_slow_handshake_keeps_the_first_calls_off_a_member_but_not_streams()
     assert C not in spread([client.start(READ) for _ in range(30)])
     client = Routing(round_trips={C: 0.5})
     assert C in spread([client.start(STREAM) for _ in range(30)])
+
+
+def test_a_member_stays_out_while_its_probes_are_much_slower_than_calls_to_the_others():
+    client = Routing(zones={A: "here"}, zone="here")
+    client.load(WRITE, READ)
+    client.cluster.round_trips[A] = 3.4
+    client.load(WRITE, READ, seconds=3)
+    assert A not in spread(client.load(WRITE, READ, seconds=20))
+    client.cluster.round_trips[A] = 0.001
+    client.load(READ, seconds=5)
+    assert set(spread(client.load(READ))) == {A}
