@@ -128,12 +128,16 @@ class Selector:
         return self._less_loaded(current or near, now) if near else None
 
     def choose_for_stream(self, now: float, tried: Sequence[Endpoint]) -> Member | None:
-        """Return a member that has streams already, so that one check covers them all."""
-        pool = self._members.rotation
-        for member in [each for each in pool if each.is_local] or pool:
-            if member.streams and member.endpoint not in tried and not member.is_late(now):
-                return member
-        return None
+        """Return the member that has the most streams, so that one check covers them all."""
+        pool, silence = self._members.rotation, self._options.silence
+        hosts = [
+            each
+            for each in [each for each in pool if each.is_local] or pool
+            if each.streams and each.endpoint not in tried
+            # A stream outlasts a brief delay, and a second host would slow down every failover
+            if not (each.is_late(now) and now - each.waiting_since > silence)
+        ]
+        return max(hosts, key=lambda each: each.streams, default=None)
 
     def _pool(self, kind: RequestKind) -> list[Member]:
         is_local = kind is RequestKind.SERIALIZABLE_READ

@@ -66,6 +66,8 @@ class StreamChecks:
         self._last_goaway = "", -inf
         self._gathered: set[Member] = set()
         """The hosts that the client has tried to gather since it last had only one."""
+        self._gathered_streams = 0
+        """The number of streams at the last try, which has succeeded once a host has that many."""
         self._host: Member | None = None
         """The member that is being checked."""
         self._started_at = self._suspect_at = self._move_at = inf
@@ -88,6 +90,8 @@ class StreamChecks:
     def advance(self, now: float) -> list[RequestAwareAction]:
         """Take the next step after a timer or any other event."""
         actions: list[RequestAwareAction] = []
+        if any(each.streams >= self._gathered_streams for each in self._gathered):
+            self._gathered.clear()
         if (host := self._host) is not None:
             if host.confirmed_at >= self._started_at:
                 self._confirmed(host, now)
@@ -116,6 +120,7 @@ class StreamChecks:
             self._gathered.clear()
         elif is_new and is_usable and all(host.is_local >= e.is_local for e in others):
             self._gathered.update((host, *others))
+            self._gathered_streams = sum(each.streams for each in self._members)
             return [Drain(each.endpoint) for each in others]
         return []
 

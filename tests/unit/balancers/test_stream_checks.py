@@ -208,3 +208,27 @@ def test_the_first_check_after_a_time_without_streams_waits_for_an_interval():
     opened_at = client.now
     client.run(2)
     assert client.times_of(CheckQuorum)[0] >= opened_at + 1.0
+
+
+def test_streams_gather_again_if_a_new_one_opens_elsewhere_before_the_next_check():
+    client = watching(A, B)
+    client.run(1.3)
+    (drained,) = client.drained
+    client.report(StreamsChanged(A if drained == B else B, 2))
+    client.report(StreamsChanged(drained, 1))
+    client.run(2)
+    assert len(client.drained) == 2
+
+
+def test_a_new_stream_joins_the_member_with_the_most_streams():
+    client = watching(A)
+    client.report(StreamsChanged(C, 4))
+    assert client.start(STREAM).endpoint == C
+
+
+@pytest.mark.parametrize(("seconds", "joins"), [(0.1, True), (0.3, False)])
+def test_a_new_stream_joins_a_late_host_but_not_a_silent_one(seconds, joins):
+    client = watching(B)
+    assert client.balancer.pick_for(READ, client.now, [A, C]) == B
+    client.run(seconds)
+    assert (client.start(STREAM).endpoint == B) is joins
