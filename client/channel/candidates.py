@@ -83,7 +83,12 @@ class CandidateDriver(BalancerDriver):
         """Return a candidate's identity once it has passed a quorum check, or else None."""
         deadline, auth = self._clock() + seconds, self.queries.auth
         identity = yield from probe.identify(candidate, seconds, auth, self._clock)
-        if isinstance(identity, str) or not self._enlist(candidate, identity):
+        if isinstance(identity, str) or identity.is_learner:
+            return None
+        is_ours = self.guard.cluster_id in (0, identity.cluster_id)
+        if not (is_ours or (yield from self._may_be_restored(candidate, seconds))):
+            return None
+        if not self._enlist(candidate, identity):
             return None
         while candidate in self._candidates and (left := deadline - self._clock()) > 0:
             health = yield from probe.check_quorum(candidate, left, auth, require_leader=False)
@@ -94,11 +99,24 @@ class CandidateDriver(BalancerDriver):
                 return identity
         return None
 
+    def _may_be_restored(self, candidate: Subchannel, seconds: float) -> Flow[bool]:
+        """Return whether a candidate with another cluster ID may stand in for a reconnection.
+
+        A lone endpoint's reconnection accepts any ID. Candidates are many, so they would soon find
+        a wiped member that runs as its own cluster, and must rule that out.
+        """
+        with self._lock:
+            current = self._subchannels.get(candidate.url)
+            is_connected = current is not None and current.state is ConnectivityState.READY
+            if is_connected or self.guard.checks(self.size):
+                return False
+        members = yield from probe.list_members(candidate, seconds)
+        return not isinstance(members, str) and len(members.client_urls) != 1
+
     def _enlist(self, candidate: Subchannel, identity: Identity) -> bool:
         """Return whether a candidate is worth a check. Each member needs only one."""
         with self._lock:
-            is_ours = self.guard.cluster_id in (0, identity.cluster_id)
-            if candidate not in self._candidates or not is_ours or identity.is_learner:
+            if candidate not in self._candidates:
                 return False
             is_first = not (identity.member_id and identity.member_id in self._candidates.values())
             if is_first:

@@ -6,9 +6,17 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcd_pinwheel import CallError, TimedOut
+from etcd_pinwheel import CallError, NotSent, TimedOut
 from etcd_pinwheel.client.channel import probe
-from tests.support.faults.simulated import PROMPT, Fault, followers, simulated, warm
+from tests.support.faults.simulated import (
+    PROMPT,
+    RECONNECT,
+    Fault,
+    followers,
+    others,
+    simulated,
+    warm,
+)
 
 pytestmark = simulated
 faults = pytest.mark.parametrize("fault", [Fault.PAUSED, Fault.PARTITIONED])
@@ -186,3 +194,32 @@ async def test_a_call_bypasses_a_replacement_connection_that_hangs(cluster, conn
     front.backends = [cluster.leader()]
     async with asyncio.timeout(1):
         await client.get("k")
+
+
+async def test_a_candidate_reaches_a_restored_cluster_while_the_reconnection_hangs(
+    cluster, connect, member, front
+):
+    client = await warm(connect(front.endpoint))
+    await cluster.restore(await cluster.snapshot(), new_cluster_id=True)
+    await hang_on_reconnecting(cluster, member, front)
+    front.backends = others(cluster, member)
+    assert (await client.get("k", timeout=1)).value == b"v"
+
+
+async def test_a_candidate_at_a_stray_is_rejected_while_the_reconnection_hangs(
+    cluster, connect, member, front
+):
+    client, stray = await warm(connect(front.endpoint)), followers(cluster)[1]
+    stray.wipe(standalone=True)
+    await stray.start()
+    await hang_on_reconnecting(cluster, member, front)
+    front.backends = [stray]
+    with pytest.raises(NotSent):
+        await client.get("k", timeout=1)
+
+
+async def hang_on_reconnecting(cluster, member, front):
+    await asyncio.sleep(RECONNECT)
+    cluster.cut(member, front)
+    cluster.reset_connections(cluster.app, front)
+    await asyncio.sleep(PROMPT)
