@@ -17,7 +17,7 @@ from typing import Any, Final, Protocol
 
 from ...http2.delivery import Delivery
 from ...protos.errors import INVALID_AUTH_TOKEN, Code
-from ...protos.etcdserverpb import TxnRequest
+from ...protos.etcdserverpb import TxnRequest, TxnResponse
 from ...protos.rpcs import KV_TXN
 from ..error_handler.classification import TOKEN_REJECTIONS
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
@@ -43,6 +43,8 @@ ROUND_TRIPS: Final = 4
 """That time on a slow link, in round trips."""
 CONTROL_SECONDS: Final = 3.0
 """The timeout of the request without a token."""
+CHECK_SECONDS: Final = (ROUND_TRIPS + 1) * CONTROL_SECONDS
+"""The timeout of the request with the token, which outlasts the verdict."""
 MAX_WAIT_SECONDS: Final = 0.5
 """The time for which requests wait for the check of a new connection."""
 INTERVAL_SECONDS: Final = 1.0
@@ -160,32 +162,50 @@ class TokenChecks:
 
     def _check(self, subchannel: Subchannel, token: Token) -> Flow[None]:
         """Record the token as rejected if the member rejects it, or responds only without it."""
-        failure = yield from _failure(subchannel, token, RESPONSE_SECONDS)
-        if failure is not None and is_unanswered(failure):
-            started = self._clock()
-            control = yield from _failure(subchannel, None, CONTROL_SECONDS)
-            if control is not None and is_unanswered(control):
-                return
-            if (seconds := ROUND_TRIPS * (self._clock() - started)) > RESPONSE_SECONDS:
-                failure = yield from _failure(subchannel, token, seconds)
-        if failure is None:
+        outcome = yield from _send_empty(subchannel, CHECK_SECONDS, token)
+        if type(request := outcome) is InFlight:
+            try:
+                if (yield from self._hangs(subchannel, request)):
+                    subchannel.access.rejected_token = token
+                    self._auth().renew_if_rejected(subchannel)  # before it hangs on other members
+                outcome = request.outcome
+            finally:
+                request.cancel()
+        if isinstance(outcome, TxnResponse):
             token.known_to.add(subchannel.url)
-        elif failure.text in TOKEN_REJECTIONS:
+        elif isinstance(outcome, AttemptFailed) and outcome.text in TOKEN_REJECTIONS:
             self._auth().token_rejected(subchannel, token)
-        elif is_unanswered(failure):
-            subchannel.access.rejected_token = token
-            self._auth().renew_if_rejected(subchannel)  # before it hangs on the other members
+
+    def _hangs(self, subchannel: Subchannel, request: InFlight) -> Flow[bool]:
+        """Return whether a request without the token overtakes this one.
+
+        A slow link or a stalled member delays both, so the first request stays in flight.
+        """
+        started = self._clock()
+        control = yield from _send_empty(subchannel, CONTROL_SECONDS)
+        if isinstance(control, AttemptFailed) and is_unanswered(control):
+            return False
+        deadline = started + ROUND_TRIPS * (self._clock() - started)
+        while request.outcome is None:
+            seen, left = self._channel.version, deadline - self._clock()
+            if self._channel.closed or left < MIN_ATTEMPT_SECONDS:
+                return not self._channel.closed
+            yield AwaitChange(seen, left, (request,))
+        return False
 
 
-def _failure(
-    subchannel: Subchannel, token: Token | None, seconds: float
-) -> Flow[AttemptFailed | None]:
+def _send_empty(
+    subchannel: Subchannel, seconds: float, token: Token | None = None
+) -> Flow[TxnResponse | AttemptFailed | InFlight]:
     """Send an empty transaction, which a member serves locally after it has checked any token."""
+    step = Send(subchannel, KV_TXN, TxnRequest(), seconds, None)
+    if token is not None:
+        step = step._replace(metadata=token.metadata, patience=(RESPONSE_SECONDS, None))
     try:
-        yield Send(subchannel, KV_TXN, TxnRequest(), seconds, token.metadata if token else None)
+        outcome: TxnResponse | InFlight = yield step
     except AttemptFailed as failed:
         return failed.with_traceback(None)
-    return None
+    return outcome
 
 
 def reject_if_known(subchannel: Subchannel, token: Token | None) -> None:

@@ -161,3 +161,15 @@ async def test_a_rejected_token_only_postpones_the_leader_lookup(cluster, connec
         await etcd.put("k", "v")
         await asyncio.sleep(1)
     assert view_of(etcd, cluster.leader()).standing.leader
+
+
+@simulated
+async def test_no_token_check_times_out_on_a_slow_link(cluster, connect, failures):
+    await enable_auth(cluster)
+    for member in cluster:
+        cluster.delay(cluster.app, member, 0.2)
+    etcd = connect(cluster.leader().endpoint, **ALICE)
+    await etcd.get("a")
+    async with etcd.watch("a"):
+        await asyncio.sleep(10)
+        assert not failures

@@ -98,3 +98,16 @@ async def test_a_valid_token_survives_a_reconnection(cluster, log_in, delay_seco
     await asyncio.sleep(2 * RECONNECT)
     await etcd.get("k")
     assert etcd._caller.credentials.logins == 1
+
+
+async def test_a_valid_token_survives_a_stall_that_ends_during_its_check(cluster, log_in):
+    member = cluster.leader()
+    etcd = await log_in(member.endpoint, balancer="round_robin")
+    await etcd.get("k")
+    member.pause()
+    with pytest.raises(TimedOut):
+        await etcd.get("k", timeout=PROMPT)
+    await asyncio.sleep(RESPONSE_SECONDS + 0.01)
+    member.resume()
+    await asyncio.sleep(RECONNECT)
+    assert etcd._caller.credentials.logins == 1
