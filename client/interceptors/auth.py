@@ -41,7 +41,8 @@ class AuthInterceptor(Interceptor):
         if headers is not call.options.metadata:  # an interceptor has changed it
             reject_other_token(headers)
         while True:
-            token = self._credentials.token
+            # A login must not fail because of the token that it replaces
+            token = None if call.rpc is AUTH_AUTHENTICATE else self._credentials.token
             if token is None and call.rpc not in NEED_NO_TOKEN:
                 token = yield from self.wait_for_token(call)
             call.token = token

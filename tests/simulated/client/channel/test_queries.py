@@ -173,3 +173,18 @@ async def test_no_token_check_times_out_on_a_slow_link(cluster, connect, failure
     async with etcd.watch("a"):
         await asyncio.sleep(10)
         assert not failures
+
+
+@simulated
+async def test_an_idle_client_logs_in_on_the_connection_that_rejected_its_token(
+    cluster, connect, failures
+):
+    await enable_auth(cluster)
+    etcd = connect(cluster.leader().endpoint, **ALICE)
+    async with etcd.watch("a"):
+        await asyncio.sleep(3)
+        await connect(**ROOT, balancer="round_robin").auth.set_password("alice", ALICE["password"])
+        await asyncio.sleep(3)
+        failures.clear()
+        await asyncio.sleep(10)
+        assert not failures
