@@ -36,6 +36,7 @@ Spawn: TypeAlias = Callable[[Flow[None], Callable[[None], None]], None]
 CHECKS_PER_TTL: Final = 3
 RETRIES_PER_TTL: Final = 6
 """A read without a response is hedged, because it may be waiting for a hung member."""
+MIN_RETRY_SECONDS: Final = 0.1
 
 
 @dataclass(eq=False, slots=True)
@@ -61,7 +62,9 @@ class HeldKey:
 
     @property
     def retry_at(self) -> float:
-        return self.asked_at + self.ttl_seconds / RETRIES_PER_TTL
+        """Retries speed up toward the deadline, because an outage may end just before it."""
+        half_of_rest = max((self.deadline - self.asked_at) / 2, MIN_RETRY_SECONDS)
+        return self.asked_at + min(self.ttl_seconds / RETRIES_PER_TTL, half_of_rest)
 
     @property
     def due_at(self) -> float:

@@ -113,3 +113,13 @@ async def test_a_finished_job_is_neither_read_nor_lost(connect):
         calls.clear()
         assert not await job.lost.wait(3 * TTL)
         assert not calls
+
+
+async def test_a_claim_survives_failed_reads_until_just_before_its_deadline(connect):
+    is_open = False
+    etcd = connect(interceptors=[failing(rpcs.KV_RANGE, when=lambda: is_open)])
+    async with etcd.lock("door", ttl=TTL) as lock:
+        is_open = True
+        await asyncio.sleep(TTL - 2 * PROMPT)
+        is_open = False
+        assert not await lock.lost.wait(2 * TTL)
