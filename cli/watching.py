@@ -37,6 +37,8 @@ class ResponseWatch(Watch):
             batch = self._take(float("inf"))
         if batch is None:
             return None
+        if (key_prefix := self._options.key_prefix) is not None:
+            key_prefix.strip_events(batch.events)
         header = ResponseHeader()
         if batch.header is not None:
             header.CopyFrom(batch.header)

@@ -27,3 +27,18 @@ def test_a_large_value_and_an_ascii_locale(etcd_member):
     warning, value, error = done.stderr.decode().splitlines()
     assert warning.startswith('Warning: cannot run sh for key "conf/large": ')
     assert (value, error) == ('"日本"', "Error: sh exited with code 1")
+
+
+def test_keys_are_relative_to_the_namespace(etcd_member):
+    with Client(etcd_member.endpoint) as etcd:
+        etcd.put("app/k", "old")
+        revision = etcd.put("app/k", "new").revision
+    watch = ["watch", f"--endpoints={etcd_member.endpoint}", f"--rev={revision}", "--prev-kv", "k"]
+    done = subprocess.run(
+        [sys.executable, "-m", "etcd_pinwheel.cli", *watch, "--", "false"],
+        env={**os.environ, "ETCD_PINWHEEL_NAMESPACE": "app/"},
+        capture_output=True,
+        timeout=60,
+        check=False,
+    )
+    assert done.stdout.decode().split() == ["PUT", "k", "old", "k", "new"]
