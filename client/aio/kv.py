@@ -25,6 +25,9 @@ class AsyncClientTxn(Txn):
 
     _client: AsyncKV | None = field(default=None, repr=False, compare=False)
 
+    def _namespace(self) -> bytes:
+        return b"" if self._client is None else self._client._caller.full_key(b"")
+
     async def commit(
         self, *, retry: Retry | None = None, timeout: Duration | None = None
     ) -> TxnResult:

@@ -291,7 +291,9 @@ class Txn:
         return RequestOp(request_txn=self.to_request())
 
     def to_request(self) -> TxnRequest:
-        """Convert the transaction to protobuf. A claim's ``condition`` gets its absolute key.
+        """Convert the transaction to protobuf.
+
+        A claim's ``condition`` is relative to the namespace that created the transaction, if any.
 
         Returns:
             The ``TxnRequest`` message.
@@ -299,7 +301,10 @@ class Txn:
         Raises:
             InvalidArgument: The transaction is nested too deeply.
         """
-        return self._to_request(1, b"")
+        return self._to_request(1, self._namespace())
+
+    def _namespace(self) -> bytes:
+        return b""
 
     def _to_request(self, depth: int, namespace: bytes) -> TxnRequest:
         return TxnRequest(

@@ -26,6 +26,9 @@ class ClientTxn(Txn):
 
     _client: KV | None = field(default=None, repr=False, compare=False)
 
+    def _namespace(self) -> bytes:
+        return b"" if self._client is None else self._client._caller.full_key(b"")
+
     def commit(self, *, retry: Retry | None = None, timeout: Duration | None = None) -> TxnResult:
         """Commit the transaction atomically.
 

@@ -135,3 +135,9 @@ def test_the_namespace_hides_a_marker_prefix_that_lies_in_it(server, connect):
 def test_a_claims_condition_works_in_a_raw_transaction(etcd):
     with etcd.namespace("ns/").lock("l", ttl=TTL) as lock:
         assert etcd.call(rpcs.KV_TXN, Txn().when(lock.condition).to_request()).succeeded
+
+
+def test_a_claims_condition_works_in_a_raw_transaction_with_the_setting(server, connect):
+    etcd = connect([server.endpoint], namespace="ns/")
+    with etcd.lock("l", ttl=TTL) as lock:
+        assert etcd.call(rpcs.KV_TXN, etcd.txn().when(lock.condition).to_request()).succeeded
