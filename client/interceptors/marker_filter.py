@@ -61,7 +61,7 @@ class MarkerFilter:
             larger.limit += 2 * dropped
             response = yield from send(larger)
             dropped = self.drop(response.kvs)
-        if request.count_only or response.more:
+        if response.count > len(response.kvs) + dropped:
             dropped = yield from self._count(request, response.header.revision, send)
         response.count = max(0, response.count - dropped)
         if 0 < request.limit < len(response.kvs):

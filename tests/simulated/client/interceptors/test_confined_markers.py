@@ -29,6 +29,7 @@ async def test_reads_and_watches_skip_the_markers(cluster, connect):
 
     assert await stock.count("", prefix=True) == len(NAMES)
     assert await stock.count("2", "y") == 2
+    assert (await stock.range("", prefix=True, min_mod_revision=1000)).count == len(NAMES)
     for limit in range(6):
         for order, expected in (("ascend", NAMES), ("descend", NAMES[::-1])):
             found = await stock.range("", prefix=True, limit=limit, order=order)
