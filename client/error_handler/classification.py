@@ -223,7 +223,8 @@ def classify(
     code = failed.code if row is None else row.code
     if row is not None:
         cause = _cause_of_rejection(row, rpc)
-    elif message := oversized(failed.text, request):  # a retry would only repeat it
+    elif message := oversized(failed.text, request, is_tested=failed.is_request_too_large):
+        # A retry would only repeat it
         return AttemptError(Cause.REFUSED, Failure.REFUSED, code, failed.text, message)
     elif code is Code.UNAVAILABLE:
         was_unread = failed.delivery is None and _was_not_read(failed.text)

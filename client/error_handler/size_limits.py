@@ -1,30 +1,28 @@
 """Errors about a message's size, and which message they refer to.
 
 A proxy is both a server and a client. It reports an oversized response from etcd with the same code
-and words as an oversized request, but by then etcd has applied the request. Only the size in the
-message tells them apart. Even that fails for a write that returns the value that it replaces,
-because the two values often have the same size.
+and words as an oversized request, but by then etcd has applied the request. The size in the message
+usually tells them apart. A write that returns stored values may get a response of its own size, so
+the client then tests the limit with a read of that size.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from enum import Enum, auto
 from typing import Final
 
 from google.protobuf.message import Message
 
-from ...protos.etcdserverpb import PutRequest, RangeRequest, TxnRequest
-from ..keys import FROM_KEY
+from ...protos.etcdserverpb import Compare, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest
+from ...protos.rpcs import KV_TXN
+from ..runtime.flow import AttemptFailed, Flow, Send
 
 _TOO_LARGE: Final = re.compile(
-    r"message (?:after decompression )?larger than max(?: \((\d{1,20}) vs\.? (\d{1,20}))?"
+    r"message (?:after decompression )?larger than max(?: \((\d{1,20}) vs)?"
     r"|grpc: message too large"
 )
 """The messages of grpc-go and gRPC core, for receiving and for sending."""
-_ETCD_LIMIT: Final = str(2 * 2**20)
-"""The default limit of etcd's own gRPC server, which applies only to requests."""
 _ABOUT_REQUESTS: Final = ("SERVER: Received", "CLIENT: Sent")
 """gRPC core names the side. grpc-go does not."""
 _FROM_CLIENT: Final = ("CLIENT: Received", "Received")
@@ -38,44 +36,58 @@ class Oversized(Enum):
     RESPONSE = auto()
 
 
-def oversized(text: str, request: Message | None) -> Oversized | None:
+def oversized(text: str, request: Message | None, *, is_tested: bool = False) -> Oversized | None:
     """Return the message that an error calls too large, or None for any other error.
 
-    Without the request, as for a stream, the text alone decides.
+    Without the request, as for a stream, the text alone decides. ``is_tested`` means that a read of
+    the same size was too large as well.
     """
-    found = _TOO_LARGE.search(text)
-    if found is None:
+    if not _TOO_LARGE.search(text):
         return None
-    if request is None or text.startswith(_FROM_CLIENT):
+    if request is None:
         is_request = text.startswith(_FROM_SERVER)
     else:
-        limits_requests = found[2] == _ETCD_LIMIT or text.startswith(_ABOUT_REQUESTS)
-        is_ambiguous = not limits_requests and _returns_previous_value(request)
-        is_request = found[1] == str(request.ByteSize()) and not is_ambiguous
+        is_request = _names_size(text, request) and (is_tested or not _is_ambiguous(text, request))
     return Oversized.REQUEST if is_request else Oversized.RESPONSE
 
 
-def _returns_previous_value(request: Message) -> bool:
-    """Return whether a response may have the value of the key that the largest put writes."""
-    parts = list(_parts(request))
-    puts = [part for part in parts if isinstance(part, PutRequest)]
-    if not puts:
-        return False
-    put = max(puts, key=lambda each: len(each.value))
-    reads = [part for part in parts if isinstance(part, RangeRequest)]
-    return put.prev_kv or any(_covers(read, put.key) for read in reads)
-
-
-def _covers(read: RangeRequest, key: bytes) -> bool:
-    end = read.range_end or read.key + b"\0"
-    return read.key <= key and (end == FROM_KEY or key < end)
-
-
-def _parts(request: Message) -> Iterator[Message]:
-    """Yield a request, or the operations of all branches of a transaction."""
-    if not isinstance(request, TxnRequest):
-        yield request
+def check_size_limit(sent: Send, failed: AttemptFailed, seconds_left: float) -> Flow[None]:
+    """Find out whether a limit has stopped the request, if the error leaves that open."""
+    text, request = failed.text, sent.request
+    if not (seconds_left > 0 and _names_size(text, request) and _is_ambiguous(text, request)):
         return
-    for op in (*request.success, *request.failure):
-        if kind := op.WhichOneof("request"):
-            yield from _parts(getattr(op, kind))
+    size, timeout = request.ByteSize(), sent.timeout_seconds and seconds_left
+    overhead = _padded_read(size).ByteSize() - size
+    read = _padded_read(max(size - overhead, 0))
+    try:
+        yield Send(sent.subchannel, KV_TXN, read, timeout, sent.metadata)
+    except AttemptFailed as again:
+        failed.is_request_too_large = _names_size(again.text, read)
+
+
+def _padded_read(padding_bytes: int) -> TxnRequest:
+    """Return a transaction without operations. etcd logs only the size of a compared value."""
+    compare = Compare(key=b"\0", target=Compare.VALUE, value=bytes(padding_bytes))
+    return TxnRequest(compare=[compare])
+
+
+def _names_size(text: str, request: Message) -> bool:
+    """Return whether another party has rejected a message with this request's size."""
+    found = None if text.startswith(_FROM_CLIENT) else _TOO_LARGE.search(text)
+    return found is not None and found[1] == str(request.ByteSize())
+
+
+def _is_ambiguous(text: str, request: Message) -> bool:
+    """Return whether the rejected message could also be the response to an applied write."""
+    if text.startswith(_ABOUT_REQUESTS) or isinstance(request, RangeRequest):
+        return False
+    return _returns_values(request)
+
+
+def _returns_values(request: Message) -> bool:
+    if isinstance(request, PutRequest | DeleteRangeRequest):
+        return request.prev_kv
+    if isinstance(request, TxnRequest):
+        ops = (*request.success, *request.failure)
+        return any(_returns_values(part) for op in ops for _, part in op.ListFields())
+    return isinstance(request, RangeRequest)

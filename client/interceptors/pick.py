@@ -15,6 +15,7 @@ from ..error_handler.attempt_timeouts import SLOW_SECONDS, AttemptTimeouts
 from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import consistency_of, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
+from ..error_handler.size_limits import check_size_limit
 from ..metadata import override
 from ..runtime.flow import REQUIRE_LEADER, AttemptCancelled, AttemptFailed, AwaitChange, Flow, Send
 from .api import Interceptor, Proceed
@@ -34,11 +35,14 @@ class NoOtherEndpoint(Exception):
 def send(call: Call) -> Flow[Any]:
     """Send one attempt. The runtime passes the :class:`.Send` step to the transport."""
     metadata = call.headers or None
-    return (
-        yield Send(
-            call.subchannel, call.rpc, call.request, call.attempt_timeout, metadata, call.patience
-        )
+    step = Send(
+        call.subchannel, call.rpc, call.request, call.attempt_timeout, metadata, call.patience
     )
+    try:
+        return (yield step)
+    except AttemptFailed as failed:
+        yield from check_size_limit(step, failed, call.time_left)
+        raise
 
 
 class PickInterceptor(Interceptor):
@@ -95,7 +99,11 @@ class PickInterceptor(Interceptor):
                 headers = override(REQUIRE_LEADER, headers) if headers else REQUIRE_LEADER
             if proceed is send:  # most clients have no further link, and skipping it saves CPU time
                 step = subchannel, rpc, call.request, timeout, headers or None, call.patience
-                response = yield _new(Send, step)
+                try:
+                    response = yield _new(Send, step)
+                except AttemptFailed as failed:
+                    yield from check_size_limit(Send(*step), failed, call.time_left)
+                    raise
             else:
                 call.attempt_timeout, call.headers = timeout, headers
                 response = yield from proceed(call)

@@ -126,6 +126,9 @@ class AttemptFailed(Exception):
 
     # Store an instance only without its traceback, whose frames keep the connection alive.
 
+    is_request_too_large = False
+    """Whether a read of the request's size has exceeded a limit too. :meta private:"""
+
     def __init__(self, code: Code, text: str, delivery: Delivery | None = None) -> None:
         super().__init__(text)
         self.code = code

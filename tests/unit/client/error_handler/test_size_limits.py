@@ -3,11 +3,11 @@
 import pytest
 
 from etcd_pinwheel import OutcomeUnknown, ReplyTooLarge, RequestTooLarge
-from etcd_pinwheel.client.error_handler.size_limits import Oversized, oversized
 from etcd_pinwheel.client.interceptors import AttemptFailed, Code
 from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
+from etcd_pinwheel.protos.rpcs import KV_PUT, KV_TXN
 from tests.support.client.scene import A, Scene
 
 SIZE = PutRequest(key=b"k", value=b"v" * 100).ByteSize()
@@ -58,19 +58,31 @@ def test_a_limit_of_another_implementation_leaves_the_outcome_unknown(code, text
 
 PUT = pb.PutRequest(key=b"k", value=bytes(300_000))
 SWAP = pb.TxnRequest(success=[{"request_put": PUT}], failure=[{"request_range": {"key": b"k"}}])
-OTHER = pb.TxnRequest(success=[{"request_put": PUT}], failure=[{"request_range": {"key": b"l"}}])
+REPLACE = pb.PutRequest(key=b"k", value=PUT.value, prev_kv=True)
 
 
+@pytest.mark.parametrize(("rpc", "write"), [(KV_PUT, REPLACE), (KV_TXN, SWAP)], ids=["put", "txn"])
 @pytest.mark.parametrize(
-    ("message", "limit", "expected"),
+    ("outcome", "expected"),
     [
-        (pb.PutRequest(key=b"k", value=PUT.value, prev_kv=True), 250_000, Oversized.RESPONSE),
-        (SWAP, 250_000, Oversized.RESPONSE),
-        (OTHER, 250_000, Oversized.REQUEST),
-        (SWAP, 2 * 2**20, Oversized.REQUEST),
+        (None, RequestTooLarge),
+        (pb.TxnResponse(), ReplyTooLarge),
+        (AttemptFailed(Code.UNAVAILABLE, "connection reset"), ReplyTooLarge),
     ],
-    ids=["prev_kv", "compare and swap", "another key", "etcd's own limit"],
+    ids=["too large as well", "served", "lost"],
 )
-def test_a_response_with_the_previous_value_may_have_the_requests_size(message, limit, expected):
-    text = f"grpc: received message larger than max ({message.ByteSize()} vs. {limit})"
-    assert oversized(text, message) is expected
+def test_a_read_tests_the_limit_if_the_response_may_have_the_requests_size(
+    rpc, write, outcome, expected
+):
+    scene, sent = Scene("health_aware", A), []
+    too_large = AttemptFailed(Code.RESOURCE_EXHAUSTED, EITHER_WAY[0].format(write.ByteSize()))
+
+    def respond(send):
+        sent.append(send.request)
+        return too_large if len(sent) == 1 or outcome is None else outcome
+
+    with pytest.raises(expected):
+        scene.play(scene.call.invoke(rpc, write), respond)
+    _, read = sent
+    assert read.ByteSize() == write.ByteSize()
+    assert [*read.success, *read.failure] == []
