@@ -377,6 +377,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(45330, id="failed_race_stops_bulky_retries"),
         pytest.param(45975, id="killed_member_applies_its_queue"),
         pytest.param(46081, id="new_connections_multiply_a_bulky_write"),
+        pytest.param(46120, id="candidates_reject_a_restored_cluster"),
         pytest.param(46337, id="login_waits_for_an_ejected_member"),
         pytest.param(47611, id="random_draws_pass_the_leader_over"),
         pytest.param(49118, id="replacement_connection_hangs"),
@@ -388,6 +389,8 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(54113, id="endpoint_arrives_at_the_deadline"),
         pytest.param(54196, id="old_token_hangs_the_cluster_id_check"),
         pytest.param(57181, id="response_has_the_size_of_its_request"),
+        pytest.param(70099, id="slow_probe_restores_a_member"),
+        pytest.param(71087, id="rejections_void_checks_and_views_split_streams"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
@@ -398,7 +401,7 @@ OPEN_SEEDS = {
     **dict.fromkeys([44125, 47077, 47861, 53799], "holding"),
     **dict.fromkeys([41036, 46673, 47354, 47717], "draining"),
     **dict.fromkeys([47249, 54075], "bulky_failover"),
-    **dict.fromkeys([38288, 45983, 46120, 47134, 57085]),
+    **dict.fromkeys([38288, 45983, 47134, 57085]),
 }
 """The seeds that still break a rule, and the trade-off that causes it, if any."""
 
