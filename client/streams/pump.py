@@ -26,17 +26,19 @@ from .stream import (
     Actions,
     CancelStream,
     CheckPermission,
-    FindChange,
     Notify,
     OnExtraStream,
     OpenStream,
     Q,
     R,
+    RangeSummary,
     ReadRevision,
     ReadVersion,
     SendMessage,
     SetTimer,
     StreamMachine,
+    Summaries,
+    SummarizeRange,
 )
 
 X = TypeVar("X")
@@ -122,9 +124,9 @@ class Pump(Generic[Q, R]):
                 case ReadRevision(key):
                     flow = read_revision(self.caller, key)
                     callbacks += self._spawn(flow, self.machine.revision_read, None)
-                case FindChange():
-                    search = find_change(self.caller, action)
-                    callbacks += self._spawn(search, self.machine.change_found, None)
+                case SummarizeRange():
+                    reads = summarize_range(self.caller, action)
+                    callbacks += self._spawn(reads, self.machine.range_summarized, (None, None))
                 case ReadVersion(stream):
                     version_read = partial(self.machine.version_read, stream)
                     endpoint = self._last_endpoint
@@ -238,22 +240,29 @@ def read_revision(caller: Caller, key: bytes) -> Flow[ResponseHeader | None]:
     return reply.header
 
 
-def find_change(caller: Caller, wanted: FindChange) -> Flow[bytes | None]:
-    """Return a key that was last written in some revisions, or None if the read finds none."""
-    request = RangeRequest(
-        key=wanted.key,
-        range_end=wanted.range_end,
-        min_mod_revision=wanted.first_revision,
-        revision=wanted.last_revision,
-        keys_only=True,
-        limit=1,
-    )
-    try:
-        reply = yield from caller.invoke(KV_RANGE, request)
-    except Exception as error:
-        events.unexpected_error(error)
-        return None
-    return reply.kvs[0].key if reply.kvs else None
+def summarize_range(caller: Caller, wanted: SummarizeRange) -> Flow[Summaries]:
+    """Summarize a range at an earlier revision and now, with linearizable reads."""
+
+    def read(revision: int) -> Flow[RangeSummary | None]:
+        request = RangeRequest(
+            key=wanted.key,
+            range_end=wanted.range_end,
+            revision=revision,
+            sort_target=RangeRequest.MOD,
+            sort_order=RangeRequest.DESCEND,
+            keys_only=True,
+            limit=1,
+        )
+        try:
+            reply = yield from caller.invoke(KV_RANGE, request)
+        except Exception as error:
+            events.unexpected_error(error)
+            return None
+        newest = reply.kvs[0].mod_revision if reply.kvs else 0
+        return RangeSummary(reply.count, newest, reply.header)
+
+    earlier = (yield from read(wanted.earlier_revision)) if wanted.earlier_revision else None
+    return earlier, (yield from read(0))
 
 
 def read_version(caller: Caller, endpoint: str) -> Flow[str | None]:

@@ -53,6 +53,11 @@ class Replay:
         self._oldest = 1
         """The oldest revision that is not known to be compacted."""
 
+    @property
+    def last_put_revision(self) -> int:
+        """The revision of the watch's last event if that is known to be a put, or else 0."""
+        return self._last_from if self._last_from == self._quiet_from - 1 else 0
+
     def started_at(self, revision: int) -> None:
         """Record the first revision that the watch covers."""
         self._quiet_from = revision

@@ -5,7 +5,7 @@ sync) reports one event at a time, and executes the returned actions in order::
 
     pump -> machine     opened, received, broke, woken, and requests from watches and leases
     machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, ReadRevision,
-                        CheckPermission, FindChange, ReadVersion, OnExtraStream
+                        CheckPermission, SummarizeRange, ReadVersion, OnExtraStream
 
 Rule 2: OpenStream is followed by ``opened`` and later ``broke``, or by ``broke`` alone. After
 CancelStream, the pump reports no further events for that stream.
@@ -33,7 +33,7 @@ or renews does not open a new stream each time.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from random import Random
 from typing import Any, Final, Generic, TypeAlias, TypeVar
@@ -127,13 +127,26 @@ class CheckPermission:
 
 
 @dataclass(frozen=True, slots=True)
-class FindChange:
-    """Find a key that was last written in these revisions, and report it to ``change_found``."""
+class SummarizeRange:
+    """Read a range at an earlier revision and now, and report both to ``range_summarized``."""
 
     key: bytes
     range_end: bytes
-    first_revision: int
-    last_revision: int
+    earlier_revision: int
+    """0 omits the first read."""
+
+
+@dataclass(frozen=True, slots=True)
+class RangeSummary:
+    """The number of keys in a range, and their highest ``mod_revision`` or 0."""
+
+    count: int
+    mod_revision: int
+    header: ResponseHeader = field(compare=False)
+
+
+Summaries: TypeAlias = tuple[RangeSummary | None, RangeSummary | None]
+"""The earlier and the current summary. None stands for a read that was omitted or has failed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +166,7 @@ Action: TypeAlias = (
     | Notify
     | ReadRevision
     | CheckPermission
-    | FindChange
+    | SummarizeRange
     | ReadVersion
 )
 Actions: TypeAlias = Sequence[Action[Q]]
@@ -232,8 +245,8 @@ class StreamMachine(Generic[Q, R]):
         """Handle the result of CheckPermission. ``error`` is None if the keys are readable."""
         raise NotImplementedError
 
-    def change_found(self, key: bytes | None, now: float) -> Actions[Q]:
-        """Handle the result of FindChange. ``key`` is None if there is none or the read failed."""
+    def range_summarized(self, summaries: Summaries, now: float) -> Actions[Q]:
+        """Handle the result of SummarizeRange."""
         raise NotImplementedError
 
     def version_read(self, stream: int, version: str | None, now: float) -> Actions[Q]:

@@ -53,10 +53,10 @@ def interrupted(watcher: Watcher, cause: Exception | None) -> WatchInterrupted:
 
 
 def stalled(watcher: Watcher) -> WatchInterrupted:
-    """Return the error for a watch whose history does not pass through grpc-proxy."""
+    """Return the error for a watch whose events do not pass through grpc-proxy."""
     return WatchInterrupted(
         f"etcd's grpc-proxy does not deliver the events from revision {watcher.next_revision};"
-        " they probably exceed its --max-recv-bytes, so raise that limit or read the keys again",
+        " they may exceed its --max-recv-bytes, or the cluster was restored; read the keys again",
         next_revision=watcher.next_revision,
     )
 

@@ -1,7 +1,7 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
 See watcher.py for the rules that prevent gaps, watch_creations.py for the pipelining of create
-requests, private_range.py and catch_up.py for grpc-proxy, and stream.py for the stream's lifecycle.
+requests, private_range.py and silence.py for grpc-proxy, and stream.py for the stream's lifecycle.
 
 A watch whose buffer is full is *paused*: it is canceled on the server, and re-created at its
 position once half of the buffer has been consumed. A slow or abandoned consumer therefore uses
@@ -43,10 +43,10 @@ from ..errors import (
     ReplyTooLarge,
     Unauthenticated,
 )
-from .catch_up import CatchUps
 from .history import HistoryCheck
 from .private_range import NONCE_BYTES
 from .progress import ProgressRequests
+from .silence import SilenceChecks, Step
 from .stream import (
     Actions,
     CancelStream,
@@ -55,6 +55,8 @@ from .stream import (
     Phase,
     SendMessage,
     StreamMachine,
+    Summaries,
+    SummarizeRange,
 )
 from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations
 from .watch_errors import (
@@ -117,7 +119,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """IDs that were canceled on the server, but whose events may still arrive."""
         self._progress = ProgressRequests(random)
         self._history = HistoryCheck()
-        self._catch_ups = CatchUps()
+        self._silences = SilenceChecks()
         self._outage_check_at = _NEVER
         """Invariant: no later than the earliest ``max_outage`` deadline of any unserved watch."""
 
@@ -184,15 +186,15 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                 self._enqueue(watcher, now)
         return self._settle(now)
 
-    def change_found(self, key: bytes | None, now: float) -> Actions[WatchRequest]:
-        """Re-create a watch that has missed a change, or end it if that did not help before."""
-        match self._catch_ups.finish_read(key):
-            case watcher, False:
-                self._recreate(watcher, now)
-            case watcher, True:
-                self._end(watcher, stalled(watcher))
-            case _:
-                pass
+    def range_summarized(self, summaries: Summaries, now: float) -> Actions[WatchRequest]:
+        """Compare a silent watch with the store. grpc-proxy may have hidden a restore from it."""
+        watcher, current = self._silences.finish_read(summaries, now), summaries[1]
+        if watcher is not None and current is not None:
+            if is_other_cluster(watcher, current.header):
+                self._end(watcher, history_lost(watcher, watcher.known_revision, current.header))
+            elif current.header.revision < watcher.known_revision:
+                self._history.add(watcher)
+                self._check_history()
         return self._settle(now)
 
     def version_read(self, stream: int, version: str | None, now: float) -> Actions[WatchRequest]:
@@ -271,8 +273,14 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._history.retry_at is not None and self._history.retry_at <= now:
             self._history.retry_at = None
             self._check_history()
-        if read := self._catch_ups.start_read(now):
-            self._do(read)
+        while step := self._silences.next_step(now):
+            match step:
+                case SummarizeRange():
+                    self._do(step)
+                case Step.RECREATE, watcher:
+                    self._recreate(watcher, now)
+                case _, watcher:
+                    self._end(watcher, stalled(watcher))
         if self.phase is Phase.OPEN:
             self._on_progress_timers(now)
 
@@ -292,7 +300,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _next_time(self) -> float | None:
         earliest = self._outage_check_at
-        times = [self._creations.deadline, self._history.retry_at, self._catch_ups.due_at]
+        times = [self._creations.deadline, self._history.retry_at, self._silences.due_at]
         if self.phase is Phase.OPEN:
             times += self._progress.refresh_at, self._progress.overdue_at
         for time in times:
@@ -325,7 +333,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         else:
             self._on_accepted(watcher, response)
             self._progress.schedule_refresh(now)
-            self._expect_history(watcher, response.header, now)
+            if self._creations.is_proxied:
+                self._silences.heard(watcher, watcher.next_revision - 1, now)
+            else:
+                self._silences.discard(watcher)
         if self.phase is Phase.OPEN:
             self._create_next(now)
 
@@ -421,6 +432,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _on_events(self, watcher: Watcher, response: WatchResponse, now: float) -> None:
         header, complete = response.header, not response.fragment
         events = watcher.visible(response.events)
+        if self._creations.is_proxied and response.events:
+            self._silences.heard(watcher, response.events[-1].kv.mod_revision, now)
         if complete and not response.events:
             watcher.header = header
             is_subscribed = watcher.request.progress_notify
@@ -440,12 +453,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                     self._pause(watcher)
                 elif was_far_behind and self._may_be_merged(watcher, header):
                     self._recreate(watcher, now)
-                elif was_far_behind:
-                    self._expect_history(watcher, header, now)
-
-    def _expect_history(self, watcher: Watcher, header: ResponseHeader, now: float) -> None:
-        if self._creations.is_proxied:
-            self._catch_ups.expect(watcher, header.revision, now)
 
     def _may_be_merged(self, watcher: Watcher, header: ResponseHeader) -> bool:
         """Return whether grpc-proxy may drop the rest of a shared range's history."""
@@ -565,7 +572,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._paused.discard(watcher)
         self._denied.pop(watcher, None)
         self._history.discard(watcher)
-        self._catch_ups.discard(watcher)
+        self._silences.discard(watcher)
         self._progress.discard(watcher)
         watcher.end(error)
         self._do(Notify(watcher))

@@ -233,10 +233,6 @@ class Watcher:
             events = [event for event in events if not self._is_hidden(event.kv.key)]
         return events
 
-    def hides(self, key: bytes) -> bool:
-        """Return whether a key of the requested range is not meant for the application."""
-        return self._is_hidden is not None and self._is_hidden(key)
-
     def retries_for_prev_kv(self, events: Sequence[Event]) -> bool:
         """Return whether to drop these events and request them again, to get their ``prev_kv``.
 

@@ -7,12 +7,13 @@ from random import Random
 from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
-    FindChange,
     OpenStream,
+    RangeSummary,
     ReadRevision,
     ReadVersion,
     SendMessage,
     SetTimer,
+    SummarizeRange,
 )
 from etcd_pinwheel.client.streams.watch_creations import Creations
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
@@ -69,6 +70,18 @@ class Member:
     def restore(self, revision):
         self.revision = revision
         self.history = [each for each in self.history if each.kv.mod_revision <= revision]
+
+    def summary(self, key, revision):
+        if not max(self.compacted, 1) <= revision <= self.revision:
+            return None
+        events = [e for e in self.history if e.kv.key == key and e.kv.mod_revision <= revision]
+        newest = events[-1].kv.mod_revision if events and events[-1].type == Event.PUT else 0
+        header = ResponseHeader(revision=self.revision, cluster_id=7)
+        return RangeSummary(int(newest > 0), newest, header)
+
+    def silence(self):
+        """Stop serving the watches without an error, like grpc-proxy."""
+        self._positions.clear()
 
     def notify_progress(self):
         for watch_id in self._positions:
@@ -133,7 +146,7 @@ class WatchScript:
         self.member = Member()
         self.now = 100.0
         self.alarm = None
-        self.streams = self.version_reads = 0
+        self.streams = self.version_reads = self.range_reads = self.read_seconds = 0
         self.revision_reads = []
         """The reads that have not been answered."""
 
@@ -153,10 +166,12 @@ class WatchScript:
                 case OpenStream():
                     self.streams += 1
                     self.do(self.machine.opened(self.now))
-                case FindChange(key, _, first, last):
-                    history = [each.kv for each in self.member.history if each.kv.key == key]
-                    is_changed = any(first <= kv.mod_revision <= last for kv in history)
-                    self.do(self.machine.change_found(key if is_changed else None, self.now))
+                case SummarizeRange(key, _, revision):
+                    self.range_reads += 1
+                    self.pass_time(self.read_seconds)
+                    revisions = revision, self.member.revision
+                    summaries = tuple(self.member.summary(key, each) for each in revisions)
+                    self.do(self.machine.range_summarized(summaries, self.now))
                 case ReadVersion(stream):
                     self.version_reads += 1
                     self.do(self.machine.version_read(stream, self.member.version, self.now))
@@ -216,7 +231,7 @@ class WatchScript:
         while self.alarm is not None and self.alarm <= end:
             self.wake()
             self.settle()
-        self.now = end
+        self.now = max(self.now, end)
 
     def answer_read(self, revision):
         self.revision_reads.pop()

@@ -9,10 +9,11 @@ from etcd_pinwheel import (
     LeaseLost,
     OutcomeUnknown,
     ReplyTooLarge,
+    RequestTooLarge,
     TimedOut,
     WatchInterrupted,
 )
-from etcd_pinwheel.client.streams import catch_up
+from etcd_pinwheel.client.streams import silence
 from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
 from etcd_pinwheel.server_stub.local import FaultProxy
 from tests.support.client.grpc_proxy import grpc_proxy
@@ -82,12 +83,35 @@ def test_a_reconnected_cache_has_no_stale_values(root, address, connect, stack):
 
 
 def test_history_above_the_size_limit_raises(root, connect, monkeypatch):
-    monkeypatch.setattr(catch_up, "SILENCE_SECONDS", 1.0)
+    monkeypatch.setattr(silence, "SILENCE_SECONDS", 1.0)
     first, *_ = (root.put(f"a/{number}", bytes(500_000)).revision for number in range(5))
     client = connect()
     watch = client.watch_prefix("a/", start_revision=first).open()
     with pytest.raises(WatchInterrupted, match="max-recv-bytes"):
         watch.next_event(SOON)
+
+
+def test_a_live_deletion_above_the_size_limit_reloads_a_cache(root, connect, monkeypatch):
+    monkeypatch.setattr(silence, "SILENCE_SECONDS", 1.0)
+    client = connect()
+    with client.watch_prefix("a/") as watch, client.mirror("a/") as cache:
+        for number in range(5):
+            root.put(f"a/{number}", bytes(500_000))
+            watch.next_event(SOON)
+            cache.sync()
+        root.delete_prefix("a/")  # the proxy always requests the previous values
+        with pytest.raises(WatchInterrupted, match="max-recv-bytes"):
+            watch.next_event(SOON)
+        eventually(lambda: len(cache) == 0)
+
+
+def test_batches_shrink_for_the_proxys_send_limit(etcd, root, connect, tmp_path):
+    with grpc_proxy(etcd.endpoints[0], tmp_path, "--max-send-bytes=100000") as limited:
+        client = connect(limited)
+        client.put_many({f"a/{number}": bytes(10_000) for number in range(100)})
+        with pytest.raises(RequestTooLarge):
+            client.put_if_absent("a/large", bytes(200_000))
+    assert root.count("a/", prefix=True) == 100
 
 
 def test_an_applied_write_with_an_oversized_response_is_not_refused(root, connect):

@@ -4,8 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcd_pinwheel import PermissionDenied, WatchInterrupted
-from etcd_pinwheel.client.streams.catch_up import SILENCE_SECONDS
+from etcd_pinwheel import PermissionDenied
 from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS, NONCE_BYTES, private_range
 from tests.support.client.watch_script import WatchScript
 
@@ -86,17 +85,6 @@ def test_a_watch_that_moves_from_a_member_to_the_proxy_gets_every_event(script):
     script.reconnect()
     script.settle()
     assert script.taken(watcher) == HISTORY
-
-
-def test_a_watch_whose_history_never_arrives_raises_and_a_quiet_one_stays(script):
-    script.member.max_events = 10
-    script.write(times=20)
-    quiet, watcher = script.watch(b"other", start_revision=2), script.watch(start_revision=2)
-    script.pass_time(SILENCE_SECONDS + 1)
-    assert watcher.error is None, "it is created once more"
-    script.pass_time(SILENCE_SECONDS)
-    assert (type(watcher.error), watcher.error.next_revision) == (WatchInterrupted, 2)
-    assert quiet.error is None
 
 
 def test_the_surplus_of_a_widened_range_stays_hidden(script):
