@@ -111,7 +111,7 @@ class CandidateDriver(BalancerDriver):
             if is_connected or self.guard.checks(self.size):
                 return False
         members = yield from probe.list_members(candidate, seconds)
-        return not isinstance(members, str) and len(members.client_urls) != 1
+        return not isinstance(members, str) and len(members.client_urls) > 1
 
     def _enlist(self, candidate: Subchannel, identity: Identity) -> bool:
         """Return whether a candidate is worth a check. Each member needs only one."""

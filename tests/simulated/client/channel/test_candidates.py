@@ -206,12 +206,18 @@ async def test_a_candidate_reaches_a_restored_cluster_while_the_reconnection_han
     assert (await client.get("k", timeout=1)).value == b"v"
 
 
+@pytest.mark.parametrize("hides_members", [False, True])
 async def test_a_candidate_at_a_stray_is_rejected_while_the_reconnection_hangs(
-    cluster, connect, member, front
+    cluster, connect, member, front, hides_members
 ):
     client, stray = await warm(connect(front.endpoint)), followers(cluster)[1]
     stray.wipe(standalone=True)
     await stray.start()
+    if hides_members:
+        async with connect(stray.endpoint) as admin:
+            await admin.auth.add_user("root", "secret")
+            await admin.auth.grant_role("root", "root")
+            await admin.auth.enable()
     await hang_on_reconnecting(cluster, member, front)
     front.backends = [stray]
     with pytest.raises(NotSent):
