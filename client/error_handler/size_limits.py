@@ -2,7 +2,7 @@
 
 A proxy is both a server and a client. It reports an oversized response from etcd with the same code
 and words as an oversized request, but by then etcd has applied the request. The size in the message
-usually tells them apart. A write that returns stored values may get a response of its own size, so
+usually tells them apart. A write that returns stored values may get an equally large response, so
 the client then tests the limit with a read of that size.
 """
 

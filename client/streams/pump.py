@@ -126,7 +126,7 @@ class Pump(Generic[Q, R]):
                     callbacks += self._spawn(flow, self.machine.revision_read, None)
                 case SummarizeRange():
                     reads = summarize_range(self.caller, action)
-                    callbacks += self._spawn(reads, self.machine.range_summarized, (None, None))
+                    callbacks += self._spawn(reads, self.machine.range_summarized, Summaries())
                 case ReadVersion(stream):
                     version_read = partial(self.machine.version_read, stream)
                     endpoint = self._last_endpoint
@@ -261,8 +261,13 @@ def summarize_range(caller: Caller, wanted: SummarizeRange) -> Flow[Summaries]:
         newest = reply.kvs[0].mod_revision if reply.kvs else 0
         return RangeSummary(reply.count, newest, reply.header)
 
+    # A cheap read comes first, so that an outage does not pass for an expensive scan
+    if (yield from read_revision(caller, wanted.key)) is None:
+        return Summaries()
+    started = caller.now()
     earlier = (yield from read(wanted.earlier_revision)) if wanted.earlier_revision else None
-    return earlier, (yield from read(0))
+    current = yield from read(0)
+    return Summaries(earlier, current, caller.now() - started)
 
 
 def read_version(caller: Caller, endpoint: str) -> Flow[str | None]:

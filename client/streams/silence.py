@@ -40,7 +40,6 @@ class _Silence:
     since_revision: int
     """The watch has received everything up to this revision, and no event after it."""
     baseline: RangeSummary | None = None
-    has_failed_read: bool = False
     step: Step = Step.READ
 
 
@@ -51,7 +50,7 @@ class SilenceChecks:
         self._silences: dict[Watcher, _Silence] = {}
         self._due: OrderedDict[Watcher, float] = OrderedDict()
         """The time of each live watch's next step, earliest first."""
-        self._reading: tuple[Watcher, _Silence, float] | None = None
+        self._reading: tuple[Watcher, _Silence] | None = None
         self._rest_until = -inf
 
     @property
@@ -85,25 +84,24 @@ class SilenceChecks:
             if (step := silence.step) is not Step.READ:
                 silence.step = Step.END
                 return step, watcher
-            self._reading = watcher, silence, now
+            self._reading = watcher, silence
             revision = 0 if silence.baseline else silence.since_revision
             is_past = revision <= watcher.known_revision
-            return SummarizeRange(keys.key, keys.range_end, revision if is_past else 0)
+            private = watcher.private
+            end = private.end if private and private.surplus_from is None else keys.range_end
+            return SummarizeRange(keys.key, end, revision if is_past else 0)
         return None
 
     def finish_read(self, summaries: Summaries, now: float) -> Watcher | None:
         """Compare the summaries. Return the watch, unless it has ended or received events."""
         assert self._reading is not None
-        (watcher, silence, started), self._reading = self._reading, None
-        earlier, current = summaries
-        # One timeout suggests an outage, after which the check matters most
-        if current is not None or silence.has_failed_read:
-            self._rest_until = now + REST_FACTOR * (now - started)
-        silence.has_failed_read = current is None
+        (watcher, silence), self._reading = self._reading, None
+        self._rest_until = now + REST_FACTOR * summaries.scan_seconds
         if self._silences.get(watcher) is not silence:
             return None
         self._postpone(watcher, now)
-        silence.baseline = silence.baseline or earlier
+        silence.baseline = silence.baseline or summaries.earlier
+        current = summaries.current
         if current is not None and current.header.revision >= silence.since_revision:
             # A compaction may have removed the earlier state
             silence.baseline = silence.baseline or current

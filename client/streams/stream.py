@@ -145,8 +145,13 @@ class RangeSummary:
     header: ResponseHeader = field(compare=False)
 
 
-Summaries: TypeAlias = tuple[RangeSummary | None, RangeSummary | None]
-"""The earlier and the current summary. None stands for a read that was omitted or has failed."""
+@dataclass(frozen=True, slots=True)
+class Summaries:
+    """The result of SummarizeRange. None stands for a read that was omitted or has failed."""
+
+    earlier: RangeSummary | None = None
+    current: RangeSummary | None = None
+    scan_seconds: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)

@@ -56,7 +56,8 @@ def stalled(watcher: Watcher) -> WatchInterrupted:
     """Return the error for a watch whose events do not pass through grpc-proxy."""
     return WatchInterrupted(
         f"etcd's grpc-proxy does not deliver the events from revision {watcher.next_revision};"
-        " they may exceed its --max-recv-bytes, or the cluster was restored; read the keys again",
+        " they may be too large for its --max-recv-bytes or for the network, or the cluster was"
+        " restored; read the keys again",
         next_revision=watcher.next_revision,
     )
 

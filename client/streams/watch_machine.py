@@ -188,7 +188,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def range_summarized(self, summaries: Summaries, now: float) -> Actions[WatchRequest]:
         """Compare a silent watch with the store. grpc-proxy may have hidden a restore from it."""
-        watcher, current = self._silences.finish_read(summaries, now), summaries[1]
+        watcher, current = self._silences.finish_read(summaries, now), summaries.current
         if watcher is not None and current is not None:
             if is_other_cluster(watcher, current.header):
                 self._end(watcher, history_lost(watcher, watcher.known_revision, current.header))

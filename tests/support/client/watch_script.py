@@ -13,6 +13,7 @@ from etcd_pinwheel.client.streams.stream import (
     ReadVersion,
     SendMessage,
     SetTimer,
+    Summaries,
     SummarizeRange,
 )
 from etcd_pinwheel.client.streams.watch_creations import Creations
@@ -170,7 +171,8 @@ class WatchScript:
                     self.range_reads += 1
                     self.pass_time(self.read_seconds)
                     revisions = revision, self.member.revision
-                    summaries = tuple(self.member.summary(key, each) for each in revisions)
+                    found = (self.member.summary(key, each) for each in revisions)
+                    summaries = Summaries(*found, self.read_seconds)
                     self.do(self.machine.range_summarized(summaries, self.now))
                 case ReadVersion(stream):
                     self.version_reads += 1

@@ -103,12 +103,3 @@ def test_reads_take_at_most_a_tenth_of_the_time(script):
     script.read_seconds = 0.5
     script.pass_time(100)
     assert 5 < script.range_reads * script.read_seconds <= 10
-
-
-def test_only_a_repeated_timeout_delays_the_next_read(script):
-    script.watch()
-    script.read_seconds, script.member.summary = 5, lambda *_: None
-    script.pass_time(3 * SILENCE_SECONDS)
-    assert script.range_reads == 2
-    script.pass_time(4 * SILENCE_SECONDS)
-    assert script.range_reads == 2
