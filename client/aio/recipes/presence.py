@@ -192,8 +192,11 @@ class AsyncPresence:
         lease, self._lease = self._lease, None
         self._watch_loop.stop_watches()
         self._written = {}
-        if lease is not None:
-            await lease.__aexit__(None, None, None)
+        try:
+            if lease is not None:
+                await lease.__aexit__(None, None, None)
+        except Exception as error:  # from an interceptor; the revocation is retried
+            events.unexpected_error(error)
 
     def _report(self, error: Exception | None) -> None:
         if error is not None:

@@ -93,3 +93,11 @@ async def test_a_release_that_keeps_failing_blocks_no_other(connect, direct):
         return await direct.leases.list() == (stuck.id,)
 
     await until(only_the_stuck_lease_is_left, RECONNECT)
+
+
+async def test_a_registration_that_closes_meanwhile_is_removed_later(etcd, direct, breaker):
+    async with etcd.register("web", "10.0.0.9:80", ttl=600, drain=0):
+        breaker.is_open = True
+    breaker.is_open = False
+    await asyncio.sleep(RECOVERY)
+    assert await direct.count("services/web/", prefix=True) == 0
