@@ -53,6 +53,11 @@ class StreamAttempt:
         """Whether the client canceled it."""
         return self.moved or self.dropped is not None
 
+    @property
+    def is_served(self) -> bool:
+        """Whether it is open, and has had a response."""
+        return self.stream is not None and not self._owes_report
+
     def cancel(self) -> None:
         """Cancel the stream, if there is one yet."""
         if self.stream is not None:

@@ -184,7 +184,7 @@ class Pump(Generic[Q, R]):
         return self.machine.broke(error, now)
 
     def _place(self, attempt: StreamAttempt, number: int) -> Flow[Subchannel]:
-        """Pick a stream's endpoint. The main stream avoids its previous one if possible."""
+        """Pick a stream's endpoint. The main stream avoids the one that it had to leave."""
         login = self.caller.stream_token(self._rpc)
         attempt.token = yield from self._guarded("interceptor", login)
         tried = [self._last_endpoint] if self._last_endpoint and not number else []
@@ -227,6 +227,8 @@ class Pump(Generic[Q, R]):
 
     def _cancel(self, how: CancelStream, number: int = 0) -> None:
         if attempt := self._attempts.pop(number, None):
+            if not number and attempt.is_served and how == CancelStream():
+                self._last_endpoint = ""  # the stream was merely idle, so the next one may return
             attempt.drop(how)
 
 

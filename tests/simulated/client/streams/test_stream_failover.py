@@ -111,3 +111,13 @@ async def test_a_lease_survives_unless_it_is_pinned_to_a_silent_member(
             await recover(cluster)
             await client.put("leased", "v", lease=lease)
             assert not lease.lost.is_set()
+
+
+async def test_a_stream_that_closed_for_lack_of_watches_returns_to_the_others(cluster, connect):
+    etcd = await warm(connect())
+    view = etcd.with_options(metadata={"x-request-id": "1"})
+    async with etcd.watch("a"):
+        async with view.watch("b") as first:
+            hosts = streaming(cluster, etcd)
+        async with view.watch("b", start_revision=first.revision + 1):
+            assert streaming(cluster, etcd) == hosts
