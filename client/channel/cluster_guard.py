@@ -31,7 +31,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from ...balancers.api import Identity, ResponseHeader
 from ...protos.errors import Code
-from ..errors import CallError, NotSent, WrongCluster
+from ..errors import CallError, ConnectionLost, NotSent, WrongCluster
 from ..runtime import events
 from ..runtime.log_queue import Report
 from .endpoint_view import ConnectivityState
@@ -166,13 +166,16 @@ class ClusterGuard:
         elif isinstance(result, Identity) and task.subchannel.identity is not None:
             self.identified(task.subchannel, result)
 
-    def explain(self, error: CallError, now: float) -> CallError:
-        """Turn NotSent into WrongCluster if the check has blocked the call. This needs no lock."""
+    def explain(self, error: CallError, now: float, *, is_read: bool = False) -> CallError:
+        """Return WrongCluster if the check has blocked a call without effect. It needs no lock."""
         obstacle, until = self._obstacle, self._obstacle_until
         was_blocked = obstacle and now - error.elapsed_seconds + GRACE_SECONDS < until
-        if type(error) is not NotSent or not was_blocked:
+        if was_blocked and type(error) is NotSent:
+            lead = "nothing was sent:" if until == inf else f"{error.text}; before that,"
+        elif was_blocked and is_read and type(error) is ConnectionLost and until == inf:
+            lead = f"{error.text}; after that,"
+        else:
             return error
-        lead = "nothing was sent:" if until == inf else f"{error.text}; before that,"
         return WrongCluster(
             f"{lead} {obstacle}",
             code=Code.FAILED_PRECONDITION,

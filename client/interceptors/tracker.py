@@ -10,7 +10,7 @@ from ...protos.errors import Code
 from ..channel.channel import Channel
 from ..channel.subchannel import Subchannel
 from ..error_handler.classification import OVERDUE, AttemptError, classify
-from ..error_handler.decision import IDEMPOTENT_WRITES, ErrorTable, Idempotency
+from ..error_handler.decision import IDEMPOTENT_WRITES, READ_ONLY, ErrorTable, Idempotency
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import EtcdError, NotSent, WrongCluster
 from ..runtime.flow import AttemptFailed
@@ -86,8 +86,9 @@ class AttemptTracker:
 
     def error(self, state: CallState, now: float) -> EtcdError:
         """Return the error that ends a call, or ClientClosed if the client was closed meanwhile."""
-        channel = self.channel
-        error = channel.closed or channel.guard.explain(state.error(now, channel.reasons()), now)
+        channel, is_read = self.channel, state.rpc in READ_ONLY
+        failure = state.error(now, channel.reasons())
+        error = channel.closed or channel.guard.explain(failure, now, is_read=is_read)
         if isinstance(error, NotSent) and self.channel.balancer_error is not None:
             error.__cause__ = self.channel.balancer_error
         return error

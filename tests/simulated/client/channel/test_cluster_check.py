@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from etcd_pinwheel import HistoryLost, LossReason, NotSent, WrongCluster
+from etcd_pinwheel import ConnectionLost, HistoryLost, LossReason, NotSent, WrongCluster
 from tests.support.faults.simulated import PROMPT, RECONNECT, simulated, until, warm
 from tests.support.secured.simulated import ROOT, enable_auth
 
@@ -136,3 +136,18 @@ async def test_the_check_adds_no_round_trip_to_the_first_call(cluster, connect, 
         cluster.delay(cluster.app, member, 0.2)
     etcd = connect(cluster.dns_name()) if has_name else connect()
     await etcd.get("k", timeout=3.5 * 0.4)  # TCP, HTTP/2 and the call
+
+
+async def test_a_read_in_flight_names_the_check_and_a_write_keeps_its_unknown_outcome(
+    cluster, etcd
+):
+    await warm(etcd)
+    snapshot = await cluster.snapshot()
+    for member in cluster:
+        member.pause()
+    calls = asyncio.gather(
+        etcd.put("k", "v", retry="at_least_once"), etcd.get("k"), return_exceptions=True
+    )
+    await asyncio.sleep(PROMPT)
+    await cluster.restore(snapshot, [cluster[0]], new_cluster_id=True)
+    assert [type(error) for error in await calls] == [ConnectionLost, WrongCluster]
