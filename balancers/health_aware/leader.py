@@ -211,7 +211,7 @@ class LeaderTracker:
     def measure_write(self, member: Member, seconds: float, now: float) -> None:
         """Adjust the leader's share to the latency of a write."""
         slow = max(MIN_SLOW_WRITE_SECONDS, LATENCY_MULTIPLE * self._fastest_write.get(now, inf))
-        if len(self._members) > 1:  # a lone member, as after a restore, may not replicate
+        if len(self._members.fallback) > 1:  # a lone member, as after a restore, may not replicate
             self._fastest_write.lower(seconds, now)
         gap = now - self._last_write.measured_at
         self._last_write.set(seconds, now)

@@ -391,6 +391,10 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(57181, id="response_has_the_size_of_its_request"),
         pytest.param(70099, id="slow_probe_restores_a_member"),
         pytest.param(71087, id="rejections_void_checks_and_views_split_streams"),
+        pytest.param(82063, id="lost_connection_hides_wrong_cluster"),
+        pytest.param(82122, id="idle_streams_reopen_elsewhere"),
+        pytest.param(83417, id="interceptor_raises_while_a_registration_ends"),
+        pytest.param(85330, id="lone_connected_member_sets_the_write_baseline"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
