@@ -10,6 +10,7 @@ from typing import Final, TypeAlias
 from .... import environment
 from ...error_handler.retry_modes import is_temporary
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
+from ...keys import to_bytes
 from ...operations.txn import Txn, get, put
 from ...results import KeyValue, RangeResult
 from ...runtime import events
@@ -58,6 +59,7 @@ class AsyncPresence:
         self._lease: AsyncLease | None = None
         self._written: Entries = {}
         self._is_lost = False
+        self._resumptions = self._verified_resumptions = 0
         self.last_error: Exception | None = None
         """The error of the last attempt to write the keys, or None if it succeeded."""
         self.is_settled = False
@@ -139,7 +141,11 @@ class AsyncPresence:
             lease = self._kv.lease(self._ttl)
             await lease.open()
             lease.lost.add_callback(lambda _: self._on_lost())
+            lease._on_resume(self._on_resume)
             self._lease = lease
+        if (resumptions := self._resumptions) != self._verified_resumptions:
+            await self._verify()
+            self._verified_resumptions = resumptions
         wanted = self._entries(self._lease.id)
         if wanted != self._written:
             try:
@@ -147,6 +153,13 @@ class AsyncPresence:
             except LeaseNotFound:  # the keep-alive stream has not noticed yet
                 await self._end_lease()
                 raise
+
+    async def _verify(self) -> None:
+        """Read the keys, because a restore can undo a write without ending the lease or a watch."""
+        for key, value in self._written.items():
+            found = await self._kv.get(key)
+            if found is None or found.value != to_bytes(value, "value"):
+                self._written = {}
 
     async def _write(self, lease: AsyncLease, entries: Entries) -> None:
         puts = [put(key, value, lease=lease) for key, value in entries.items()]
@@ -167,6 +180,10 @@ class AsyncPresence:
         watch = KeyDeletion(self._core, own, on_deleted)
         watch.start(revision)
         self._watch_loop.watches.append(watch)
+
+    def _on_resume(self) -> None:
+        self._resumptions += 1
+        self._watch_loop.wake()
 
     def _on_lost(self) -> None:
         self._is_lost = True

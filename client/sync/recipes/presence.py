@@ -11,6 +11,7 @@ from typing import Final, TypeAlias
 from .... import environment
 from ...error_handler.retry_modes import is_temporary
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
+from ...keys import to_bytes
 from ...operations.txn import Txn, get, put
 from ...results import KeyValue, RangeResult
 from ...runtime import events
@@ -59,6 +60,7 @@ class Presence:
         self._lease: Lease | None = None
         self._written: Entries = {}
         self._is_lost = False
+        self._resumptions = self._verified_resumptions = 0
         self.last_error: Exception | None = None
         """The error of the last attempt to write the keys, or None if it succeeded."""
         self.is_settled = False
@@ -140,7 +142,11 @@ class Presence:
             lease = self._kv.lease(self._ttl)
             lease.open()
             lease.lost.add_callback(lambda _: self._on_lost())
+            lease._on_resume(self._on_resume)
             self._lease = lease
+        if (resumptions := self._resumptions) != self._verified_resumptions:
+            self._verify()
+            self._verified_resumptions = resumptions
         wanted = self._entries(self._lease.id)
         if wanted != self._written:
             try:
@@ -148,6 +154,13 @@ class Presence:
             except LeaseNotFound:  # the keep-alive stream has not noticed yet
                 self._end_lease()
                 raise
+
+    def _verify(self) -> None:
+        """Read the keys, because a restore can undo a write without ending the lease or a watch."""
+        for key, value in self._written.items():
+            found = self._kv.get(key)
+            if found is None or found.value != to_bytes(value, "value"):
+                self._written = {}
 
     def _write(self, lease: Lease, entries: Entries) -> None:
         puts = [put(key, value, lease=lease) for key, value in entries.items()]
@@ -168,6 +181,10 @@ class Presence:
         watch = KeyDeletion(self._core, own, on_deleted)
         watch.start(revision)
         self._watch_loop.watches.append(watch)
+
+    def _on_resume(self) -> None:
+        self._resumptions += 1
+        self._watch_loop.wake()
 
     def _on_lost(self) -> None:
         self._is_lost = True

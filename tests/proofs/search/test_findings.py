@@ -395,6 +395,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(82122, id="idle_streams_reopen_elsewhere"),
         pytest.param(83417, id="interceptor_raises_while_a_registration_ends"),
         pytest.param(85330, id="lone_connected_member_sets_the_write_baseline"),
+        pytest.param(85476, id="restore_keeps_a_registrations_lease_but_not_its_key"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

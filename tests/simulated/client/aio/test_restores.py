@@ -66,3 +66,23 @@ async def test_an_observer_notices_that_a_restore_removed_the_leader(
         assert observer.leader is None
         async with direct.election("e").campaign("b", ttl=TTL):
             assert (await observer.next_leader(RECONNECT)).text == "b"
+
+
+@pytest.mark.parametrize("restore", RESTORES)
+async def test_a_registration_repairs_a_key_whose_lease_survives(cluster, etcd, direct, restore):
+    async with etcd.register("web", "10.0.0.9:80", ttl=30, drain=0):
+        (own,) = await direct.get_prefix("services/")
+        await direct.put(own.key, "an older value", ignore_lease=True)
+        snapshot = await cluster.snapshot()
+        await direct.put(own.key, own.value, ignore_lease=True)
+        await cluster.restore(snapshot, **RESTORES[restore])
+        await asyncio.sleep(15)
+        assert (await direct.get(own.key)).value == own.value
+
+
+async def test_a_reconnection_does_not_rewrite_a_registration(cluster, etcd, direct):
+    async with etcd.register("web", "10.0.0.9:80", ttl=30, drain=0):
+        await asyncio.sleep(15)
+        await cluster[0].restart()
+        await asyncio.sleep(15)
+        assert [kv.version for kv in await direct.get_prefix("services/")] == [1]
