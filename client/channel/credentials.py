@@ -28,6 +28,7 @@ from ..arguments import is_text
 from ..errors import CallError, ConfigError, NotSent
 from ..runtime.flow import CallBlocking, Flow, Metadata
 from ..tokens import SIMPLE_TOKEN, claims_of
+from .stale_password import StalePassword
 
 REPLICATION_SECONDS: Final = 2.0
 """The age up to which a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within
@@ -118,6 +119,7 @@ class Tokens:
         self.logins = 0
         """The number of logins started."""
         self.has_logged_in = False
+        self.stale_password: StalePassword | None = None
         self._lock = threading.Lock()
         self._in_flight = False
         self._rejection: CallError | None = None
@@ -186,6 +188,7 @@ class Tokens:
         with self._lock:
             self._in_flight = False
             self.token, self.has_logged_in = token, True
+            self.stale_password = None
             return token
 
     def refused(self, rejection: CallError) -> None:

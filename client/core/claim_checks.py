@@ -127,10 +127,16 @@ class ClaimChecks:
             self._wakes_at = -inf  # the timer has fired
             self._wake_at(min((held.due_at for held in list(self._held)), default=inf))
         for held in expired:
-            call_back(held.on_unverified, held.error)
+            call_back(held.on_unverified, held.error or self._login_error())
         for group in groups.values():
             for start in range(0, len(group), MAX_TXN_OPS):
                 self._start(group[start : start + MAX_TXN_OPS], now)
+
+    def _login_error(self) -> Exception | None:
+        """Return the rejection that keeps reads waiting during a password rotation."""
+        credentials = self._caller.credentials
+        stale = credentials.stale_password if credentials else None
+        return stale.error if stale else None
 
     def _start(self, batch: list[HeldKey], now: float) -> None:
         missing: list[HeldKey] = []

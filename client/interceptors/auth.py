@@ -61,10 +61,10 @@ class AuthInterceptor(Interceptor):
             if not (yield from self._refresh(call, token)):
                 raise failed
 
-    def wait_for_token(self, call: Call) -> Flow[Token]:
+    def wait_for_token(self, call: Call, *, awaits_rotation: bool = True) -> Flow[Token]:
         """Return the current token, logging in first if necessary."""
         try:
-            return (yield from self._login.token(call.deadline))
+            return (yield from self._login.token(call.deadline, awaits_rotation=awaits_rotation))
         except (CallError, NoToken) as error:
             state = call.state
             if state is not None and state.ambiguous_failures:

@@ -295,7 +295,9 @@ class Caller:
         """Return the token for a new stream, or None if the client has no credentials."""
         if self._auth is None:
             return None
-        return (yield from self._auth.wait_for_token(self._new_call(rpc, None, timeout)))
+        call = self._new_call(rpc, None, timeout)
+        # Streams retry by themselves, and need the rejection to explain a lost lease
+        return (yield from self._auth.wait_for_token(call, awaits_rotation=False))
 
     def place(
         self, rpc: Rpc[Any, Any], timeout: Duration | None = None, *, tried: Sequence[str] = ()

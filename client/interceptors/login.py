@@ -12,11 +12,12 @@ from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
 from ..channel.channel import Channel
-from ..channel.credentials import Credentials, Fetch, Token
+from ..channel.credentials import MAX_REJECTION_SECONDS, Credentials, Fetch, Token
 from ..channel.preissued_token import PreissuedToken
+from ..channel.stale_password import READ_INTERVAL_SECONDS, StalePassword
 from ..error_handler.attempt_timeouts import LOGIN_SECONDS
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
-from ..runtime.flow import AwaitChange, Flow
+from ..runtime.flow import AwaitChange, Flow, Sleep
 
 Authenticate: TypeAlias = Callable[[AuthenticateRequest, float], Flow[AuthenticateResponse]]
 """Sends an Authenticate request with a timeout in seconds."""
@@ -71,14 +72,31 @@ class Login:
         self._authenticate = authenticate
         self._clock = clock
 
-    def token(self, deadline: float) -> Flow[Token]:
+    def token(self, deadline: float, *, awaits_rotation: bool = True) -> Flow[Token]:
         """Return the token, fetching it or waiting for the call that is fetching it.
+
+        With ``awaits_rotation``, also wait for a stale password to change.
 
         Raises:
             Unauthenticated: The username or the password is wrong.
             Refused: The server rejected the login for another reason.
             NoToken: The deadline passed, or no member could be reached.
         """
+        # A read that ends after the deadline would hide the rejection behind a timeout
+        last_read_at = min(deadline - READ_INTERVAL_SECONDS, self._clock() + MAX_REJECTION_SECONDS)
+        while True:
+            stale = self._credentials.stale_password
+            if stale and (delay := stale.read_at - self._clock()) > 0:
+                if stale.read_at > last_read_at or not awaits_rotation:
+                    raise _copy(stale.error)
+                yield Sleep(delay)
+            try:
+                return (yield from self._share_login(deadline))
+            except Unauthenticated as error:
+                if not (error._is_rotating and awaits_rotation) or self._clock() > last_read_at:
+                    raise
+
+    def _share_login(self, deadline: float) -> Flow[Token]:
         credentials, channel = self._credentials, self._channel
         awaited_login = 0
         while True:
@@ -146,14 +164,11 @@ class Login:
             if isinstance(credentials, PreissuedToken):
                 text = yield from credentials.read("token", credentials.source)
                 return credentials.received(text, self._clock())
-            request = yield from credentials.login_request()
-            response = yield from self._authenticate(request, left_seconds)
+            response = yield from self._send_password(credentials, left_seconds)
             return credentials.succeeded(response.token, self._clock())
         except CallError as error:
             if error.text == table.AUTH_NOT_ENABLED.text:
                 return credentials.succeeded("", self._clock())
-            if isinstance(error, Unauthenticated) and isinstance(credentials, Credentials):
-                error._is_rotating = credentials.is_external and credentials.has_logged_in
             if isinstance(error, _FINAL):
                 credentials.refused(error)
             else:
@@ -166,6 +181,22 @@ class Login:
             raise
         finally:
             self._channel.announce()
+
+    def _send_password(
+        self, credentials: Credentials, left_seconds: float
+    ) -> Flow[AuthenticateResponse]:
+        """Log in with the current password, unless etcd has just rejected it in a rotation."""
+        request = yield from credentials.login_request()
+        stale = credentials.stale_password
+        if stale and not stale.admit(request.password, self._clock()):
+            raise _copy(stale.error)
+        try:
+            return (yield from self._authenticate(request, left_seconds))
+        except Unauthenticated as error:
+            if credentials.is_external and credentials.has_logged_in:
+                error._is_rotating, now = True, self._clock()
+                credentials.stale_password = StalePassword(request.password, error, now, stale)
+            raise
 
 
 def _outcome(flow: Flow[Token]) -> Flow[Token | BaseException]:

@@ -1,11 +1,14 @@
 """A password that changes while the client holds a lock and a watch."""
 
 import asyncio
+import math
 from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
 from etcd_pinwheel import LossReason, Unauthenticated
+from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.protos import rpcs
 from tests.support.client.interceptors import interceptor
 from tests.support.faults.simulated import RECONNECT, simulated
@@ -35,7 +38,7 @@ async def test_locks_and_watches_survive(cluster, connect, policy, tmp_path, fil
         if file_is_late:
             await asyncio.sleep(TTL / 3)
             with pytest.raises(Unauthenticated):
-                await etcd.get("k")
+                await etcd.get("k", timeout=1)
         file.write_text("new\n")
         await asyncio.sleep(2 * TTL)
         await etcd.put("k", "v")
@@ -43,12 +46,84 @@ async def test_locks_and_watches_survive(cluster, connect, policy, tmp_path, fil
         assert not lock.lost
 
 
-async def test_a_fixed_password_loses_the_lock_with_the_cause(connect):
+@pytest.mark.parametrize("ttl", [3, TTL])
+@pytest.mark.parametrize("latency", [0, 0.2])
+@pytest.mark.parametrize("login", [{"password": "old"}, {"password_provider": lambda: "old"}])
+async def test_a_stale_password_loses_the_lock_with_the_cause(
+    cluster, connect, login, latency, ttl
+):
     root = await log_in_as_root(connect)
-    async with connect(username="app", password="old").lock("door", ttl=TTL) as lock:
+    async with connect(username="app", **login).lock("door", ttl=ttl) as lock:
+        cluster.delay(cluster.app, cluster.leader(), latency)
         await root.auth.set_password("app", "new")
-        assert await lock.lost.wait(TTL + 0.1)
+        assert await lock.lost.wait(ttl + 1)
         assert (lock.lost.reason, type(lock.lost.cause)) == (LossReason.DENIED, Unauthenticated)
+
+
+async def rotated_client(connect, provider, **settings):
+    """Return root's client, and one whose password has just changed from "old" to "new"."""
+    root = await log_in_as_root(connect)
+    etcd = connect(username="app", password_provider=provider, **settings)
+    await etcd.put("k", "v")
+    await root.auth.set_password("app", "new")
+    return root, etcd
+
+
+async def test_a_lease_that_cannot_reconnect_is_lost_with_the_cause(cluster, connect):
+    root = await log_in_as_root(connect)
+    etcd = connect(username="app", password_provider=lambda: "old")
+    async with etcd.lease(3) as lease:
+        await root.auth.set_password("app", "new")
+        with pytest.raises(Unauthenticated):
+            await etcd.get("k", timeout=0.1)
+        cluster.reset_connections(cluster.app, cluster.leader())
+        assert await lease.lost.wait(4)
+        assert lease.lost.reason is LossReason.DENIED
+
+
+async def test_a_lock_on_a_live_lease_is_lost_with_the_cause(connect):
+    """Older versions of etcd renew a lease without checking the token, as root does here."""
+    root = await log_in_as_root(connect)
+    etcd = connect(username="app", password_provider=lambda: "old")
+    async with root.lease(3) as lease:
+        lock = etcd.lock("door", lease=lease)
+        await lock.acquire()
+        await root.auth.set_password("app", "new")
+        assert await lock.lost.wait(4)
+        assert (lock.lost.reason, bool(lease.lost)) == (LossReason.DENIED, False)
+
+
+async def test_calls_wait_for_the_new_password(connect, policy):
+    provider = Mock(return_value="old")
+    _, etcd = await rotated_client(connect, provider, balancer=policy, namespace="app/")
+    writes = asyncio.gather(*(etcd.put("k", "v", timeout=5) for _ in range(10)))
+    await asyncio.sleep(4)
+    provider.return_value = "new"
+    await writes
+    assert (await etcd.get("k")).version == 11
+
+
+async def test_calls_wait_for_a_rotation_to_be_undone(connect):
+    root, etcd = await rotated_client(connect, lambda: "old")
+    read = asyncio.create_task(etcd.get("k", timeout=5))
+    await asyncio.sleep(2)
+    await root.auth.set_password("app", "old")
+    assert (await read).text == "v"
+
+
+@pytest.mark.parametrize("seconds", [0.1, 5, math.inf])
+async def test_a_busy_client_paces_its_logins_and_password_reads(connect, monkeypatch, seconds):
+    provider, reads = Mock(return_value="old"), []
+    _, etcd = await rotated_client(connect, provider)
+    invoke = Mock(wraps=Caller.invoke)
+    monkeypatch.setattr(Caller, "invoke", lambda *args, **kwargs: invoke(*args, **kwargs))
+    for _ in range(400):
+        reads.append(asyncio.create_task(etcd.get("k", timeout=seconds)))
+        await asyncio.sleep(0.05)
+    errors = await asyncio.wait_for(asyncio.gather(*reads, return_exceptions=True), 11)
+    assert {type(error) for error in errors} == {Unauthenticated}
+    assert 4 <= sum(rpcs.AUTH_AUTHENTICATE in c.args for c in invoke.call_args_list) <= 8
+    assert provider.call_count <= 4 * 31
 
 
 async def test_a_standby_leader_waits_for_the_new_password(connect):
