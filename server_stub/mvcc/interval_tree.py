@@ -55,18 +55,20 @@ class IntervalTree(Generic[Member]):
         self._root = _removed(self._root, start, _bound_of(end), member)
 
     def containing(self, key: bytes) -> Iterator[Member]:
-        """Yield the members whose interval contains `key`."""
+        """Yield the members whose interval contains `key`, in the order of the intervals."""
         bound = (False, key)
-        stack = [self._root]
-        while stack:
+        stack: list[_Node[Member]] = []
+        node = self._root
+        while True:
+            while node is not None and node.max_bound > bound:
+                stack.append(node)
+                node = node.left
+            if not stack or stack[-1].start > key:
+                return
             node = stack.pop()
-            if node is None or node.max_bound <= bound:
-                continue
-            stack.append(node.left)
-            if node.start <= key:
-                if node.bound > bound:
-                    yield from node.members
-                stack.append(node.right)
+            if node.bound > bound:
+                yield from node.members
+            node = node.right
 
     def _check(self) -> None:
         _check_node(self._root)

@@ -50,3 +50,11 @@ def test_the_tree_stays_balanced() -> None:
     for number in range(5_000):
         tree.remove(b"%05d" % number, b"%05d~" % number, number)
     assert list(tree.containing(b"02500x")) == []
+
+
+def test_order_does_not_depend_on_the_shape():
+    """The shape differs between processes, and a simulation must replay in any of them."""
+    tree = IntervalTree()
+    for number in reversed(range(50)):
+        tree.add(bytes([number // 5]), bytes([100 + number]), number)
+    assert list(tree.containing(b"a")) == list(range(50))
