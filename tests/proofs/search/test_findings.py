@@ -386,6 +386,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(51365, id="read_waits_after_the_budget_runs_out"),
         pytest.param(52581, id="restore_between_two_samples"),
         pytest.param(52882, id="expiring_calls_cut_every_login_short"),
+        pytest.param(54075, id="password_rotation_before_narrow_peer_links"),
         pytest.param(54113, id="endpoint_arrives_at_the_deadline"),
         pytest.param(54196, id="old_token_hangs_the_cluster_id_check"),
         pytest.param(57181, id="response_has_the_size_of_its_request"),
@@ -405,7 +406,7 @@ def test_whole_plan_breaks_no_rule(seed):
 OPEN_SEEDS = {
     **dict.fromkeys([44125, 47077, 47861, 53799], "holding"),
     **dict.fromkeys([41036, 46673, 47354, 47717], "draining"),
-    **dict.fromkeys([47249, 54075, 84401], "bulky_failover"),
+    **dict.fromkeys([47249, 84401], "bulky_failover"),
     **dict.fromkeys([38288, 45983, 47134, 57085, 73016, 82178, 83082, 83467, 84877, 85638]),
 }
 """The seeds that still break a rule, and the trade-off that causes it, if any."""
