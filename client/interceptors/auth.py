@@ -71,6 +71,7 @@ class AuthInterceptor(Interceptor):
                 raise self._tracker.error(state, call.clock()) from error
             if isinstance(error, CallError):
                 error.rpc = error.rpc or call.rpc.path  # a pre-issued token has no login RPC
+                error.elapsed_seconds = call.elapsed  # retry loops subtract it from their timeout
                 raise
             attempts = state.attempts if state else 0
             not_sent = error.not_sent(call.rpc, attempts, call.elapsed)

@@ -290,14 +290,13 @@ class Caller:
     # Streams
 
     def stream_token(
-        self, rpc: Rpc[Any, Any], timeout: Duration | None = None
+        self, rpc: Rpc[Any, Any], timeout: Duration | None = None, *, awaits_rotation: bool = True
     ) -> Flow[Token | None]:
         """Return the token for a new stream, or None if the client has no credentials."""
         if self._auth is None:
             return None
         call = self._new_call(rpc, None, timeout)
-        # Streams retry by themselves, and need the rejection to explain a lost lease
-        return (yield from self._auth.wait_for_token(call, awaits_rotation=False))
+        return (yield from self._auth.wait_for_token(call, awaits_rotation=awaits_rotation))
 
     def place(
         self, rpc: Rpc[Any, Any], timeout: Duration | None = None, *, tried: Sequence[str] = ()

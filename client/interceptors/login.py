@@ -14,7 +14,7 @@ from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
 from ..channel.channel import Channel
 from ..channel.credentials import MAX_REJECTION_SECONDS, Credentials, Fetch, Token
 from ..channel.preissued_token import PreissuedToken
-from ..channel.stale_password import READ_INTERVAL_SECONDS, StalePassword
+from ..channel.stale_password import StalePassword
 from ..error_handler.attempt_timeouts import LOGIN_SECONDS
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
 from ..runtime.flow import AwaitChange, Flow, Sleep
@@ -82,19 +82,23 @@ class Login:
             Refused: The server rejected the login for another reason.
             NoToken: The deadline passed, or no member could be reached.
         """
-        # A read that ends after the deadline would hide the rejection behind a timeout
-        last_read_at = min(deadline - READ_INTERVAL_SECONDS, self._clock() + MAX_REJECTION_SECONDS)
+        credentials = self._credentials
+        wait_until = min(deadline, self._clock() + MAX_REJECTION_SECONDS)
         while True:
-            stale = self._credentials.stale_password
+            stale = credentials.stale_password
             if stale and (delay := stale.read_at - self._clock()) > 0:
-                if stale.read_at > last_read_at or not awaits_rotation:
+                if stale.read_at >= wait_until or not awaits_rotation:
                     raise _copy(stale.error)
                 yield Sleep(delay)
             try:
                 return (yield from self._share_login(deadline))
             except Unauthenticated as error:
-                if not (error._is_rotating and awaits_rotation) or self._clock() > last_read_at:
+                if not (error._is_rotating and awaits_rotation) or self._clock() >= wait_until:
                     raise
+            except NoToken as error:
+                if (stale := credentials.stale_password) and self._clock() >= deadline:
+                    raise _copy(stale.error) from error.cause
+                raise
 
     def _share_login(self, deadline: float) -> Flow[Token]:
         credentials, channel = self._credentials, self._channel
@@ -188,14 +192,18 @@ class Login:
         """Log in with the current password, unless etcd has just rejected it in a rotation."""
         request = yield from credentials.login_request()
         stale = credentials.stale_password
-        if stale and not stale.admit(request.password, self._clock()):
+        if stale and stale.password != request.password:
+            credentials.stale_password = None
+        elif stale and not stale.admit(self._clock()):
             raise _copy(stale.error)
         try:
             return (yield from self._authenticate(request, left_seconds))
         except Unauthenticated as error:
             if credentials.is_external and credentials.has_logged_in:
-                error._is_rotating, now = True, self._clock()
-                credentials.stale_password = StalePassword(request.password, error, now, stale)
+                error._is_rotating = True
+                credentials.stale_password = StalePassword(
+                    request.password, _copy(error), self._clock(), stale
+                )
             raise
 
 

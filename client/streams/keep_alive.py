@@ -41,6 +41,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
+from ..channel.stale_password import READ_INTERVAL_SECONDS
 from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import PermissionDenied, Unauthenticated
 from .renewal_streams import RenewalStream, Request, StreamDemand
@@ -342,6 +343,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
         lost, self._streams[0] = self._streams[0], RenewalStream(0)
+        if isinstance(error, Unauthenticated) and error._is_rotating:  # logins have their own pace
+            self._reopen_at = min(self._reopen_at, now + READ_INTERVAL_SECONDS)
         self._on_failure(lost, error, now)
 
     def _on_time(self, now: float) -> None:

@@ -185,7 +185,8 @@ class Pump(Generic[Q, R]):
 
     def _place(self, attempt: StreamAttempt, number: int) -> Flow[Subchannel]:
         """Pick a stream's endpoint. The main stream avoids the one that it had to leave."""
-        login = self.caller.stream_token(self._rpc)
+        # The machine retries by itself, and needs the rejection to explain a lost lease
+        login = self.caller.stream_token(self._rpc, awaits_rotation=False)
         attempt.token = yield from self._guarded("interceptor", login)
         tried = [self._last_endpoint] if self._last_endpoint and not number else []
         subchannel = yield from self._guarded("balancer", self.caller.place(self._rpc, tried=tried))

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcd_pinwheel import LossReason, Unauthenticated
+from etcd_pinwheel import LossReason, NotSent, Unauthenticated
 from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.protos import rpcs
 from tests.support.client.interceptors import interceptor
@@ -122,8 +122,58 @@ async def test_a_busy_client_paces_its_logins_and_password_reads(connect, monkey
         await asyncio.sleep(0.05)
     errors = await asyncio.wait_for(asyncio.gather(*reads, return_exceptions=True), 11)
     assert {type(error) for error in errors} == {Unauthenticated}
-    assert 4 <= sum(rpcs.AUTH_AUTHENTICATE in c.args for c in invoke.call_args_list) <= 8
+    assert 10 <= sum(rpcs.AUTH_AUTHENTICATE in c.args for c in invoke.call_args_list) <= 22
     assert provider.call_count <= 4 * 31
+
+
+@pytest.mark.parametrize("is_undone", [False, True])
+@pytest.mark.parametrize("age_seconds", [0, 1.6, 3.2])
+async def test_a_lock_survives_a_rotation_of_half_its_ttl(connect, is_undone, age_seconds):
+    root, provider = await log_in_as_root(connect), Mock(return_value="old")
+    async with connect(username="app", password_provider=provider).lock("door", ttl=TTL) as lock:
+        await asyncio.sleep(age_seconds)
+        await root.auth.set_password("app", "new")
+        await asyncio.sleep(TTL / 2)
+        if is_undone:
+            await root.auth.set_password("app", "old")
+        else:
+            provider.return_value = "new"
+        assert not await lock.lost.wait(2 * TTL)
+
+
+async def test_a_lease_is_renewed_soon_after_the_new_password_arrives(connect):
+    root, provider = await log_in_as_root(connect), Mock(return_value="old")
+    async with connect(username="app", password_provider=provider).lease(60) as lease:
+        await root.auth.set_password("app", "new")
+        await asyncio.sleep(40)
+        provider.return_value = "new"
+        await asyncio.sleep(0.6)
+        assert (await root.leases.time_to_live(lease.id)).ttl > 50
+
+
+async def test_the_wait_counts_toward_a_recipes_timeout(connect):
+    _, etcd = await rotated_client(connect, lambda: "old", timeout=5)
+    with pytest.raises(Unauthenticated):
+        await asyncio.wait_for(etcd.lock("door").acquire(blocking=False), 5.1)
+
+
+async def test_a_slow_login_does_not_hide_the_rejection(cluster, connect):
+    _, etcd = await rotated_client(connect, lambda: "old")
+    cluster.delay(cluster.app, cluster.leader(), 0.4)
+    for _ in range(20):
+        with pytest.raises(Unauthenticated):
+            await etcd.get("k", timeout=2)
+
+
+async def test_an_outage_is_not_blamed_on_a_replaced_password(cluster, connect):
+    provider = Mock(return_value="old")
+    _, etcd = await rotated_client(connect, provider)
+    with pytest.raises(Unauthenticated):
+        await etcd.get("k", timeout=1)
+    cluster.delay(cluster.app, cluster.leader(), 5)
+    provider.return_value = "new"
+    with pytest.raises(NotSent):
+        await etcd.get("k", timeout=1)
 
 
 async def test_a_standby_leader_waits_for_the_new_password(connect):
