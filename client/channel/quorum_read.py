@@ -32,8 +32,8 @@ def read_quorum(
 ) -> Flow[None]:
     """Send a linearizable read. Raises AttemptFailed, except for authentication errors.
 
-    Every server checks a key's permissions after the quorum has responded. The bundled server
-    checks a token before, so a read whose token is rejected is repeated without it.
+    Every server checks a key's permissions after the quorum has responded. A MemberList may
+    check a token before, so a read whose token is rejected is repeated without it.
     """
     if subchannel.access.lists_members is None and auth.names_user(
         subchannel, auth.token_for(subchannel)

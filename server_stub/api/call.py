@@ -104,8 +104,8 @@ class Method:
     rpc: Rpc[Any, Any]
     serve: Callable[[Any, Call], Any]
     check: Callable[[Any], object] | None = None
-    """Raises ``Refused`` for invalid arguments, and may be async. As in etcd, that error takes
-    precedence over an authentication error."""
+    """The steps whose errors take precedence over an authentication error in etcd, such as
+    validating the arguments. It raises ``Refused``, and may be async."""
     is_light: bool = False
     """Whether it can run as a :class:`..light_tasks.LightTask`, which rules out
     ``asyncio.timeout`` and ``asyncio.wait_for`` in everything that it awaits."""

@@ -87,13 +87,30 @@ class KV:
     def methods(self) -> tuple[Method, ...]:
         """Return the service's RPCs."""
         return (
-            Method(rpcs.KV_RANGE, self.Range, check_range, is_light=True),
-            Method(rpcs.KV_RANGE_STREAM, self.RangeStream, check_stream),
+            Method(rpcs.KV_RANGE, self.Range, self._precheck_range, is_light=True),
+            Method(rpcs.KV_RANGE_STREAM, self.RangeStream, self._precheck_stream),
             Method(rpcs.KV_PUT, self.Put, check_put, is_light=True),
             Method(rpcs.KV_DELETE_RANGE, self.DeleteRange, check_delete),
-            Method(rpcs.KV_TXN, self.Txn, self._check_txn),
+            Method(rpcs.KV_TXN, self.Txn, self._precheck_txn),
             Method(rpcs.KV_COMPACT, self.Compact),
         )
+
+    # As in etcd, a linearizable read waits for the quorum before it rejects a token. Clients take
+    # that rejection for proof of a quorum.
+
+    async def _precheck_range(self, request: RangeRequest) -> None:
+        check_range(request)
+        if not request.serializable:
+            await self._reads.barrier()
+
+    async def _precheck_stream(self, request: RangeRequest) -> None:
+        check_stream(request)
+        await self._precheck_range(request)
+
+    async def _precheck_txn(self, request: TxnRequest) -> None:
+        await self._check_txn(request)
+        if is_read_only(request) and not is_serializable(request):
+            await self._reads.barrier()
 
     async def Range(self, request: RangeRequest, call: Call) -> Pieces:
         """Read a range of keys, and return the serialized ``RangeResponse``."""
