@@ -142,7 +142,9 @@ class TokenQueryAuth(QueryAuth):
     def log_in_on(self, subchannel: Subchannel, seconds: float) -> Flow[Any]:
         if isinstance(self._credentials, Credentials):
             request = yield from self._credentials.login_request()
-            return (yield Send(subchannel, AUTH_AUTHENTICATE, request, seconds, None))
+            response = yield Send(subchannel, AUTH_AUTHENTICATE, request, seconds, None)
+            subchannel.access.login = response, self._clock()
+            return response
         yield from self.await_login()
         token = self.token_for(subchannel)
         return token and (yield Send(subchannel, KV_TXN, TxnRequest(), seconds, token.metadata))

@@ -10,6 +10,7 @@ from typing import Any, Final
 from ...balancers.api import EndpointStatus, Health, Identity
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
+from ...protos.etcdserverpb import AuthenticateResponse
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
 from ..runtime.addresses import Address
@@ -223,6 +224,7 @@ class Access:
 
     __slots__ = (
         "lists_members",
+        "login",
         "next_token_check_at",
         "rejected_token",
         "status_denied_for",
@@ -232,6 +234,8 @@ class Access:
     def __init__(self) -> None:
         self.lists_members: bool | None = None
         """Whether a linearizable MemberList proves a quorum, or None if that is not known yet."""
+        self.login: tuple[AuthenticateResponse, float] | None = None
+        """The response and end time of a login that a check needed, until the client adopts it."""
         self.rejected_token: Token | None = None
         """A token that the member has rejected, or never responds to (token_check.py)."""
         self.next_token_check_at = -math.inf

@@ -15,9 +15,10 @@ from ..channel.channel import Channel
 from ..channel.credentials import MAX_REJECTION_SECONDS, Credentials, Fetch, Token
 from ..channel.preissued_token import PreissuedToken
 from ..channel.stale_password import StalePassword
+from ..channel.subchannel import Subchannel
 from ..error_handler.attempt_timeouts import LOGIN_SECONDS
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
-from ..runtime.flow import AwaitChange, Flow, Sleep
+from ..runtime.flow import AwaitChange, Flow, Send, Sleep, Step, wrap_steps
 
 Authenticate: TypeAlias = Callable[[AuthenticateRequest, float], Flow[AuthenticateResponse]]
 """Sends an Authenticate request with a timeout in seconds."""
@@ -25,6 +26,9 @@ Authenticate: TypeAlias = Callable[[AuthenticateRequest, float], Flow[Authentica
 NEED_NO_TOKEN: Final[frozenset[Rpc[Any, Any]]] = frozenset({AUTH_AUTHENTICATE, MAINTENANCE_STATUS})
 """RPCs that do not wait for a token. Members serve Status even when the cluster is too unhealthy to
 issue tokens."""
+
+_REUSE_SECONDS: Final = 2.0
+"""The age up to which a check's token is adopted. An older one may have been invalidated."""
 
 _FINAL: Final = (Unauthenticated, NotEtcd)
 """Errors that another login would only repeat."""
@@ -197,7 +201,7 @@ class Login:
         elif stale and not stale.admit(self._clock()):
             raise _copy(stale.error)
         try:
-            return (yield from self._authenticate(request, left_seconds))
+            return (yield from wrap_steps(self._authenticate(request, left_seconds), self._reuse))
         except Unauthenticated as error:
             if credentials.is_external and credentials.has_logged_in:
                 error._is_rotating = True
@@ -205,6 +209,20 @@ class Login:
                     request.password, _copy(error), self._clock(), stale
                 )
             raise
+
+    def _reuse(self, step: Step) -> Flow[Any]:
+        """Skip a login on a connection whose check has just made one.
+
+        Adopting that token any earlier could take it from a member of another cluster.
+        """
+        if type(step) is Send and isinstance(step.subchannel, Subchannel):
+            access = step.subchannel.access
+            if step.rpc is AUTH_AUTHENTICATE and (login := access.login):
+                access.login = None
+                response, ended_at = login
+                if self._clock() - ended_at < _REUSE_SECONDS:
+                    return response
+        return (yield step)
 
 
 def _outcome(flow: Flow[Token]) -> Flow[Token | BaseException]:

@@ -5,11 +5,12 @@ import base64
 
 import pytest
 
-from etcd_pinwheel import ConfigError, InvalidArgument, PermissionDenied
+from etcd_pinwheel import ConfigError, InvalidArgument, PermissionDenied, TimedOut, Unauthenticated
+from etcd_pinwheel.client.operations.txn import Txn, get
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateRequest
 from tests.support.client.interceptors import interceptor
-from tests.support.faults.simulated import PROMPT, simulated
+from tests.support.faults.simulated import PROMPT, others, simulated
 from tests.support.secured.simulated import ALICE, ROOT, enable_auth
 
 pytestmark = simulated
@@ -64,6 +65,29 @@ async def test_the_cluster_id_check_works_with_a_gateways_header(cluster, connec
         cluster.reset_connections(cluster.app, member)
     await asyncio.sleep(1)
     assert all(each.standing.eligible for each in etcd.endpoints.values())
+
+
+async def test_the_login_of_the_cluster_id_check_serves_the_first_call(cluster, connect):
+    await enable_auth(cluster)
+    for member in cluster:
+        cluster.delay(cluster.app, member, 0.1)
+    # Round trips: TCP, HTTP/2, one login and the write
+    assert await connect(metadata=GATEWAY, **ROOT).put("k", "v", timeout=0.9)
+
+
+@pytest.mark.parametrize(
+    "read", [lambda etcd: etcd.get("k"), lambda etcd: etcd.commit(Txn().then(get("k")))]
+)
+async def test_a_read_needs_a_quorum_before_its_token_is_rejected(cluster, connect, read):
+    await enable_auth(cluster)
+    member = cluster.leader()
+    etcd = connect(member.endpoint, metadata=GATEWAY, balancer="round_robin", timeout=0.5)
+    with pytest.raises(Unauthenticated):
+        await read(etcd)
+    for other in others(cluster, member):
+        cluster.cut(member, other)
+    with pytest.raises(TimedOut):
+        await read(etcd)
 
 
 async def test_a_view_cannot_add_a_token_that_the_clients_would_override(connect):
