@@ -110,7 +110,7 @@ class CandidateDriver(BalancerDriver):
             is_connected = current is not None and current.state is ConnectivityState.READY
             if is_connected or self.guard.checks(self.size):
                 return False
-        members = yield from probe.list_members(candidate, seconds)
+        members = yield from probe.list_members_as_user(candidate, seconds, self.queries.auth)
         return not isinstance(members, str) and len(members.client_urls) > 1
 
     def _enlist(self, candidate: Subchannel, identity: Identity) -> bool:

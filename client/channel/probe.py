@@ -21,8 +21,9 @@ from ...protos.rpc import Rpc
 from ...protos.rpcs import CLUSTER_MEMBER_LIST, KV_TXN
 from ..error_handler.classification import TOKEN_REJECTIONS
 from ..errors import CallError
-from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata, Send
+from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow, Metadata, Send, with_metadata
 from .connection import EarlyCall, EarlyRequest
+from .credentials import Token
 from .member_list import MemberList
 from .query_auth import QueryAuth
 from .quorum_read import (
@@ -264,3 +265,20 @@ def list_members(subchannel: Subchannel, timeout_seconds: float) -> Flow[MemberL
     except AttemptFailed as failed:
         return (failed.text or failed.code.name) if is_unanswered(failed) else MemberList()
     return MemberList(urls, is_blank=response.header.revision <= 1)
+
+
+def list_members_as_user(
+    subchannel: Subchannel, timeout_seconds: float, auth: QueryAuth
+) -> Flow[MemberList | str]:
+    """Like :func:`list_members`, but log in with the password if the member hides its list."""
+    members = yield from list_members(subchannel, timeout_seconds)
+    if members != MemberList():
+        return members
+    if subchannel.access.login is None:
+        with suppress(AttemptFailed, CallError):
+            yield from auth.log_in_on(subchannel, timeout_seconds)
+    if (login := subchannel.access.login) is None:
+        return members
+    response, ended_at = login
+    token = Token.of(response.token, ended_at)
+    return (yield from with_metadata(list_members(subchannel, timeout_seconds), token.metadata))
