@@ -397,6 +397,10 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(83417, id="interceptor_raises_while_a_registration_ends"),
         pytest.param(85330, id="lone_connected_member_sets_the_write_baseline"),
         pytest.param(85476, id="restore_keeps_a_registrations_lease_but_not_its_key"),
+        pytest.param(88058, id="gateway_header_doubles_the_login_on_slow_disks"),
+        pytest.param(88063, id="restored_cluster_hides_its_members_from_candidates"),
+        pytest.param(89292, id="rejected_gateway_header_passes_for_a_quorum"),
+        pytest.param(89297, id="gateway_header_doubles_the_login_on_slow_links"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
