@@ -39,6 +39,9 @@ MAX_BACKOFF_SECONDS: Final = 0.5
 MAX_REJECTION_SECONDS: Final = 10.0
 """The time limit for retrying token rejections, regardless of the request's timeout. By then,
 another token will not help."""
+MAX_REJECTION_GAP_SECONDS: Final = 2.5
+"""The most that the time between two rejections counts toward that limit. It exceeds a stream's
+backoff, so the rest was an outage, which says nothing about the tokens."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -243,14 +246,16 @@ class TokenRejections:
 
     count: int = 0
     """The number of rejections of the current token."""
-    _since: float | None = None
+    _last_at: float | None = None
+    _seconds: float = 0.0
 
     def add(self, now: float) -> bool:
         """Record a rejection, and return whether to retry."""
-        if self._since is None:
-            self._since = now
+        if self._last_at is not None:
+            self._seconds += min(now - self._last_at, MAX_REJECTION_GAP_SECONDS)
+        self._last_at = now
         self.count += 1
-        return now - self._since < MAX_REJECTION_SECONDS
+        return self._seconds < MAX_REJECTION_SECONDS
 
     @property
     def pause_seconds(self) -> float:
@@ -261,4 +266,4 @@ class TokenRejections:
 
     def clear(self) -> None:
         """Reset the count after an attempt passed authentication."""
-        self.count, self._since = 0, None
+        self.count, self._last_at, self._seconds = 0, None, 0.0

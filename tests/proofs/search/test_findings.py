@@ -401,6 +401,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(88063, id="restored_cluster_hides_its_members_from_candidates"),
         pytest.param(89292, id="rejected_gateway_header_passes_for_a_quorum"),
         pytest.param(89297, id="gateway_header_doubles_the_login_on_slow_links"),
+        pytest.param(89600, id="outage_between_token_rejections_ends_a_watch"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

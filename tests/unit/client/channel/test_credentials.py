@@ -121,6 +121,12 @@ def test_what_happens_in_between_begins_a_new_row() -> None:
         refusals.clear()
 
 
+def test_an_outage_between_two_rejections_does_not_end_the_retries():
+    rejections = TokenRejections()
+    assert rejections.add(NOW)
+    assert rejections.add(NOW + 10 * MAX_REJECTION_SECONDS)
+
+
 def test_no_repr_tells_the_password_or_the_token() -> None:
     credentials = made()
     token = logged_in(credentials)
