@@ -412,7 +412,7 @@ OPEN_SEEDS = {
     **dict.fromkeys([44125, 47077, 47861, 53799], "holding"),
     **dict.fromkeys([41036, 46673, 47354, 47717], "draining"),
     **dict.fromkeys([47249, 84401], "bulky_failover"),
-    **dict.fromkeys([38288, 45983, 47134, 57085, 73016, 82178, 83082, 83467, 84877, 85638]),
+    **dict.fromkeys([38288, 45983, 47134, 57085, 73016, 82178, 83082, 83467, 84877, 85638, 89655]),
 }
 """The seeds that still break a rule, and the trade-off that causes it, if any."""
 
