@@ -56,7 +56,7 @@ async def test_a_stale_password_loses_the_lock_with_the_cause(
     async with connect(username="app", **login).lock("door", ttl=ttl) as lock:
         cluster.delay(cluster.app, cluster.leader(), latency)
         await root.auth.set_password("app", "new")
-        assert await lock.lost.wait(ttl + 1)
+        assert await lock.lost.wait(ttl + 0.1)
         assert (lock.lost.reason, type(lock.lost.cause)) == (LossReason.DENIED, Unauthenticated)
 
 
