@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from itertools import repeat
 from typing import Any, overload
 
 from ..protos import etcdserverpb as pb
@@ -13,7 +12,7 @@ from ..protos import mvccpb
 _new = object.__new__
 
 
-def _draft_of(frozen: type) -> type:
+def draft_of(frozen: type) -> type:
     """Create a mutable class with the same layout as a frozen dataclass.
 
     A frozen dataclass's constructor calls ``object.__setattr__`` for each field, which is three
@@ -118,20 +117,20 @@ class KeyValue:
 
         :meta private:
         """
-        draft: Any = _new(_KeyValueDraft)
+        draft = _KeyValueDraft()
         draft.key = kv.key
         draft.value = kv.value
         draft.create_revision = kv.create_revision
-        draft.mod_revision = kv.mod_revision
+        draft.mod_revision = mod_revision = kv.mod_revision
         draft.version = kv.version
         draft.lease = kv.lease
-        draft.revision = revision or kv.mod_revision
+        draft.revision = revision or mod_revision
         draft.__class__ = KeyValue
         result: KeyValue = draft
         return result
 
 
-_KeyValueDraft = _draft_of(KeyValue)
+_KeyValueDraft = draft_of(KeyValue)
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,7 +169,7 @@ class PutResult(_Result):
         return result
 
 
-_PutResultDraft = _draft_of(PutResult)
+_PutResultDraft = draft_of(PutResult)
 
 
 @dataclass(frozen=True, slots=True)
@@ -226,8 +225,8 @@ class RangeResult(_Result):
         :meta private:
         """
         header = reply.header
-        revision = header.revision
-        kvs = tuple(map(KeyValue.of, reply.kvs, repeat(revision)))
+        revision, to_key_value = header.revision, KeyValue.of
+        kvs = tuple([to_key_value(kv, revision) for kv in reply.kvs])
         return cls(revision, header, kvs, reply.count, reply.more)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import Enum
@@ -17,9 +16,9 @@ from ..errors import InvalidArgument, Refused, WaitTimedOut
 from ..interceptors.caller import Caller
 from ..interceptors.namespace import NamespaceInterceptor
 from ..keys import KeyLike, to_range
-from ..results import KeyValue
+from ..results import KeyValue, draft_of
 from . import DEFAULT_BUFFER_BYTES, DEFAULT_BUFFER_EVENTS
-from .watcher import RawBatch, Watcher
+from .watcher import Watcher
 
 
 class EventType(Enum):
@@ -55,14 +54,13 @@ class WatchEvent:
     revision has been compacted.
     """
 
-    @classmethod
-    def of(cls, event: Event) -> WatchEvent:
+    @staticmethod
+    def of(event: Event) -> WatchEvent:
         """Convert a protobuf event.
 
         :meta private:
         """
-        previous = KeyValue.of(event.prev_kv) if event.HasField("prev_kv") else None
-        return cls(_TYPES[event.type], KeyValue.of(event.kv), previous)
+        return to_events((event,), has_prev_kv=True)[0]
 
     @property
     def key(self) -> bytes:
@@ -117,6 +115,22 @@ class WatchEvent:
 
 
 _TYPES: Final = {Event.PUT: EventType.PUT, Event.DELETE: EventType.DELETE}
+_WatchEventDraft: Final = draft_of(WatchEvent)
+
+
+def to_events(events: Iterable[Event], *, has_prev_kv: bool) -> list[WatchEvent]:
+    """Convert protobuf events. ``has_prev_kv`` is whether the watch asked for previous values."""
+    converted: list[WatchEvent] = []
+    to_key_value = KeyValue.of
+    for event in events:
+        draft = _WatchEventDraft()
+        draft.type = _TYPES[event.type]
+        draft.kv = to_key_value(event.kv)
+        is_set = has_prev_kv and event.HasField("prev_kv")
+        draft.prev_kv = to_key_value(event.prev_kv) if is_set else None
+        draft.__class__ = WatchEvent
+        converted.append(draft)
+    return converted
 
 
 @dataclass(frozen=True, slots=True)
@@ -270,62 +284,6 @@ def _filters(filters: Iterable[WatchFilter | str]) -> list[WatchCreateRequest.Fi
     except (TypeError, ValueError) as error:
         problem = f"filters must be a list of 'noput', 'nodelete' or both: {error}"
         raise InvalidArgument(problem) from None
-
-
-class Reading:
-    """A consumer's read position in a watch, which may be in the middle of a revision."""
-
-    def __init__(self, key_prefix: NamespaceInterceptor | None = None) -> None:
-        """Create a position. ``key_prefix`` is the namespace prefix to strip from event keys."""
-        self._key_prefix = key_prefix
-        self.revision = 0
-        """The last revision that was read completely. A new watch can continue after it."""
-        self._current: deque[WatchEvent] = deque()
-        """The unread events of the current revision."""
-        self._current_revision = 0
-
-    def begin(self, batch: RawBatch) -> None:
-        """Start reading the next revision."""
-        if self._key_prefix is not None:
-            self._key_prefix.strip_events(batch.events)
-        self._current.extend(map(WatchEvent.of, batch.events))
-        self._current_revision = batch.revision
-        if not batch.events:
-            self._finish()
-
-    def next_event(self) -> WatchEvent | None:
-        """Return the next event of the current revision, or None if it is exhausted."""
-        if not self._current:
-            return None
-        event = self._current.popleft()
-        if not self._current:
-            self._finish()
-        return event
-
-    def take_back(self, events: Iterable[WatchEvent]) -> None:
-        """Push back events that never reached the caller. ``events`` must be newest first."""
-        for event in events:
-            self._current.appendleft(event)
-            self._current_revision = event.revision
-            self.revision = min(self.revision, event.revision - 1)
-
-    def rest(self) -> WatchBatch | None:
-        """Return the unread events of the current revision, or None if there are none."""
-        return self._batch() if self._current else None
-
-    def batch(self, batch: RawBatch) -> WatchBatch:
-        """Consume a whole revision and return it."""
-        self.begin(batch)
-        return self._batch()
-
-    def _batch(self) -> WatchBatch:
-        events = tuple(self._current)
-        self._current.clear()
-        self._finish()
-        return WatchBatch(self._current_revision, events)
-
-    def _finish(self) -> None:
-        self.revision = max(self.revision, self._current_revision)
 
 
 def wait_error() -> WaitTimedOut:

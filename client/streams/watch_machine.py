@@ -140,9 +140,11 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         watcher.discard()
         return self._settle(now)
 
-    def take(self, watcher: Watcher, now: float) -> tuple[RawBatch | None, Actions[WatchRequest]]:
-        """Remove and return a watch's oldest revision, if there is one."""
-        batch = watcher.take()
+    def take(
+        self, watcher: Watcher, now: float, events: int = 1
+    ) -> tuple[RawBatch | None, Actions[WatchRequest]]:
+        """Remove and return a watch's oldest revisions; see :meth:`.Watcher.take`."""
+        batch = watcher.take(events)
         if batch is not None and watcher.state is not WatcherState.ENDED:
             self._buffered_bytes -= batch.size_bytes
         if watcher.state is not WatcherState.PAUSED or not self._try_resume(watcher, now):

@@ -16,10 +16,12 @@ These rules keep a watch free of gaps and duplicates across any number of stream
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from operator import attrgetter
 from typing import Final
 
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
@@ -33,6 +35,7 @@ NO_ID: Final = -1
 LARGE_EVENT_BYTES: Final = 4096
 """etcd catches up in responses of 1,000 revisions, whatever their size, so a watch with events of
 this size resumes with fragments. Fragmenting smaller events takes etcd 3.5 quadratic time."""
+_revision_of: Final = attrgetter("kv.mod_revision")
 
 
 class WatcherState(Enum):
@@ -53,10 +56,11 @@ class WatcherState(Enum):
 
 @dataclass(frozen=True, slots=True)
 class RawBatch:
-    """All events of one revision that match the watch, as received from the server."""
+    """All events of one or more revisions that match the watch, as received from the server."""
 
     revision: int
-    events: tuple[Event, ...]
+    """The last of these revisions."""
+    events: Sequence[Event]
     """Empty for a progress notification: everything up to the revision has been delivered."""
     header: ResponseHeader | None = field(default=None, compare=False, repr=False)
     """The response header, which identifies the sending member and its revision."""
@@ -76,6 +80,7 @@ class Watcher:
         "_prev_kv_retry_revision",
         "_queue",
         "_stream",
+        "_taken",
         "attempts",
         "buffer_bytes",
         "buffer_events",
@@ -158,6 +163,9 @@ class Watcher:
         self.error: Exception | None = None
         """The error that ended the watch, or None if the application closed it."""
         self._queue: deque[RawBatch] = deque()
+        """One entry per response. :meth:`take` splits it, so receiving does no work per event."""
+        self._taken = 0
+        """The number of events that have been taken from the first entry."""
         self._incomplete: list[Event] = []
         """Events at or above ``next_revision`` whose revision may still be incomplete."""
         self._incomplete_bytes = 0
@@ -262,19 +270,26 @@ class Watcher:
         dropping it would only make the server send it again. An incomplete revision does not count
         toward the limit, because a revision that exceeds the limit could then never be delivered.
         """
-        floor = self.next_revision
         self.has_large_events |= size_bytes >= LARGE_EVENT_BYTES * max(1, len(events))
-        self._incomplete.extend(event for event in events if event.kv.mod_revision >= floor)
-        if self._incomplete:
+        if delivered := bisect_left(events, self.next_revision, key=_revision_of):
+            events = events[delivered:]
+        if events or self._incomplete:
             self._incomplete_bytes += size_bytes
-        ready = len(self._incomplete) if complete else self._complete_until()
-        if not ready:
+        if self._incomplete or not complete:
+            held = self._incomplete
+            held += events
+            ready = len(held) if complete or not held else _start_of_last_revision(held)
+            events = held[:ready]
+            del held[:ready]
+        if not events:
             return False
-        start = 0
-        while start < ready:
-            start = self._queue_revision(start, ready, header)
-        del self._incomplete[:ready]
-        self.replay.record(self._queue[-1].events)
+        revision = events[-1].kv.mod_revision
+        self._queue.append(RawBatch(revision, events, header, self._incomplete_bytes))
+        self._buffered += len(events)
+        self.buffered_bytes += self._incomplete_bytes
+        self._incomplete_bytes = 0
+        self.progressed(revision)
+        self.replay.record(events[_start_of_last_revision(events) :])
         return True
 
     def progressed(self, revision: int) -> None:
@@ -305,11 +320,24 @@ class Watcher:
 
     # Consumer side
 
-    def take(self) -> RawBatch | None:
-        """Remove and return the oldest queued revision, if there is one."""
+    def take(self, events: int = 1) -> RawBatch | None:
+        """Remove and return the oldest queued revision, if there is one.
+
+        Later revisions of the same response are added until the batch has this many ``events``,
+        unless they are large. What has been taken no longer counts toward the buffer's limits.
+        """
         if not self._queue:
             return None
-        batch = self._queue.popleft()
+        first, start = self._queue[0], self._taken
+        end = _end_of_revision(first.events, start if self.has_large_events else start + events - 1)
+        taken = tuple(first.events[start:end])
+        if end < len(first.events):
+            self._taken = end
+            batch = RawBatch(taken[-1].kv.mod_revision, taken, first.header)
+        else:
+            self._queue.popleft()
+            self._taken = 0
+            batch = RawBatch(first.revision, taken, first.header, first.size_bytes)
         self._buffered -= len(batch.events)
         self.buffered_bytes -= batch.size_bytes
         return batch
@@ -317,7 +345,7 @@ class Watcher:
     def discard(self) -> None:
         """Drop the queued revisions."""
         self._queue.clear()
-        self._buffered = self.buffered_bytes = 0
+        self._buffered = self.buffered_bytes = self._taken = 0
 
     @property
     def is_established(self) -> bool:
@@ -337,28 +365,16 @@ class Watcher:
         what = repr(key) if not end else f"{key!r}..{end!r}"
         return f"{what} {self.state.name.lower()} at {self.next_revision}"
 
-    # Internals
 
-    def _complete_until(self) -> int:
-        """Count the events of all revisions except the last, which may be incomplete."""
-        until = len(self._incomplete)
-        last_revision = self._incomplete[-1].kv.mod_revision if self._incomplete else 0
-        while until and self._incomplete[until - 1].kv.mod_revision == last_revision:
-            until -= 1
-        return until
+def _start_of_last_revision(events: Sequence[Event]) -> int:
+    return bisect_left(events, events[-1].kv.mod_revision, key=_revision_of)
 
-    def _queue_revision(self, start: int, ready: int, header: ResponseHeader) -> int:
-        """Queue the revision that starts at index ``start``, and return the index of the next."""
-        events, end = self._incomplete, start + 1
-        revision = events[start].kv.mod_revision
-        while end < len(events) and events[end].kv.mod_revision == revision:
-            end += 1
-        size_bytes = 0
-        if end == ready:
-            size_bytes, self._incomplete_bytes = self._incomplete_bytes, 0
-            self.buffered_bytes += size_bytes
-        self._queue.append(RawBatch(revision, tuple(events[start:end]), header, size_bytes))
-        self._buffered += end - start
-        self.next_revision = revision + 1
-        self.known_revision = max(self.known_revision, revision)
-        return end
+
+def _end_of_revision(events: Sequence[Event], index: int) -> int:
+    """Return the index after the revision of an event, or the length if there is no such event."""
+    if index + 1 >= len(events):
+        return len(events)
+    revision = events[index].kv.mod_revision
+    if events[index + 1].kv.mod_revision != revision:
+        return index + 1
+    return bisect_right(events, revision, index + 2, key=_revision_of)

@@ -11,15 +11,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import partial
+from math import inf
 from types import TracebackType
 from typing import Self
 
+from ...protos.etcdserverpb import WatchRequest
 from ...protos.rpcs import WATCH_WATCH
 from ..arguments import Duration, patience
 from ..errors import InvalidArgument, WatchInterrupted
 from ..runtime.clock import monotonic
 from ..runtime.waiting import undone_by
-from ..streams.watch import Reading, WatchBatch, WatchEvent, WatchOptions, wait_error
+from ..streams.read_position import READ_AHEAD_EVENTS, ReadPosition
+from ..streams.stream import Actions
+from ..streams.watch import WatchBatch, WatchEvent, WatchOptions, wait_error
 from ..streams.watcher import RawBatch, WatcherState
 from .drivers.core import SyncCore
 
@@ -43,7 +47,7 @@ class Watch:
         self._core = core
         self._options = options
         self._watcher = options.watcher()
-        self._reading = Reading(options.key_prefix)
+        self._reading = ReadPosition(options)
         self._machine, self._pump = core.for_watches(
             require_leader=options.require_leader, stream=options.stream
         )
@@ -116,8 +120,12 @@ class Watch:
         """Close the watch without blocking, which is safe in a callback."""
         if self._core.is_forked:
             return  # the thread that holds a mutex may not exist in this process
-        self._pump.update(partial(self._machine.remove, self._watcher))
+        self._pump.update(self._remove)
         self._pump.unsubscribe(self._watcher)
+
+    def _remove(self, now: float) -> Actions[WatchRequest]:
+        self._reading.drop_later_revisions()
+        return self._machine.remove(self._watcher, now)
 
     def request_progress(self) -> None:
         """Request a progress notification, which arrives as a batch without events.
@@ -129,7 +137,6 @@ class Watch:
         """
         self._pump.update(partial(self._machine.ask_progress, self._watcher))
 
-    @undone_by(lambda watch, event: watch._push_back([event] if event else []))
     def next_event(self, timeout: Duration | None = None) -> WatchEvent | None:
         """Wait for the next event.
 
@@ -146,16 +153,25 @@ class Watch:
             EtcdError: The watch cannot resume. See :class:`Watch`.
         """
         deadline = _deadline(timeout)
+        return self._next_converted() or self._next_event(deadline)
+
+    def _next_converted(self) -> WatchEvent | None:
+        """Return an event that is ready, which needs neither the lock nor the signal shield."""
+        self._core.check_process()
+        return self._reading.next_event()
+
+    @undone_by(lambda watch, event: watch._push_back([event] if event else []))
+    def _next_event(self, deadline: float) -> WatchEvent | None:
         self._check_usable()
         with self._changed:
             while (event := self._reading.next_event()) is None:
-                taken = self._take(deadline)
-                if taken is None:
-                    return None
-                self._reading.begin(taken)
+                if taken := self._try_take(READ_AHEAD_EVENTS):
+                    self._reading.begin(taken)
+                elif not self._await_events(deadline):
+                    break
         return event
 
-    @undone_by(lambda watch, batch: watch._push_back(reversed(batch.events) if batch else []))
+    @undone_by(lambda watch, batch: watch._push_back(batch.events if batch else []))
     def next_batch(self, timeout: Duration | None = None) -> WatchBatch | None:
         """Wait for the next complete revision or progress notification.
 
@@ -175,10 +191,12 @@ class Watch:
         deadline = _deadline(timeout)
         self._check_usable()
         with self._changed:
-            if rest := self._reading.rest():
-                return rest
-            taken = self._take(deadline)
-            return None if taken is None else self._reading.batch(taken)
+            while (batch := self._reading.next_batch()) is None:
+                if taken := self._try_take():
+                    return self._reading.consume(taken)
+                if not self._await_events(deadline):
+                    break
+        return batch
 
     def batches(self) -> Iterator[WatchBatch]:
         """Iterate over complete revisions instead of single events.
@@ -193,7 +211,7 @@ class Watch:
         return self
 
     def __next__(self) -> WatchEvent:
-        event = self.next_event()
+        event = self._next_converted() or self._next_event(inf)
         if event is None:
             raise StopIteration
         return event
@@ -223,14 +241,17 @@ class Watch:
         with self._changed:
             self._changed.notify_all()
 
-    def _take(self, deadline: float) -> RawBatch | None:
-        """Wait for a revision, or return None once closed. The caller holds ``self._changed``."""
-        while True:
-            taken = self._pump.ask(partial(self._machine.take, self._watcher))
-            if taken is not None or self._is_over():
-                return taken
-            if not self._wait(deadline):
-                raise wait_error()
+    def _try_take(self, events: int = 1) -> RawBatch | None:
+        """Take the oldest revisions from the buffer. The caller holds ``self._changed``."""
+        return self._pump.ask(lambda now: self._machine.take(self._watcher, now, events))
+
+    def _await_events(self, deadline: float) -> bool:
+        """Wait until there may be more events. Return False if the watch is closed."""
+        if self._is_over():
+            return False
+        if not self._wait(deadline):
+            raise wait_error()
+        return True
 
     def _is_over(self) -> bool:
         """Return whether the application closed the watch, or raise the error that ended it."""
@@ -246,7 +267,7 @@ class Watch:
         return left > 0 and (self._changed.wait(left) or True)
 
     def _push_back(self, events: Iterable[WatchEvent]) -> None:
-        """Push back events that an interrupted caller did not receive, given newest first."""
+        """Push back events that an interrupted caller did not receive."""
         with self._changed:
             self._reading.take_back(events)
 
