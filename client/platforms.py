@@ -15,6 +15,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -30,12 +31,35 @@ MAX_WAIT_SECONDS: Final = 0.2 if _WINDOWS else 86_400.0
 """The longest single wait for a lock or a queue. On Windows, Ctrl-C does not interrupt one."""
 
 
-def send_sigint(main_thread: int) -> None:
-    """Deliver SIGINT to the main thread, from any thread."""
-    if sys.platform == "win32":
-        signal.raise_signal(signal.SIGINT)
+def send_signal(number: int) -> None:
+    """Send a signal to this process, from any thread."""
+    if _WINDOWS:
+        signal.raise_signal(number)
     else:
-        signal.pthread_kill(main_thread, signal.SIGINT)
+        os.kill(os.getpid(), number)
+
+
+def signal_action_saver() -> Callable[[int], Callable[[], object] | None]:
+    """Return a function that saves the kernel's action for a signal, and returns what restores it.
+
+    ``signal.signal`` resets the action. That undoes ``signal.siginterrupt``, which gunicorn and
+    asyncio use, and removes native handlers such as faulthandler's.
+    """
+    if _WINDOWS:
+        return lambda _: None
+    try:
+        import ctypes
+
+        sigaction = ctypes.PyDLL(None).sigaction
+    except (ImportError, OSError, AttributeError):  # such as a static build of Python
+        return lambda _: None
+    new_action = ctypes.c_uint64 * 32  # larger than the struct on any system
+
+    def save(number: int) -> Callable[[], object] | None:
+        action = new_action()
+        return None if sigaction(number, None, action) else partial(sigaction, number, action, None)
+
+    return save
 
 
 def exit_by_sigint() -> None:

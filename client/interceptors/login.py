@@ -19,6 +19,7 @@ from ..channel.subchannel import Subchannel
 from ..error_handler.attempt_timeouts import LOGIN_SECONDS
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
 from ..runtime.flow import AwaitChange, Flow, Send, Sleep, Step, wrap_steps
+from ..runtime.shared_work import shared_work
 
 Authenticate: TypeAlias = Callable[[AuthenticateRequest, float], Flow[AuthenticateResponse]]
 """Sends an Authenticate request with a timeout in seconds."""
@@ -123,7 +124,8 @@ class Login:
                 if credentials.is_external or (awaited_login and left < LOGIN_SECONDS):
                     seconds = max(left, LOGIN_SECONDS)
                     return (yield from self._fetch_in_background(deadline, seconds))
-                return (yield from self._fetch(left))
+                with shared_work(self._hand_over):
+                    return (yield from self._fetch(left))
             awaited_login = awaited_login or outcome.login
             yield AwaitChange(seen, None if left == math.inf else left)
 
@@ -142,8 +144,7 @@ class Login:
         try:
             channel.spawn(_outcome(self._fetch(timeout_seconds)), end)
         except BaseException:  # no thread could be started
-            self._credentials.failed()
-            channel.announce()
+            self._hand_over()
             raise
         while True:
             channel.check_open()  # closing cancels the fetch, which then has no outcome
@@ -158,6 +159,11 @@ class Login:
         if isinstance(outcome, BaseException):
             raise outcome
         return outcome
+
+    def _hand_over(self) -> None:
+        """Let the next waiting call start a login."""
+        self._credentials.failed()
+        self._channel.announce()
 
     def _timed_out(self) -> NoToken:
         if not (name := self._credentials.awaited_function):

@@ -9,8 +9,8 @@ from typing import Final, TypeAlias
 from . import uwsgi
 from .callbacks import report
 from .clock import monotonic
-from .helper_threads import Job
 from .interrupts import wait
+from .jobs import Job
 from .threads import ClientThread, wait_seconds
 
 Work: TypeAlias = Callable[[], None]

@@ -6,18 +6,17 @@ Python runs signal handlers in the main thread, between any two bytecodes. A han
 grpc. A handler that calls the client can deadlock on a lock that its own thread holds. All code
 that takes locks is therefore :func:`shielded`, which makes it interruptible only while it waits.
 
-- If the application has installed signal handlers, a helper thread does the work
-  (helper_threads.py). The main thread waits in C and holds no lock, so an interrupt is always safe.
-- If only Python's default SIGINT handler is installed, the main thread does the work, which is
-  faster. An interrupt that arrives at an unsafe point is deferred by a few milliseconds.
+For the duration of a shielded call, the main thread's handlers are replaced (signal_shield.py). A
+signal is deferred until the call reaches a :func:`wait` or ends. Its handler then runs with the
+original handlers back in place, so it may call the client or change them. If it raises, the call
+unwinds with :class:`.Interrupted`, and the application gets the handler's exception.
 
-The application's handlers are never replaced. Python's default handler is replaced for the duration
-of a call. Handlers for real-time signals are not detected, because checking would slow every call.
+A handler suspends the call that it interrupts. That call first hands over what it does for others,
+such as reading a shared socket (:func:`resumable_wait`) or logging in (shared_work.py).
 """
 
 from __future__ import annotations
 
-import signal
 import sys
 import threading
 import time
@@ -30,16 +29,18 @@ from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
 from ... import environment
 from ..errors import InvalidArgument
-from ..platforms import send_sigint
+from ..platforms import MAX_WAIT_SECONDS, send_signal
 from . import forks, reentrancy
-from .helper_threads import HelperPool, Job, here
+from .jobs import Interrupted, here
+from .shared_work import release_waiting_calls
+from .signal_shield import Handler, SignalShield
 from .threads import ClientThread, allows_daemon_threads
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 REDELIVERY_SECONDS: Final = 0.01
-"""The delay before a deferred interrupt is delivered again."""
+"""The delay before a signal that found a library holding a lock is sent again."""
 
 SIGNAL_POLL_SECONDS: Final = 0.2
 """The interval between checks for a signal that arrived just before the main thread blocked."""
@@ -49,21 +50,9 @@ _THREADING: Final = threading.Condition.notify.__code__.co_filename
 _LOCKING: Final = frozenset({"__enter__", "__exit__", "notify", "notify_all"})
 """Condition methods that acquire or release the lock, or that grpc's C code calls holding it."""
 
-# The ``signal`` wrappers convert results to enums, and are ten times slower than the C functions
-_in_c: Final = sys.modules.get("_signal", signal)
-_set_handler: Callable[[int, Any], Any] = _in_c.signal
-_handler_of: Callable[[int], Any] = _in_c.getsignal
-_SIGINT: Final = int(signal.SIGINT)
-_DEFAULT: Final = signal.default_int_handler
 
-_FAULTS: Final = {"SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL"}
-"""Signals that a Python function cannot handle."""
-_OTHERS: Final = tuple(
-    int(each)
-    for each in signal.Signals
-    if each != _SIGINT and each.name.startswith("SIG") and each.name not in _FAULTS
-)
-"""The other signals. On Windows, the enum also has console events, such as CTRL_C_EVENT."""
+class SignalDeferred(BaseException):
+    """The end of a :func:`resumable_wait` because a signal handler is due."""
 
 
 def _main_thread() -> int | None:
@@ -82,13 +71,8 @@ class _State:
     """Signal-related state of the main thread."""
 
     main = _main_thread()
-    safe_handlers: tuple[Any, ...] = ()
-    """The most recent handlers for other signals, cached if none belonged to the application."""
-    helpers: HelperPool | None = None
-    deferred: Final[list[None]] = []
-    """Holds one item while an interrupt is deferred. The thread that pops it delivers it."""
-    jobs = 0
-    """The number of jobs in progress. A signal handler can start a job during another job."""
+    shield: SignalShield | None = None
+    """The shield of the call in progress. It is None while a handler runs."""
 
 
 _state: Final = _State()
@@ -161,36 +145,35 @@ def _shield(
     if environment.simulations and if_busy is _reject:  # a finalizer may still close something
         reject_simulation()
     me = get_ident()
-    if reentrancy.is_reentrant(me, sys._getframe(1).f_back):
+    if reentrancy.is_reentrant(me, 2):
         return if_busy(work)
-    if me != _state.main:
+    if me != _state.main or _state.shield is not None:
         return reentrancy.work(work)
-    at_interrupt = _handler_of(_SIGINT)
-    if at_interrupt is _interrupt:  # nested in another shielded function
-        return reentrancy.work(work)
-    others = tuple(map(_handler_of, _OTHERS))
-    if others != _state.safe_handlers:
-        if any(map(callable, others)):
-            return _run_on_helper(work, undo)
-        _state.safe_handlers = others
-    if at_interrupt is not _DEFAULT:
-        return _run_on_helper(work, undo) if callable(at_interrupt) else reentrancy.work(work)
-    return _defer_interrupts(work, undo)
-
-
-def _defer_interrupts(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
-    """Run ``work`` on this thread. Ctrl-C interrupts its waits, and is deferred elsewhere."""
+    shield = SignalShield()
     results: list[T] = []
     try:
         try:
-            _set_handler(_SIGINT, _interrupt)
+            shield.install(_on_signal)
+            _state.shield = shield
             results.append(reentrancy.work(work))
+        except BaseException:
+            if shield.error is None:
+                raise
         finally:
-            _set_handler(_SIGINT, _DEFAULT)
-    except KeyboardInterrupt:
+            _state.shield = None
+            shield.restore()
+        if shield.error is not None:
+            raise shield.error
+        if shield.deferred:
+            shield.run_deferred()
+    except BaseException:
+        shield.error = None
+        shield.restore()
         if undo is not None and results:
-            _defer_interrupts(partial(undo, results[0]), None)
+            _shield(partial(undo, results[0]), None)
+        shield.run_deferred()
         raise
+    # No signal handler can run from here until the caller has the result
     return results[0]
 
 
@@ -218,109 +201,108 @@ def wait(
 ) -> T:
     """Call a blocking function at a point where interrupts are allowed. No lock may be held.
 
-    Calling ``end`` from another thread must make ``function`` return or raise. Pass None if the
-    wait cannot be aborted. After an interrupt, it then runs to completion in the background.
+    On a background thread, calling ``end`` from another thread must make ``function`` return or
+    raise. Pass None if the wait cannot be aborted.
     """
     job = here.job
     if job is not None:
         return job.wait(end, function, *args, **kwargs)
-    result = function(*args, **kwargs)
-    if _state.deferred and get_ident() == _state.main and _claim_interrupt():
-        raise KeyboardInterrupt
-    return result
+    if (shield := _state.shield) is not None and shield.deferred and get_ident() == _state.main:
+        run_handlers()
+    return function(*args, **kwargs)
 
 
-def rest() -> None:
-    """Stop the helper threads. Does nothing outside the main thread or during a job."""
-    if get_ident() == _state.main and not _state.jobs:
-        helpers, _state.helpers = _state.helpers, None
-        if helpers is not None:
-            helpers.shutdown()
+def resumable_wait(end: Callable[[], object], function: Callable[..., T], *args: Any) -> T:
+    """Block like :func:`wait`, in a role that other threads depend on.
+
+    Raises:
+        SignalDeferred: The caller must give up its role, call :func:`run_handlers` and wait again.
+    """
+    job = here.job
+    if job is not None:
+        return job.wait(end, function, *args)
+    if (shield := _state.shield) is not None and shield.deferred and get_ident() == _state.main:
+        raise SignalDeferred
+    return function(*args)
+
+
+def max_wait_seconds() -> float:
+    """Return how long this thread may block before it has to check for signals."""
+    return SIGNAL_POLL_SECONDS if get_ident() == _state.main else MAX_WAIT_SECONDS
 
 
 @reentrancy.reentrancy_safe
-def _run_on_helper(work: Callable[[], T], undo: Callable[[Any], object] | None) -> T:
-    """Run ``work`` on a helper thread. If a signal handler raises, abort the work and re-raise."""
-    job = Job(work)
-    _state.jobs += 1
+def run_handlers() -> None:
+    """Run the handlers of the deferred signals, and abort the shielded call if one raises."""
+    shield = _state.shield
+    assert shield is not None
+    release_waiting_calls()
     try:
-        helpers = None if sys.is_finalizing() else _state.helpers or _start_helpers()
-        if helpers is None:
-            return reentrancy.work(work)
-        helpers.take(job)
-        while not job.done.acquire(timeout=SIGNAL_POLL_SECONDS):
-            pass
-    except BaseException:
-        job.abandoned = True
-        _run_on_helper(partial(job.end, undo), None)
-        raise
-    finally:
-        _state.jobs -= 1
-    # No signal handler can run from here until the caller has the result
-    if job.error is not None:
         try:
-            raise job.error
+            _state.shield = None
+            shield.restore()
+            shield.run_deferred()
         finally:
-            del job
-    result: T = job.result
-    return result
+            shield.restore()  # in case a handler interrupted the first one
+            shield.install(_on_signal)
+    except BaseException as error:
+        shield.error = error
+        if type(error) is KeyboardInterrupt:
+            raise
+        # The client would take a TimeoutError, for example, for a failure of its own
+        raise Interrupted from None
+    finally:
+        _state.shield = shield
 
 
-def _start_helpers() -> HelperPool | None:
-    """Start the helper threads. Return None if threads cannot start, as at interpreter shutdown."""
-    with suppress(RuntimeError):
-        _state.helpers = HelperPool()
-    return _state.helpers
-
-
-def _interrupt(number: int, frame: FrameType | None) -> None:
-    """Raise KeyboardInterrupt like the default handler, but defer it at an unsafe point."""
-    if is_waiting(frame):
-        raise KeyboardInterrupt
-    if not _state.deferred:
-        _state.deferred.append(None)
-        start_new_thread(_redeliver_interrupt, ())
-
-
-def _claim_interrupt() -> bool:
-    try:
-        _state.deferred.pop()
-    except IndexError:
-        return False
-    return True
-
-
-def is_waiting(frame: FrameType | None) -> bool:
-    """Return whether an interrupt is safe at this frame: in a wait, and not acquiring a lock."""
-    while frame is not None:
-        code = frame.f_code
-        if code is wait.__code__:
-            return True
-        if code is _shield.__code__ or is_locking(frame):
-            return False
+def _on_signal(handler: Handler, number: int, frame: FrameType | None) -> None:
+    """Defer a signal, and act on it at once if the shielded call is waiting."""
+    shield = _state.shield
+    if shield is None or get_ident() != _state.main:  # the latter is another green thread
+        handler(number, frame)
+        return
+    shield.deferred[number] = partial(handler, number, frame)
+    holds_lock = frame is not None and _is_busy_in_grpc(frame)
+    while frame is not None and frame.f_code not in (_shield.__code__, run_handlers.__code__):
+        if frame.f_code is resumable_wait.__code__:
+            raise SignalDeferred
+        if frame.f_code is wait.__code__:
+            if not holds_lock:
+                run_handlers()
+            else:
+                with suppress(RuntimeError):  # without a thread, it waits for the call to end
+                    start_new_thread(_send_again, (shield, number))
+            return
+        holds_lock = holds_lock or _holds_condition(frame)
         frame = frame.f_back
-    return True
 
 
-def is_locking(frame: FrameType) -> bool:
-    """Return whether the frame is in a method that acquires or releases a Condition's lock."""
+def _is_busy_in_grpc(frame: FrameType) -> bool:
+    """Return whether the innermost frame is grpcio's, other than the one where a call blocks."""
+    module = frame.f_globals.get("__name__") or ""
+    return module.startswith("grpc.") and frame.f_code.co_name != "_blocking"
+
+
+def _holds_condition(frame: FrameType) -> bool:
+    """Return whether the frame is in a method of a Condition that may hold its lock."""
     code = frame.f_code
+    if code is threading.Condition.wait.__code__:
+        return bool(frame.f_locals["self"]._is_owned())
     return code.co_name in _LOCKING and code.co_filename == _THREADING
 
 
-def _redeliver_interrupt() -> None:
-    """Resend a deferred SIGINT, unless a wait has returned and raised it in the meantime."""
+def _send_again(shield: SignalShield, number: int) -> None:
+    """Resend a deferred signal, unless its handler has run in the meantime."""
     time.sleep(REDELIVERY_SECONDS)
-    if _claim_interrupt() and _state.main is not None:
-        send_sigint(_state.main)
+    if shield.deferred.pop(number, None):
+        send_signal(number)
 
 
 @forks.in_child
 def _in_forked_child() -> None:
     """Reset the state after a fork. The forking thread is the child's main thread."""
-    _state.deferred.clear()
     _state.main = _main_thread()
-    _state.helpers = None
-    _state.jobs = 0
-    if _handler_of(_SIGINT) is _interrupt:  # the parent forked during a call
-        _set_handler(_SIGINT, _DEFAULT)
+    shield, _state.shield = _state.shield, None
+    if shield is not None:  # the parent forked during a call
+        shield.deferred.clear()
+        shield.restore()

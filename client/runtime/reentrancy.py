@@ -23,7 +23,7 @@ import threading
 from _thread import get_ident
 from collections.abc import Callable
 from contextlib import suppress
-from sys import is_finalizing
+from sys import _getframe, is_finalizing
 from types import CodeType, FrameType
 from typing import Any, Final, TypeVar
 
@@ -147,10 +147,13 @@ def is_interrupted(frame: FrameType | None) -> bool:
     return False
 
 
-def is_reentrant(thread: int, frame: FrameType | None) -> bool:
-    """Return whether a call from this frame must avoid the client's current connections."""
+def is_reentrant(thread: int, levels: int) -> bool:
+    """Return whether a call must avoid the client's current connections.
+
+    The call comes from the frame that is ``levels`` above the caller of this function.
+    """
     if thread in threads:
-        return is_interrupted(frame)
+        return is_interrupted(_getframe(levels).f_back)
     return is_finalizing() and here.depth < SHUTDOWN_DEPTH
 
 

@@ -20,15 +20,14 @@ from typing import Any, ParamSpec, TypeVar
 
 from .. import arguments
 from ..errors import InvalidArgument
-from ..platforms import MAX_WAIT_SECONDS
 from . import callbacks, reentrancy
 from .clock import monotonic
 from .flow import GRACE_SECONDS
-from .helper_threads import Job, locked
+from .interrupts import max_wait_seconds, wait
 from .interrupts import postponable as postponable
-from .interrupts import rest, wait
 from .interrupts import shielded as shielded
 from .interrupts import undone_by as undone_by
+from .jobs import Job, locked
 from .threads import ClientThread
 
 P = ParamSpec("P")
@@ -41,7 +40,7 @@ def sleep(seconds: float) -> None:
 
 
 def running() -> object:
-    """Return the current thread. Avoid this in :func:`shielded` code, which may run on a helper."""
+    """Return the current thread."""
     return threading.current_thread()
 
 
@@ -50,9 +49,10 @@ def _acquire(lock: Any, seconds: float) -> bool:
     if sys.is_finalizing() and seconds < threading.TIMEOUT_MAX:
         time.sleep(max(seconds, 0))  # no other thread runs, so Python 3.15 rejects a lock wait
         return False
-    while seconds > MAX_WAIT_SECONDS:
+    longest = max_wait_seconds()
+    while seconds > longest:
         started = monotonic()
-        if wait(lock.release, lock.acquire, timeout=MAX_WAIT_SECONDS):
+        if wait(lock.release, lock.acquire, timeout=longest):
             return True
         seconds -= monotonic() - started
     got: bool = wait(lock.release, lock.acquire, timeout=max(seconds, 0))
@@ -83,11 +83,11 @@ class Condition:
         """Release the lock and wait for a notification. Return False on timeout."""
         notified = locked()
         self._waiting.append(notified)
-        self._lock.release()
+        self.__exit__(None, None, None)
         try:
             return _acquire(notified, seconds)
         finally:
-            self._lock.acquire()
+            self.__enter__()
             with suppress(ValueError):
                 self._waiting.remove(notified)
 
@@ -192,7 +192,7 @@ def run_blocking(function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) ->
 
 
 def closes(work: Callable[P, None]) -> Callable[P, None]:
-    """Shield a client's ``close`` method, and stop the helper threads afterward.
+    """Shield a client's ``close`` method.
 
     At interpreter shutdown the other threads have already stopped, so closing only revokes leases.
     """
@@ -204,6 +204,5 @@ def closes(work: Callable[P, None]) -> Callable[P, None]:
             client._bound_core.revoke_held()
             return
         shielded_work(*args, **kwargs)
-        rest()
 
     return update_wrapper(method, work)

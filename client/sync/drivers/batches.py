@@ -9,10 +9,9 @@ from queue import Empty, SimpleQueue
 from ...operations.batching import Batch
 from ...operations.bulk import Operation, Outcome
 from ...operations.bulk_input import BulkInput
-from ...platforms import MAX_WAIT_SECONDS
 from ...runtime.background import STOP_SECONDS
-from ...runtime.helper_threads import Job
-from ...runtime.interrupts import wait
+from ...runtime.interrupts import max_wait_seconds, wait
+from ...runtime.jobs import Job
 from ...runtime.threads import ClientThread
 from .core import SyncCore
 
@@ -72,7 +71,7 @@ class SyncBatchSender:
     def wait(self) -> None:
         """Wait until a batch has ended. It may also return earlier."""
         with suppress(Empty):
-            wait(partial(self._wakeups.put, None), self._wakeups.get, timeout=MAX_WAIT_SECONDS)
+            wait(partial(self._wakeups.put, None), self._wakeups.get, timeout=max_wait_seconds())
 
     def ended(self) -> list[tuple[Batch, Outcome]]:
         """Remove and return the batches that have ended, except for those that were canceled."""

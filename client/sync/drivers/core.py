@@ -7,7 +7,7 @@ from _thread import get_ident
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from sys import _getframe, is_finalizing
+from sys import is_finalizing
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
 
 from ....protos.rpc import Rpc
@@ -65,7 +65,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         **kwargs: P.kwargs,
     ) -> T:
         """Run an operation, and return its result."""
-        if reentrancy.is_reentrant(get_ident(), _getframe().f_back):
+        if reentrancy.is_reentrant(get_ident(), 1):
             return reentrancy.call_reentrantly(
                 lambda depth: self.reentrant_core(depth).execute(operation, *args, **kwargs)
             )

@@ -34,9 +34,9 @@ from ...runtime.flow import (
     Metadata,
 )
 from ...runtime.green_threads import check_threads
-from ...runtime.helper_threads import here
 from ...runtime.in_flight import InFlight, Patience
 from ...runtime.interrupts import wait
+from ...runtime.jobs import here
 from ...runtime.threads import ClientThread
 from .blocking_reads import BlockingReads
 from .channels import (

@@ -28,8 +28,8 @@ from ....http2.client import PATIENCE_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...platforms import POLLIN, POLLOUT
 from ...runtime.clock import real_monotonic
-from ...runtime.helper_threads import locked
-from ...runtime.interrupts import wait
+from ...runtime.interrupts import SignalDeferred, max_wait_seconds, resumable_wait, run_handlers
+from ...runtime.jobs import locked
 from .calls import GrpcCall
 from .keep_alive import EARLY_PING_SECONDS
 from .polling import close_poll, new_poll
@@ -138,6 +138,7 @@ class SharedSocket:
         """Wait for a call's result. Return False if the deadline passes first."""
         while True:
             wake: Any = None
+            has_signal = False
             with self.lock:
                 if waiter.is_settled:
                     return True
@@ -150,11 +151,19 @@ class SharedSocket:
                 if wake is None:
                     return self._read_until(waiter, deadline)
                 left = max(deadline - real_monotonic(), 0.0)
-                if not wait(wake.release, wake.acquire, True, min(left, threading.TIMEOUT_MAX)):
+                seconds = min(left, max_wait_seconds())
+                if (
+                    not resumable_wait(wake.release, wake.acquire, True, seconds)
+                    and seconds == left
+                ):
                     return False
+            except SignalDeferred:
+                has_signal = True
             finally:
                 with self.lock:
                     self._leave(waiter, reads=wake is None)
+            if has_signal:
+                run_handlers()
 
     def _leave(self, waiter: Waiter, *, reads: bool) -> None:
         """Stop waiting, and promote a follower if there is no reader. Requires the lock."""
@@ -177,8 +186,8 @@ class SharedSocket:
                 return False
             if now >= self._check_at:
                 self._check_alive(now)
-            until = min(deadline, self._check_at)
-            if wait(self._interrupt, self._poll.poll, _milliseconds(until - now)):
+            until = min(deadline, self._check_at, now + max_wait_seconds())
+            if resumable_wait(self._interrupt, self._poll.poll, _milliseconds(until - now)):
                 self._read()
         return True
 

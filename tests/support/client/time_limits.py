@@ -8,8 +8,6 @@ from typing import Any, NoReturn
 
 import pytest
 
-from etcd_pinwheel.client.runtime.interrupts import rest
-
 SOON = 30.0
 
 
@@ -31,7 +29,6 @@ def on_alarm() -> Iterator[Callable[[Callable[[], Any]], None]]:
 
     yield handle
     signal.signal(signal.SIGALRM, before)
-    rest()
 
 
 def reach_limit() -> NoReturn:

@@ -8,13 +8,14 @@ import signal
 import subprocess
 import sys
 import textwrap
+import threading
 import time
 from typing import Any
 
 import pytest
 
-from etcd_pinwheel import Client, EventType
-from etcd_pinwheel.client.runtime.helper_threads import HelperPool
+from etcd_pinwheel import Client, ClientClosed, EventType, Interceptor
+from etcd_pinwheel.client.runtime.signal_shield import SignalShield
 from etcd_pinwheel.client.sync.election import LeaderWatch
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
@@ -201,19 +202,19 @@ def test_a_signal_before_anything_is_released_does_not_prevent_that(
     server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     on_alarm(reach_limit)
-    limits, take = [alarm], HelperPool.take
+    limits, install = [alarm], SignalShield.install
 
-    def take_later(helpers: HelperPool, job: Any) -> None:
+    def install_later(shield, on_signal):
         if limits:
             limits.pop()()
-        take(helpers, job)
+        install(shield, on_signal)
 
     with Client([server.endpoint]) as client, client.watch("door/", prefix=True) as watch:
         held: Any = client.lock("door", ttl=60) if kind == "lock" else client.lease(60)
         held.open()
         if kind == "lease":
             client.put("door/1", "x", lease=held)
-        monkeypatch.setattr(HelperPool, "take", take_later)
+        monkeypatch.setattr(SignalShield, "install", install_later)
         with pytest.raises(TimeLimit):
             held.__exit__(None, None, None)
         observed = [watch.next_event(SOON) for _ in range(2)]
@@ -247,3 +248,45 @@ def test_a_signal_handler_may_call_the_client(server: LocalMember) -> None:
     program = [sys.executable, "-c", textwrap.dedent(BEATS), server.endpoint, str(seed)]
     done = subprocess.run(program, capture_output=True, text=True, timeout=90, check=False)
     assert done.stdout == "300\n", done.stderr
+
+
+class AlarmDuring(Interceptor):
+    """Raises SIGALRM once, so that its handler runs while the main thread waits for an RPC."""
+
+    per_attempt = True
+
+    def __init__(self, name):
+        self.name = name
+
+    def intercept(self, call, proceed):
+        if call.rpc.name == self.name and threading.current_thread() is threading.main_thread():
+            self.name = ""
+            alarm()
+            yield from call.sleep(0.001)
+        return (yield from proceed(call))
+
+
+@pytest.mark.process
+def test_a_handler_does_not_wait_for_the_login_that_it_suspends(server, on_alarm):
+    interceptors = [AlarmDuring("Authenticate")]
+    with Client(server.endpoint, username="u", password="p", interceptors=interceptors) as etcd:
+        on_alarm(lambda: etcd.put("key", "from the handler"))
+        assert etcd.get("key").text == "from the handler"
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("name", ["http2", "grpcio"])
+@pytest.mark.parametrize("operation", ["get", "put"])
+def test_a_handler_may_close_the_client_during_a_call(own_server, on_alarm, name, operation):
+    with Client(own_server.endpoint, transport=name, timeout=SOON) as etcd:
+        etcd.put("key")
+        on_alarm(etcd.close)
+        timer = threading.Timer(0.2, os.kill, (os.getpid(), signal.SIGALRM))
+        own_server.pause()
+        timer.start()
+        try:
+            with pytest.raises(ClientClosed):
+                getattr(etcd, operation)("key")
+        finally:
+            timer.join()
+            own_server.resume()

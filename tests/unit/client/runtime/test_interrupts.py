@@ -2,26 +2,24 @@
 
 from __future__ import annotations
 
+import faulthandler
 import signal
 import threading
 import time
 from collections.abc import Iterator
-from contextvars import ContextVar
 from functools import partial
-from queue import SimpleQueue
 from types import SimpleNamespace
-from typing import Any, NoReturn
+from typing import Any
 
 import pytest
 
-from etcd_pinwheel.client.runtime.helper_threads import Interrupted
 from etcd_pinwheel.client.runtime.interrupts import (
     ShieldedGenerator,
-    rest,
     shielded,
     undone_by,
     wait,
 )
+from etcd_pinwheel.client.runtime.jobs import Interrupted
 from etcd_pinwheel.client.runtime.waiting import Condition, Event, call, sleep
 from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
 
@@ -70,7 +68,7 @@ def test_ctrl_c_outside_a_wait_is_deferred() -> None:
 
     with pytest.raises(KeyboardInterrupt):
         program()
-    assert observed == ["done", "result"]
+    assert observed == ["done"]
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
@@ -126,17 +124,10 @@ def test_other_threads_keep_the_handler_as_it_is() -> None:
 
 # With application signal handlers
 
-SPAN: ContextVar[str] = ContextVar("span")
 
-
-def test_another_thread_does_the_work_in_the_same_context(on_alarm: Any) -> None:
+def test_the_main_thread_does_the_work(on_alarm):
     on_alarm(reach_limit)
-    SPAN.set("a request")
-
-    def work(more: str) -> tuple[str, bool]:
-        return SPAN.get() + more, threading.current_thread() is threading.main_thread()
-
-    assert shielded(work)(" is traced") == ("a request is traced", False)
+    assert shielded(threading.current_thread)() is threading.main_thread()
     with pytest.raises(ZeroDivisionError):
         shielded(lambda: 1 / 0)()
 
@@ -160,44 +151,35 @@ def test_a_raising_handler_aborts_the_wait_and_runs_cleanup(on_alarm: Any) -> No
     assert observed == ["cleaned up"]
 
 
-def test_a_handler_that_raises_does_not_wait_for_what_cannot_be_ended(on_alarm: Any) -> None:
+def test_the_client_cannot_swallow_a_handlers_exception(on_alarm):
     on_alarm(reach_limit)
-    answer, observed, main = threading.Event(), threading.Event(), threading.get_ident()
 
-    def work() -> None:
+    def work():
         try:
-            wait(None, call)
+            wait(None, alarm)
         except Interrupted:
-            observed.set()
-
-    def call() -> None:
-        signal.pthread_kill(main, signal.SIGALRM)
-        answer.wait(SOON)
+            raise OSError("the cleanup failed") from None
 
     with pytest.raises(TimeLimit):
         shielded(work)()
-    assert not observed.is_set()
-    answer.set()
-    assert observed.wait(SOON)
 
 
-def test_a_second_signal_does_not_wait_for_cleanup(on_alarm: Any) -> None:
+def test_a_second_signal_does_not_wait_for_cleanup(on_alarm):
     on_alarm(reach_limit)
-    main, at_last = threading.get_ident(), threading.Event()
-    released: SimpleQueue[bool] = SimpleQueue()
+    observed = []
 
-    def work() -> None:
-        signal.pthread_kill(main, signal.SIGALRM)
+    def work():
         try:
-            sleep(SOON)
+            wait(None, alarm)
         finally:
-            signal.pthread_kill(main, signal.SIGALRM)
-            released.put(at_last.wait(SOON))
+            alarm()
+            observed.append("still shielded")
+            sleep(SOON)
+            observed.append("slept")
 
     with pytest.raises(TimeLimit):
         shielded(work)()
-    at_last.set()
-    assert released.get(timeout=SOON), "the caller waited until the cleanup gave up"
+    assert observed == ["still shielded"]
 
 
 def test_a_handler_can_call_shielded_code(on_alarm: Any) -> None:
@@ -215,7 +197,6 @@ def test_a_handler_can_call_shielded_code(on_alarm: Any) -> None:
     def work() -> bool:
         with lock:
             signal.pthread_kill(main, signal.SIGALRM)
-            time.sleep(0.01)  # the handler waits for the lock, most likely
         return changed.wait(SOON)
 
     assert shielded(work)()
@@ -231,7 +212,7 @@ def test_an_undelivered_result_is_rolled_back(on_alarm: Any) -> None:
         @undone_by(lambda queue, item: waiting.insert(0, item))
         def get(self) -> int:
             item = waiting.pop(0)
-            alarm()  # seen by the main thread when it wakes up, and the item is ready for it
+            alarm()
             return item
 
     with pytest.raises(TimeLimit):
@@ -241,19 +222,22 @@ def test_an_undelivered_result_is_rolled_back(on_alarm: Any) -> None:
 
 @pytest.mark.usefixtures("only_ctrl_c")
 def test_a_result_lost_to_ctrl_c_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
-    waiting, set_handler = [1, 2], signal.signal
+    waiting, set_handler, interrupts = [1, 2], signal.signal, [interrupt]
 
     class Queue:
         @undone_by(lambda queue, item: waiting.insert(0, item))
         def get(self) -> int:
             return waiting.pop(0)
 
-    def set_and_interrupt(number: int, handler: Any) -> None:
-        set_handler(number, handler)
-        if handler is signal.default_int_handler and waiting == [2]:
-            interrupt()
+    def set_and_interrupt(number: int, handler: Any) -> Any:
+        previous = set_handler(number, handler)
+        if handler is signal.default_int_handler and waiting == [2] and interrupts:
+            interrupts.pop()()
+        return previous
 
-    monkeypatch.setattr("etcd_pinwheel.client.runtime.interrupts._set_handler", set_and_interrupt)
+    monkeypatch.setattr(
+        "etcd_pinwheel.client.runtime.signal_shield._set_handler", set_and_interrupt
+    )
     with pytest.raises(KeyboardInterrupt):
         Queue().get()
     assert waiting == [1, 2]
@@ -265,13 +249,13 @@ def test_a_generator_runs_shielded(on_alarm: Any) -> None:
 
     def steps() -> Iterator[Any]:
         try:
-            yield threading.current_thread() is threading.main_thread()
+            yield signal.getsignal(signal.SIGALRM)
             yield 2
         finally:
             observed.append("closed")
 
     generator = ShieldedGenerator(steps())  # type: ignore[arg-type]
-    assert next(generator) is False
+    assert next(generator) is not signal.getsignal(signal.SIGALRM)
     generator.close()
     assert observed == ["closed"]
     assert list(generator) == []
@@ -293,34 +277,43 @@ def test_a_generator_closes_after_losing_an_item(on_alarm: Any) -> None:
     assert list(generator) == []
 
 
-def test_the_main_thread_does_the_work_if_no_thread_can_start(
-    on_alarm: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """This happens in atexit handlers since Python 3.12."""
+def test_a_handler_sees_and_may_change_the_real_handlers(on_alarm):
+    seen = []
+    on_alarm(lambda: seen.append(signal.signal(signal.SIGALRM, signal.SIG_IGN)))
+    handler = signal.getsignal(signal.SIGALRM)
+    shielded(wait)(None, alarm)
+    assert seen == [handler]
+    assert signal.getsignal(signal.SIGALRM) is signal.SIG_IGN
+
+
+def test_a_handler_that_is_installed_during_a_call_stays_and_can_chain(on_alarm):
     on_alarm(reach_limit)
-
-    def no_thread(*_: Any) -> NoReturn:
-        raise RuntimeError("can't create new thread at interpreter shutdown")
-
-    rest()
-    with monkeypatch.context() as patch:
-        patch.setattr("etcd_pinwheel.client.runtime.helper_threads.start_new_thread", no_thread)
-        assert shielded(threading.current_thread)() is threading.main_thread()
-    shielded(lambda: None)()
-    with monkeypatch.context() as patch:
-        patch.setattr(threading.Thread, "start", no_thread)
-        assert [shielded(lambda: 1)() for _ in range(3)] == [1, 1, 1]
+    previous = shielded(signal.signal)(signal.SIGALRM, signal.SIG_IGN)
+    assert signal.getsignal(signal.SIGALRM) is signal.SIG_IGN
+    with pytest.raises(TimeLimit):
+        previous(signal.SIGALRM, None)
 
 
-def test_no_thread_is_left(on_alarm: Any) -> None:
-    rest()
-    before = set(threading.enumerate())
-    on_alarm(shielded(lambda: None))
-    for _ in range(3):
-        shielded(alarm)()
-    assert set(threading.enumerate()) - before
-    rest()
-    assert set(threading.enumerate()) <= before
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_every_deferred_handler_runs_although_the_first_raises(on_alarm):
+    observed = []
+    on_alarm(lambda: observed.append("alarm"))
+    with pytest.raises(KeyboardInterrupt):
+        shielded(lambda: (interrupt(), alarm()))()
+    assert observed == ["alarm"]
+
+
+def test_a_native_handler_stays_during_and_after_a_call(on_alarm, tmp_path):
+    """It is part of the kernel's action for the signal, like the flag of ``siginterrupt``."""
+    on_alarm(reach_limit)
+    with (tmp_path / "stacks").open("w") as stacks:
+        faulthandler.register(signal.SIGALRM, stacks, all_threads=False)
+        try:
+            shielded(alarm)()
+            alarm()
+        finally:
+            faulthandler.unregister(signal.SIGALRM)
+    assert (tmp_path / "stacks").read_text().count("Stack (") == 2
 
 
 # Synchronization primitives
