@@ -7,8 +7,7 @@ written, or the server reported it as unprocessed, with REFUSED_STREAM or a GOAW
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from typing import ClassVar, Final, Generic
+from typing import ClassVar, Final, Generic, NamedTuple
 
 from . import frames
 from .connection import ConnectionFailed, Http2, violation
@@ -33,8 +32,7 @@ MAX_HEADER_LIST_BYTES: Final = 64 * 1024
 """The size limit of response headers. Servers send a few hundred bytes, or 1 KiB with an error."""
 
 
-@dataclass(frozen=True, slots=True)
-class StreamFailure:
+class StreamFailure(NamedTuple):
     """The reason that a stream ended without a response."""
 
     text: str
@@ -43,8 +41,7 @@ class StreamFailure:
     """The error code of the server's RST_STREAM, or None if it sent none."""
 
 
-@dataclass(frozen=True, slots=True)
-class GoAway:
+class GoAway(NamedTuple):
     """The server's notice that it accepts no new streams on this connection."""
 
     last_stream_id: int
@@ -104,6 +101,8 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         self._uploads: dict[int, Transfer] = {}
         """The large requests that the server has not acknowledged yet, by stream ID."""
         self._pings = 0
+        self._bandwidth_ack_at: float | None = None
+        """When the acknowledgment of a bandwidth ping is due, if one is being held back."""
         self._completed_at_pong = 0
         self._awaits_pong = False
         self.goaway: GoAway | None = None
@@ -161,7 +160,13 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
 
     def take(self) -> bytes:
         """Return the bytes to write now."""
-        self._written_id = last_id = self._next_id - 2
+        last_id = self._next_id - 2
+        if self._bandwidth_ack_at is not None:
+            is_small_request = last_id != self._written_id and not self.outbox.has_bulk
+            if not is_small_request or self.goaway or self._clock() >= self._bandwidth_ack_at:
+                self._bandwidth_ack_at = None
+                self.outbox.send_frame(frames.ping(_BANDWIDTH_PING, frames.ACK))
+        self._written_id = last_id
         if last_id > _LAST_ID and self.goaway is None:
             self._leave(GoAway(last_id, ErrorCode.NO_ERROR, "all stream ids are used up"))
         return self.outbox.take()
@@ -369,6 +374,17 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         """
         return self.outbox.can_wait and not self.outbox.wrote_much
 
+    def _on_ping(self, flags: int, stream_id: int, payload: bytes) -> None:
+        """Hold back the acknowledgment of a bandwidth ping during a series of small requests.
+
+        The server sends no further one meanwhile, which saves both sides two frames per request.
+        """
+        if payload == _BANDWIDTH_PING and not (flags or stream_id or self._bandwidth_ack_at):
+            self._bandwidth_ack_at = self._clock() + PATIENCE_SECONDS
+            self._check_pings()
+        else:
+            super()._on_ping(flags, stream_id, payload)
+
     def _check_pings(self) -> None:
         self._pings += 1
         if self._pings % _PINGS_AT_ONCE == 0:
@@ -400,6 +416,8 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
 
 
 PATIENCE_SECONDS: Final = 0.01
+_BANDWIDTH_PING: Final = bytes((2, 4, 16, 16, 9, 14, 7, 7))
+"""The payload with which grpc-go estimates the bandwidth-delay product."""
 _PINGS_AT_ONCE: Final = 64
 _TRAILERS: Final = END_HEADERS | END_STREAM
 _LARGEST: Final = MAX_FRAME_BYTES << 8 | 0xFF

@@ -67,7 +67,8 @@ class Outbox:
 
     def take(self) -> bytes:
         """Return the bytes to write now."""
-        self._pump()
+        if self._ready:
+            self._pump()
         out = b"".join(self._out)
         self._out.clear()
         self._patient = 0
@@ -80,6 +81,16 @@ class Outbox:
     def has_more(self) -> bool:
         """Whether there is data for another write."""
         return bool(self._ready) and self._window > 0 and self.writable
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether no frame or data is queued."""
+        return not (self._out or self._ready)
+
+    @property
+    def has_bulk(self) -> bool:
+        """Whether data other than that of small requests is queued."""
+        return bool(self._data_bytes or self._ready)
 
     @property
     def can_wait(self) -> bool:

@@ -175,7 +175,8 @@ class SharedSocket:
         if self._reader is None:
             if self._followers:
                 release(next(iter(self._followers)).wake)
-            self._close_if_unused()
+            if self._has_ended:
+                self._close_if_unused()
 
     def _read_until(self, waiter: Waiter, deadline: float) -> bool:
         """Read for all threads until ``waiter`` has a result. Return False on timeout."""
@@ -348,7 +349,7 @@ class SharedSocket:
                     self._await_writable(bool(self._unsent))
                     data = b"" if self._unsent else self._take()
                 else:
-                    data = self._take()
+                    data = b"" if self.http2.outbox.is_empty else self._take()
                 if self._has_ended:
                     self._close_if_unused()
 
@@ -395,4 +396,6 @@ def release(lock: Any) -> None:
 
 def _milliseconds(seconds: float) -> int:
     """Convert a timeout to milliseconds for ``poll``, rounding up."""
-    return min(math.ceil(max(seconds, 0.0) * 1000), _MAX_POLL_MS) if seconds < 1e6 else _MAX_POLL_MS
+    if seconds <= 0:
+        return 0
+    return math.ceil(seconds * 1000) if seconds < 1e6 else _MAX_POLL_MS

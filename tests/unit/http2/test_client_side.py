@@ -217,6 +217,23 @@ def test_the_answer_to_a_ping_can_wait_for_a_call_unless_much_was_sent(
     assert frames.ping(b"how long", frames.ACK) in pair.client.take()
 
 
+@pytest.mark.parametrize("ended_by", ["time", "upload", "no request"])
+def test_a_bandwidth_ping_waits_only_during_small_requests(ended_by):
+    pair, payload = Pair().exchange(), bytes.fromhex("02041010090e0707")
+    client, ack = pair.client, frames.ping(payload, frames.ACK)
+    client._clock = lambda: 1.0
+    client.receive(frames.ping(payload))
+    client.start(Request(client))
+    assert ack not in client.take()
+    if ended_by == "time":
+        client._clock = lambda: 1.02
+        client.start(Request(client))
+    elif ended_by == "upload":
+        client.start(Request(client, data=bytes(60_000)))
+    assert client.take().count(ack) == 1
+    assert ack not in client.take()
+
+
 def test_a_server_may_give_back_all_of_the_largest_window() -> None:
     pair = Pair(INITIAL_WINDOW_SIZE=frames.MAX_WINDOW).exchange()
     (request,) = pair.start()
