@@ -113,11 +113,10 @@ class MessageReader:
         self._buffer += data
         if len(self._buffer) < self._need:
             return []
-        data = bytes(self._buffer)
-        self._buffer.clear()
-        return self._split(data)
+        buffered, self._buffer = self._buffer, bytearray()
+        return self._split(memoryview(buffered))  # saves a copy of a large message
 
-    def _split(self, data: bytes) -> list[bytes]:
+    def _split(self, data: bytes | memoryview) -> list[bytes]:
         messages: list[bytes] = []
         start, total = 0, len(data)
         self._need = PREFIX_BYTES
@@ -129,7 +128,8 @@ class MessageReader:
             if end > total:
                 self._need = PREFIX_BYTES + length
                 break
-            messages.append(self._decompress(data[start], data[start + PREFIX_BYTES : end]))
+            payload = bytes(data[start + PREFIX_BYTES : end])
+            messages.append(self._decompress(data[start], payload))
             start = end
         if start < total:
             self._buffer += data[start:]

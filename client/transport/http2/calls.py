@@ -230,7 +230,11 @@ class StreamCall(GrpcCall):
     def on_data(self, data: bytes, ended: bool) -> None:
         super().on_data(data, ended)
         missing_bytes = 0 if self._reader is None else self._reader.missing_bytes
-        if not self._messages or missing_bytes > self._http2.stream_window - self.held:
+        window = self._http2.stream_window
+        # A message may be completed beyond the window, unless a window's worth is already unread
+        if not self._messages or (
+            missing_bytes > window - self.held and sum(map(len, self._messages)) < window
+        ):
             self._http2.credit(self)
 
     def take(self) -> bytes | None:
