@@ -152,15 +152,11 @@ class AsyncWatch:
             EtcdError: The watch cannot resume. See :class:`AsyncWatch`.
         """
         deadline = _deadline(timeout)
-        return self._next_converted() or await self._next_event(deadline)
-
-    def _next_converted(self) -> WatchEvent | None:
-        """Return an event that is ready, which needs neither the lock nor the signal shield."""
-        self._core.check_process()
-        return self._reading.next_event()
+        return self._reading.next_event() or await self._next_event(deadline)
 
     @undone_by(lambda watch, event: watch._push_back([event] if event else []))
     async def _next_event(self, deadline: float) -> WatchEvent | None:
+        """Convert the next events. All but the first are then read without lock or shield."""
         self._check_usable()
         with self._changed:
             while (event := self._reading.next_event()) is None:
@@ -210,7 +206,7 @@ class AsyncWatch:
         return self
 
     async def __anext__(self) -> WatchEvent:
-        event = self._next_converted() or await self._next_event(inf)
+        event = self._reading.next_event() or await self._next_event(inf)
         if event is None:
             raise StopAsyncIteration
         return event
@@ -239,6 +235,12 @@ class AsyncWatch:
     def _notify(self) -> None:
         with self._changed:
             self._changed.notify_all()
+
+    async def _take(self, deadline: float) -> RawBatch | None:
+        """Wait for an unconverted revision, or return None once closed."""
+        while (taken := self._try_take()) is None and await self._await_events(deadline):
+            pass
+        return taken
 
     def _try_take(self, events: int = 1) -> RawBatch | None:
         """Take the oldest revisions from the buffer. The caller holds ``self._changed``."""

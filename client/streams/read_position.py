@@ -10,6 +10,7 @@ from itertools import repeat
 from operator import attrgetter
 from typing import Final
 
+from ..runtime import forks
 from .watch import WatchBatch, WatchEvent, WatchOptions, to_events
 from .watcher import RawBatch
 
@@ -29,6 +30,8 @@ class ReadPosition:
         self._key_prefix = options.key_prefix
         self._has_prev_kv = options.request.prev_kv
         self._run = _Run(0, ())
+        self._is_closed = False
+        _positions.add(self)
 
     @property
     def revision(self) -> int:
@@ -49,6 +52,7 @@ class ReadPosition:
 
     def next_event(self) -> WatchEvent | None:
         """Return the next converted event, if there is one."""
+        forks.notice()
         # Python may run a signal handler after a call such as popleft(), and the event would be
         # lost if it raised. It runs none between an iterator's step and the return.
         try:
@@ -73,10 +77,16 @@ class ReadPosition:
 
     def drop_later_revisions(self) -> None:
         """Drop the converted events, except for the rest of a revision that was read in part."""
-        run = self._run
+        if self._is_closed:
+            return
+        run, self._is_closed = self._run, True
         unread = run.stop()
         last_read = run.events[-len(unread) - 1].revision if len(unread) < len(run.events) else 0
         self._run = _Run(run.revision, [event for event in unread if event.revision == last_read])
+
+    def _drop_all(self) -> None:
+        """Drop the converted events in a forked child, because they are the parent's."""
+        self._run.stop()
 
     def _convert(self, batch: RawBatch) -> list[WatchEvent]:
         if self._key_prefix is not None:
@@ -117,3 +127,6 @@ class _Run:
                     unread.append(self._unread.pop())
             self._stopped_at = len(self.events) - len(unread)
         return unread[::-1]
+
+
+_positions: Final = forks.reset_in_child(ReadPosition._drop_all)

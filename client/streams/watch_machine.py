@@ -448,10 +448,13 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._recreate(watcher, now)
         else:
             bytes_before, was_far_behind = watcher.buffered_bytes, watcher.is_far_behind(header)
+            # One response of history can exceed the limit on events. A pause would make the server
+            # read the next one twice, so a consumer gets the chance to keep up.
+            may_exceed = was_far_behind and not watcher.is_full(self._max_bytes(watcher))
             if watcher.append(events, header, response.ByteSize(), complete=complete):
                 self._buffered_bytes += watcher.buffered_bytes - bytes_before
                 self._do(Notify(watcher))
-                if watcher.is_full(self._max_bytes(watcher)):
+                if watcher.is_full(self._max_bytes(watcher), ignores_count=may_exceed):
                     self._pause(watcher)
                 elif was_far_behind and self._may_be_merged(watcher, header):
                     self._recreate(watcher, now)

@@ -352,9 +352,10 @@ class Watcher:
         """Whether the watch is neither waiting for a member nor ended."""
         return self.state in (WatcherState.LIVE, WatcherState.PAUSED) or self.is_unblocking
 
-    def is_full(self, max_bytes: int) -> bool:
+    def is_full(self, max_bytes: int, *, ignores_count: bool = False) -> bool:
         """Return whether the server must stop sending events for now."""
-        return self._buffered >= self.buffer_events or self.buffered_bytes >= max_bytes
+        has_too_many = self._buffered >= self.buffer_events and not ignores_count
+        return has_too_many or self.buffered_bytes >= max_bytes
 
     def has_room(self, max_bytes: int) -> bool:
         """Return whether the buffer has drained enough to resume a paused watch."""

@@ -138,9 +138,9 @@ class ResponseWatch(watch.Watch):
         """Wait for the next revision, and return it with the others from the same response."""
         self._check_usable()
         with self._changed:
-            while not (first := self._lookahead.popleft() if self._lookahead else self._try_take()):
-                if not self._await_events(deadline):
-                    return []
+            first = self._lookahead.popleft() if self._lookahead else self._take(deadline)
+            if first is None:
+                return []
             batches = [first]
             while batch := self._try_take():
                 if batch.header is not first.header:
