@@ -82,7 +82,7 @@ def shielded(work: Callable[P, T]) -> Callable[P, T]:
     """Make a function interruptible only while it is blocked in :func:`wait`."""
 
     def method(*args: P.args, **kwargs: P.kwargs) -> T:
-        return _shield(partial(work, *args, **kwargs), None)
+        return run_shielded(partial(work, *args, **kwargs), None)
 
     return update_wrapper(method, work)
 
@@ -94,7 +94,7 @@ def postponable(work: Callable[P, None]) -> Callable[P, None]:
     """
 
     def method(*args: P.args, **kwargs: P.kwargs) -> None:
-        _shield(partial(work, *args, **kwargs), None, _do_later)
+        run_shielded(partial(work, *args, **kwargs), None, _do_later)
 
     return update_wrapper(method, work)
 
@@ -108,11 +108,19 @@ def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], 
 
     def shield(work: Callable[P, T]) -> Callable[P, T]:
         def method(*args: P.args, **kwargs: P.kwargs) -> T:
-            return _shield(partial(work, *args, **kwargs), partial(undo, args[0]))
+            return run_shielded(partial(work, *args, **kwargs), partial(undo, args[0]))
 
         return update_wrapper(method, work)
 
     return shield
+
+
+def finalize(work: Callable[[], None]) -> None:
+    """Run the cleanup of a generator, which the garbage collector may start under any lock."""
+    if get_ident() in reentrancy.threads:
+        _do_later(work)
+    else:
+        run_shielded(work, None, _do_later)
 
 
 def reject_simulation() -> None:
@@ -128,10 +136,10 @@ def _reject(_: object) -> NoReturn:
 
 def _do_later(work: Callable[[], None]) -> Any:
     if not sys.is_finalizing():  # otherwise the resource goes away with the process
-        ClientThread(partial(_shield, work, None), "closing").start()
+        ClientThread(partial(run_shielded, work, None), "closing").start()
 
 
-def _shield(
+def run_shielded(
     work: Callable[[], T],
     undo: Callable[[Any], object] | None,
     if_busy: Callable[[Callable[[], T]], T] = _reject,
@@ -170,7 +178,7 @@ def _shield(
         shield.error = None
         shield.restore()
         if undo is not None and results:
-            _shield(partial(undo, results[0]), None)
+            run_shielded(partial(undo, results[0]), None)
         shield.run_deferred()
         raise
     # No signal handler can run from here until the caller has the result
@@ -187,10 +195,10 @@ class ShieldedGenerator(Generic[T]):
         return self
 
     def __next__(self) -> T:
-        return _shield(self._steps.__next__, lambda _: self._steps.close())
+        return run_shielded(self._steps.__next__, lambda _: self._steps.close())
 
     def close(self) -> None:
-        _shield(self._steps.close, None)
+        run_shielded(self._steps.close, None)
 
 
 def wait(
@@ -262,10 +270,11 @@ def _on_signal(handler: Handler, number: int, frame: FrameType | None) -> None:
         handler(number, frame)
         return
     shield.deferred[number] = partial(handler, number, frame)
+    # Only a wait in C is safe to abort. Others, such as gevent's, end by SIGNAL_POLL_SECONDS.
+    if frame is not None and frame.f_code is resumable_wait.__code__:
+        raise SignalDeferred
     holds_lock = frame is not None and _is_busy_in_grpc(frame)
-    while frame is not None and frame.f_code not in (_shield.__code__, run_handlers.__code__):
-        if frame.f_code is resumable_wait.__code__:
-            raise SignalDeferred
+    while frame is not None and frame.f_code not in (run_shielded.__code__, run_handlers.__code__):
         if frame.f_code is wait.__code__:
             if not holds_lock:
                 run_handlers()

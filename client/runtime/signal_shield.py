@@ -49,23 +49,20 @@ class SignalShield:
         """Route each signal that has a handler to ``on_signal``, which also gets that handler."""
         for number in compress(_SIGNALS, map(callable, map(_handler_of, _SIGNALS))):
             handler = _handler_of(number)
+            if not callable(handler):  # a handler has just run and removed it
+                continue
             is_default = handler is signal.default_int_handler
             restore_action = None if is_default else _save_action(number)
             substitute = partial(on_signal, handler)
             self._replaced.append((number, handler, substitute, restore_action))
-            if (latest := _set_handler(number, substitute)) is not handler:
-                _set_handler(number, latest)  # a handler has just run and changed it
-            elif restore_action is not None:
-                restore_action()
+            _swap(number, handler, substitute, restore_action)
 
     def restore(self) -> None:
         """Put back the original handlers, except where the application has installed new ones."""
         for number, handler, substitute, restore_action in self._replaced:
             current = _handler_of(number)
             if current is substitute or current is handler:
-                _set_handler(number, handler)
-                if restore_action is not None:
-                    restore_action()
+                _swap(number, current, handler, restore_action)
         self._replaced.clear()
 
     def run_deferred(self) -> None:
@@ -77,3 +74,11 @@ class SignalShield:
         finally:
             if self.deferred:
                 self.run_deferred()
+
+
+def _swap(number: int, old: Handler, new: Handler, then: Callable[[], object] | None) -> None:
+    """Replace a handler, unless a handler has just run and installed another."""
+    if (latest := _set_handler(number, new)) is not old:
+        _set_handler(number, latest)
+    elif then is not None:
+        then()

@@ -15,6 +15,8 @@ import pytest
 
 from etcd_pinwheel.client.runtime.interrupts import (
     ShieldedGenerator,
+    SignalDeferred,
+    resumable_wait,
     shielded,
     undone_by,
     wait,
@@ -301,6 +303,30 @@ def test_every_deferred_handler_runs_although_the_first_raises(on_alarm):
     with pytest.raises(KeyboardInterrupt):
         shielded(lambda: (interrupt(), alarm()))()
     assert observed == ["alarm"]
+
+
+def test_only_a_resumable_wait_in_c_is_aborted(on_alarm):
+    """An exception inside gevent's wait would leave its timer running."""
+    handled = []
+    on_alarm(lambda: handled.append(True))
+    shielded(resumable_wait)(None, alarm)
+    with pytest.raises(SignalDeferred):
+        shielded(resumable_wait)(None, signal.raise_signal, signal.SIGALRM)
+    assert handled == [True, True]
+
+
+def test_restoring_keeps_a_change_that_a_handler_has_just_made(on_alarm, monkeypatch):
+    on_alarm(lambda: signal.signal(signal.SIGALRM, signal.SIG_IGN))
+    original = signal.getsignal(signal.SIGALRM)
+
+    def set_handler(number, handler):
+        if handler is original:
+            alarm()
+        return signal.signal(number, handler)
+
+    monkeypatch.setattr("etcd_pinwheel.client.runtime.signal_shield._set_handler", set_handler)
+    shielded(lambda: None)()
+    assert signal.getsignal(signal.SIGALRM) is signal.SIG_IGN
 
 
 def test_a_native_handler_stays_during_and_after_a_call(on_alarm, tmp_path):
