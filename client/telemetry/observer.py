@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from .record import CallRecord
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .record import CallRecord
 
 
 class Observer:

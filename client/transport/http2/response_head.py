@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 from ....http2.grpc_wire import percent_decode
 from ....http2.header_blocks import Malformed
@@ -16,8 +15,7 @@ _GRPC: Final = re.compile(rb"application/grpc(\Z|[+;])")
 _CODES: Final = {b"%d" % code: code for code in Code}
 
 
-@dataclass(frozen=True, slots=True)
-class ResponseHead:
+class ResponseHead(NamedTuple):
     """Parsed headers or trailers. Responses with identical headers share one instance."""
 
     http_status: int

@@ -21,6 +21,7 @@ NOT_AT_THE_START = (
     *("asyncio", "difflib", "grpc", "hashlib", "ssl", "structlog", "tempfile", "tomllib"),
     "etcd_pinwheel.client.doctor",
     "etcd_pinwheel.client.operations.maintenance",
+    "etcd_pinwheel.client.interceptors.read_batching",
     "etcd_pinwheel.client.streams.stream",
     "etcd_pinwheel.client.recipes.mirroring",
     "etcd_pinwheel.client.recipes.discovery",
@@ -29,6 +30,7 @@ NOT_AT_THE_START = (
     "etcd_pinwheel.client.sync.lock",
     "etcd_pinwheel.client.sync.recipes.settings",
     "etcd_pinwheel.client.telemetry.metrics",
+    "etcd_pinwheel.client.telemetry.record",
 )
 
 
