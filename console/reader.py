@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import count
+from typing import Any
 
 from ..client.aio.client import AsyncClient
 from ..client.channel.endpoint_view import EndpointView, HeldWrites
@@ -16,6 +17,7 @@ from ..client.doctor.observations import Observations
 from ..client.errors import PermissionDenied
 from ..client.operations.txn import Txn, get
 from ..client.results import KeyValue, RangeResult
+from ..client.streams import scan
 from ..client.streams.progress import answers_in_order
 from ..client.sync.client import Client
 
@@ -49,6 +51,10 @@ class Reader:
         self.roles_of = etcd.auth.roles_of
         self.roles = etcd.auth.roles
         self.permissions_of = etcd.auth.permissions_of
+
+    def scan(self, start: bytes, end: bytes, **options: Any) -> AsyncIterator[RangeResult]:
+        """Read a range like ``pages``, with the option to vary the page size."""
+        return self._etcd._core.iterate(scan.pages, start, end, **options)
 
     async def get_each(self, revisions: Mapping[bytes, int]) -> Mapping[bytes, KeyValue | None]:
         """Read up to 100 keys in one call, each at its given revision (0 means the latest)."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import AsyncIterator, Mapping
 from typing import Final
 
@@ -28,18 +29,24 @@ async def pages(
 
     A ``revision`` of 0 uses the first page's revision. A ``limit`` of 0 reads all keys.
     """
-    start, size, left = keys.start, FIRST_KEYS, limit
-    while True:
-        wanted = min(size, left) if limit else size
-        page = await etcd.range(start, keys.end, limit=wanted, revision=revision)
+    left = limit or sys.maxsize
+
+    def next_size(page: RangeResult) -> int:
+        mean = sum(len(kv.value) for kv in page) / len(page)
+        size = min(PAGE_BYTES / max(mean, 1), len(page) * GROWTH, MAX_KEYS, left - len(page))
+        return max(round(size), 1)
+
+    async for page in etcd.scan(
+        keys.start,
+        keys.end,
+        page_size=min(FIRST_KEYS, left),
+        revision=revision,
+        next_size=next_size,
+    ):
         yield page
         left -= len(page)
-        if not page.more or not page.kvs or (limit and left <= 0):
+        if left <= 0:
             return
-        revision = revision or page.revision
-        start = page.kvs[-1].key + b"\0"
-        mean = sum(len(kv.value) for kv in page) / len(page)
-        size = round(min(max(PAGE_BYTES / max(mean, 1), 1), size * GROWTH, MAX_KEYS))
 
 
 async def names_in(etcd: Reader, keys: KeyRange, *, revision: int = 0) -> set[bytes]:

@@ -19,6 +19,7 @@ class Progress:
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._is_terminal = sys.stderr.isatty()
+        self._is_shown = False
         self._clock = clock
         self._next_update = clock()
 
@@ -29,11 +30,12 @@ class Progress:
             return
         self._next_update = now + _UPDATE_INTERVAL_SECONDS
         line = text if fraction is None else f"{bar(fraction)} {text}"
+        self._is_shown = True
         self._write(_CLEAR_LINE + escape_line(line))
 
     def clear(self) -> None:
         """Clear the line for other output. The next update is shown immediately."""
-        if self._is_terminal:
+        if self._is_shown:
             self._write(_CLEAR_LINE)
             self._next_update = self._clock()
 

@@ -7,16 +7,14 @@ from typing import Any, Final, TypeVar
 
 import click
 
-from ...client.errors import CallError
-from ...protos.errors import Code
-from ...protos.etcdserverpb import RangeRequest, RangeResponse
-from ...protos.rpcs import KV_RANGE, KV_RANGE_STREAM
+from ...protos.etcdserverpb import RangeRequest
 from ..exits import BAD_FEATURE, BadArguments, Failure
 from ..flags import INT64, Verb, completing
 from ..output.simple import write
 from ..session import Session, with_session
 from .arguments import consistency_flag, is_serializable
 from .ranges import range_of
+from .scans import read_range, stream_range
 
 Choice = TypeVar("Choice")
 Command = TypeVar("Command", bound=Callable[..., Any])
@@ -90,7 +88,7 @@ def get(session: Session, /, print_value_only: bool, stream: bool, **params: Any
     if print_value_only and session.out.form != "simple":
         raise BadArguments(f"--print-value-only requires -w simple; got -w {session.out.form}")
     request = range_request(**params)
-    reply = _stream_range(session, request) if stream else session.etcd.call(KV_RANGE, request)
+    reply = stream_range(session, request) if stream else read_range(session, request)
     session.out.reply(reply, lambda: write(session.out, reply, only_values=print_value_only))
 
 
@@ -140,16 +138,3 @@ def _choice(flag: str, word: str, choices: Mapping[str, Choice]) -> Choice | Non
     if word and word.upper() not in choices:
         raise Failure(f"{flag} must be one of {', '.join(choices)}; got {word!r}", BAD_FEATURE)
     return choices.get(word.upper())
-
-
-def _stream_range(session: Session, request: RangeRequest) -> RangeResponse:
-    """Read a range with etcd 3.7's RangeStream, and merge the chunks into one response."""
-    merged = RangeResponse()
-    try:
-        for chunk in session.etcd.stream(KV_RANGE_STREAM, request, timeout=session.config.timeout):
-            merged.MergeFrom(chunk.range_response)
-    except CallError as error:
-        if error.code is Code.UNIMPLEMENTED:
-            raise Failure(f"{error.text}; retry without --stream") from error
-        raise
-    return merged

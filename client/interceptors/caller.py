@@ -78,6 +78,7 @@ class Caller:
         idempotency_keys: IdempotencyKeys | None = None,
         first_attempt_share: float = 1.0,
         receive_limited: bool = False,
+        batch_reads: bool = False,
         credentials: Credentials | PreissuedToken | None = None,
         clock: Callable[[], float] = monotonic,
     ) -> None:
@@ -111,7 +112,17 @@ class Caller:
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
         self._pick = PickInterceptor(self._tracker, timeouts, hedges)
+        self._batching: Interceptor | None = None
+        if batch_reads:
+            from .read_batching import ReadBatchingInterceptor
+
+            self._batching = ReadBatchingInterceptor(self._tracker)
         self._build_chains()
+
+    @property
+    def has_interceptors(self) -> bool:
+        """Whether the application has added interceptors."""
+        return bool(self._user_interceptors)
 
     def _build_chains(self) -> None:
         reads, exactly_once = self._monotonic, ExactlyOnceInterceptor(self._keys, self.namespaces)
@@ -129,6 +140,7 @@ class Caller:
             self._user_link(per_attempt=False),
             exactly_once,
             self._telemetry,  # below exactly-once, so that it measures the RPCs that etcd sees
+            self._batching,
             self._retry,
             self._auth,
             monotonic_reads,

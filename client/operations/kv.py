@@ -15,13 +15,13 @@ from ...protos.etcdserverpb import (
     RangeResponse,
 )
 from ...protos.rpcs import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE
-from ..arguments import INT64_MAX, Duration, Ttl, set_flags, set_numbers, whole_number
+from ..arguments import Duration, Ttl, set_flags, set_numbers
 from ..error_handler.retry_modes import Retry
-from ..errors import FutureRevision, InvalidArgument
+from ..errors import InvalidArgument
 from ..interceptors.caller import Caller
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range
 from ..results import CompactResult, DeleteResult, KeyValue, PutResult, RangeResult
-from ..runtime.flow import Flow, Series
+from ..runtime.flow import Flow
 from . import lease as leases
 
 SortBy: TypeAlias = Literal["key", "version", "create_revision", "mod_revision", "value"]
@@ -144,62 +144,6 @@ def count(
     set_numbers(request, revision=revision)
     set_flags(request, serializable=serializable)
     return caller.invoke(KV_RANGE, request, timeout, attrgetter("count"), need=_need(serializable))
-
-
-def pages(
-    caller: Caller,
-    key: KeyLike,
-    range_end: KeyLike | None = None,
-    *,
-    prefix: bool = False,
-    from_key: bool = False,
-    page_size: int = 1000,
-    revision: int = 0,
-    serializable: bool = False,
-    keys_only: bool = False,
-    timeout: Duration | None = None,
-) -> Series[RangeResult]:
-    """Read a range in pages, all at the revision of the first."""
-    whole_number("page_size", page_size, 1, INT64_MAX)
-    start, end = to_range(key, range_end, prefix, from_key)
-    read = _read_page  # the first page shows whether the revision exists
-    while True:
-        request = range_request(
-            start,
-            end or None,
-            limit=page_size,
-            revision=revision,
-            serializable=serializable,
-            keys_only=keys_only,
-        )
-        page: RangeResult = yield read(caller, request, timeout)
-        if not page.more or not page.kvs:
-            return
-        revision = revision or page.revision
-        start = page.kvs[-1].key + b"\0"
-        read = _read_later_page if serializable else _read_page
-
-
-def _read_page(
-    caller: Caller, request: RangeRequest, timeout: Duration | None
-) -> Flow[RangeResult]:
-    return caller.invoke(
-        KV_RANGE, request, timeout, RangeResult.of, need=_need(request.serializable)
-    )
-
-
-def _read_later_page(
-    caller: Caller, request: RangeRequest, timeout: Duration | None
-) -> Flow[RangeResult]:
-    """Read a page at a revision that exists, even if the first member has not reached it."""
-    deadline = caller.deadline(timeout)
-    try:
-        return (yield from _read_page(caller, request, timeout))
-    except FutureRevision:
-        again = RangeRequest()
-        again.CopyFrom(request)
-        again.serializable = False
-        return (yield from _read_page(caller, again, caller.left(deadline)))
 
 
 def put(

@@ -25,8 +25,10 @@ from ..errors import raise_as_misuse
 from ..metadata import Metadata as Metadata
 from ..metadata import override
 from .in_flight import InFlight, Patience
+from .shared_work import Latch
 
 T = TypeVar("T")
+T_co = TypeVar("T_co", covariant=True)
 
 DEADLINE_TEXT: Final = "Deadline Exceeded"
 """gRPC's message for a call whose deadline has passed."""
@@ -68,6 +70,27 @@ class Send(NamedTuple):
     """If set, the step returns an :class:`.InFlight` when the response takes longer."""
 
 
+class Receive(NamedTuple):
+    """A step that returns a stream's next message, or None at its end. It raises AttemptFailed.
+
+    The stream is canceled if that takes longer than ``seconds``.
+    """
+
+    stream: Any
+    seconds: float
+
+
+class LetOthersRun:
+    """A step that gives the other threads or tasks a turn."""
+
+
+class AwaitLatch(NamedTuple):
+    """A step that waits until a latch is set, or times out."""
+
+    latch: Latch
+    seconds: float
+
+
 class Sleep(NamedTuple):
     """A step that waits for a fixed time."""
 
@@ -103,13 +126,31 @@ class CallBlocking(NamedTuple):
     function: Callable[[], Any]
 
 
-Step: TypeAlias = Send | Sleep | AwaitChange | LookUp | Resolve | CallBlocking
+Step: TypeAlias = (
+    Send
+    | Receive
+    | Sleep
+    | LetOthersRun
+    | AwaitChange
+    | AwaitLatch
+    | LookUp
+    | Resolve
+    | CallBlocking
+)
 
 Flow: TypeAlias = Generator[Step, Any, T]
 """An operation in progress that returns a ``T``. Use ``yield from`` to wait for it."""
 
-Series: TypeAlias = Generator[Flow[T], T, None]
-"""A sequence of operations that receives the result of each, such as the pages of a range."""
+
+class Series(Protocol[T_co]):
+    """A sequence of operations, such as the pages of a range."""
+
+    has_next: bool
+
+    @property
+    def needs_closing(self) -> bool: ...
+    def next(self) -> Flow[T_co]: ...
+    def close(self) -> None: ...
 
 
 class AttemptFailed(Exception):
@@ -218,19 +259,3 @@ def reject_step(step: object) -> NoReturn:
         "an interceptor must wait with 'yield from' on proceed(call), call.sleep() or"
         f" call.run_blocking(); it yielded {step!r}"
     )
-
-
-def first_flow(series: Series[T]) -> Flow[T] | None:
-    """Return the first operation of a series, which also validates its arguments."""
-    try:
-        return next(series, None)
-    except (TypeError, ValueError) as error:
-        raise_as_misuse(error)
-
-
-def next_flow(series: Series[T], result: T) -> Flow[T] | None:
-    """Pass a result to a series, and return its next operation or None."""
-    try:
-        return series.send(result)
-    except StopIteration:
-        return None

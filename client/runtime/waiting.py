@@ -23,11 +23,12 @@ from ..errors import InvalidArgument
 from . import callbacks, reentrancy
 from .clock import monotonic
 from .flow import GRACE_SECONDS
-from .interrupts import max_wait_seconds, wait
+from .interrupts import SIGNAL_POLL_SECONDS, max_wait_seconds, wait
 from .interrupts import postponable as postponable
 from .interrupts import shielded as shielded
 from .interrupts import undone_by as undone_by
 from .jobs import Job, locked
+from .shared_work import Latch
 from .threads import ClientThread
 
 P = ParamSpec("P")
@@ -37,6 +38,15 @@ T = TypeVar("T")
 def sleep(seconds: float) -> None:
     """Sleep interruptibly."""
     _acquire(locked(), seconds)
+
+
+def await_latch(latch: Latch, seconds: float) -> bool:
+    """Wait interruptibly until a latch is set. Return False on timeout."""
+    lock = locked()
+    latch.when_set(lock.release)
+    if seconds == math.inf and max_wait_seconds() > SIGNAL_POLL_SECONDS:
+        return bool(wait(lock.release, lock.acquire))  # saves the kernel a timer
+    return _acquire(lock, seconds)
 
 
 def running() -> object:

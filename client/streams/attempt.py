@@ -95,18 +95,24 @@ class StreamAttempt:
         return AttemptFailed(Code.UNAVAILABLE, text)
 
     def attach(
-        self, subchannel: Subchannel, on_drain: Callable[[], None], *, picked: bool = True
+        self,
+        subchannel: Subchannel,
+        on_drain: Callable[[], None],
+        *,
+        picked: bool = True,
+        can_move: bool = False,
     ) -> None:
         """Register the stream on a subchannel. Raises ClientClosed.
 
         ``on_drain`` is called when streams must leave the subchannel. With ``picked``, the balancer
-        chose the subchannel and is told the outcome.
+        chose the subchannel and is told the outcome. ``can_move`` marks a stream with a single
+        request as one that can resume elsewhere.
         """
         self._subchannel, self._owes_report = subchannel, picked
         self.endpoint = subchannel.url
         self._started = self._clock()
         self._registration = self._caller.channel.register_stream(
-            subchannel, on_drain, can_move=self._rpc.client_streaming
+            subchannel, on_drain, can_move=can_move or self._rpc.client_streaming
         )
         self._caller.observer.stream_opened(self, self._rpc.name)
 

@@ -272,7 +272,8 @@ class KV(Bulk, ConditionalWrites):
                 goes to a member that has not reached the revision, that page is read again with a
                 linearizable read.
             keys_only: Omit the values. etcd 3.7 and later also omit the lease IDs.
-            timeout: Timeout in seconds for each page. None uses the client's ``timeout``.
+            timeout: Timeout in seconds for each page, without the time between pages. None uses
+                the client's ``timeout``.
 
         Returns:
             An iterator over the pages. An empty range produces one empty page.
@@ -281,8 +282,10 @@ class KV(Bulk, ConditionalWrites):
             Compacted: The revision was compacted before the last page was read. Start over.
             FutureRevision: ``revision`` does not exist yet. Only the first page raises this.
         """
+        from ..streams import scan
+
         return self._core.iterate(
-            kv.pages,
+            scan.pages,
             key,
             range_end,
             prefix=prefix,

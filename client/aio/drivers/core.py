@@ -17,7 +17,7 @@ from ...errors import ClientClosed, EtcdError, raise_as_misuse
 from ...interceptors.caller import Caller
 from ...runtime.async_background import Background, Work, stop_all
 from ...runtime.clock import clock_that_counts_sleep
-from ...runtime.flow import Flow, Metadata, Series, first_flow, next_flow
+from ...runtime.flow import Flow, Metadata, Series
 from ...streams.release import Backlog
 from ..release import drain
 from .runtime import AsyncRuntime
@@ -66,12 +66,16 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
         self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
     ) -> AsyncIterator[T]:
         """Run the operations of a series in turn, and yield their results."""
-        flows = series(self.caller, *args, **kwargs)
-        flow = first_flow(flows)
-        while flow is not None:
-            result = await self.runtime.run(flow)
-            yield result
-            flow = next_flow(flows, result)
+        try:
+            flows = series(self.caller, *args, **kwargs)
+        except (TypeError, ValueError) as error:
+            raise_as_misuse(error)
+        try:
+            while flows.has_next:
+                yield await self.runtime.run(flows.next())
+        finally:
+            if flows.needs_closing:
+                flows.close()
 
     def start(self, work: Work) -> Background:
         """Start background work that runs until it ends, is stopped, or the client closes."""

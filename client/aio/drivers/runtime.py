@@ -6,6 +6,7 @@ import asyncio
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
+from functools import partial
 from typing import Any, TypeVar
 
 from .... import environment
@@ -15,15 +16,19 @@ from ...channel.subchannel import Subchannel
 from ...config import Config
 from ...endpoints import EndpointLike
 from ...errors import WrongEventLoop
+from ...interceptors.options import ENDLESS_SECONDS
 from ...operations.endpoint_discovery import Discovery
 from ...runtime.async_loop import get_running_loop
 from ...runtime.async_resolver import resolve
 from ...runtime.clock import monotonic
 from ...runtime.flow import (
     AwaitChange,
+    AwaitLatch,
     CallBlocking,
     Flow,
+    LetOthersRun,
     LookUp,
+    Receive,
     Resolve,
     Send,
     Sleep,
@@ -31,6 +36,7 @@ from ...runtime.flow import (
     raise_from_first_step,
     reject_step,
 )
+from ...runtime.shared_work import Latch
 from ...transport.selection import select_transport
 from .transports import make_transport
 
@@ -101,7 +107,7 @@ class AsyncRuntime:
     async def run(self, flow: Flow[T]) -> T:
         """Run a flow, and return its result."""
         try:
-            if self._loop is not get_running_loop():
+            if self._loop is None or self._loop is not asyncio._get_running_loop():
                 self.begin()
             try:
                 step = next(flow)
@@ -114,6 +120,8 @@ class AsyncRuntime:
                         outcome = await subchannel.callables[rpc](
                             request, timeout, metadata, patience
                         )
+                    elif type(step) is AwaitLatch:
+                        outcome = await self._latch_future(step.latch, step.seconds)
                     else:
                         outcome = await self._wait(step)
                 except BaseException as error:
@@ -125,8 +133,24 @@ class AsyncRuntime:
             result: T = stop.value
             return result
 
+    def _latch_future(self, latch: Latch, seconds: float) -> asyncio.Future[Any]:
+        assert self._loop is not None
+        ended: asyncio.Future[None] = asyncio.Future(loop=self._loop)
+        latch.when_set(partial(_wake, ended))
+        if seconds < ENDLESS_SECONDS:
+            latch.when_set(self._loop.call_later(seconds, _wake, ended).cancel)
+        return ended
+
     async def _wait(self, step: Step) -> Any:
         match step:
+            case LetOthersRun():
+                await asyncio.sleep(0)
+            case Receive(stream, seconds):
+                timer = get_running_loop().call_later(min(seconds, ENDLESS_SECONDS), stream.cancel)
+                try:
+                    return await anext(stream, None)
+                finally:
+                    timer.cancel()
             case LookUp(resolver, name):
                 return await asyncio.to_thread(resolver, name)
             case Resolve(host, port):
@@ -137,11 +161,7 @@ class AsyncRuntime:
                 await asyncio.sleep(seconds)
             case AwaitChange(seen_version, seconds, requests):
                 changed = get_running_loop().create_future()
-
-                def wake() -> None:
-                    if not changed.done():
-                        changed.set_result(None)
-
+                wake = partial(_wake, changed)
                 for request in requests:
                     request.when_ended(wake)
                 self.channel.when_changed(seen_version, wake)
@@ -241,6 +261,11 @@ class AsyncRuntime:
             for task in ended:
                 if not task.cancelled():
                     task.exception()  # marks it as retrieved
+
+
+def _wake(future: asyncio.Future[None]) -> None:
+    if not future.done():
+        future.set_result(None)
 
 
 def _running_loop() -> asyncio.AbstractEventLoop | None:

@@ -24,6 +24,8 @@ from ...errors import (
 )
 from ...keys import prefix_end
 from ...operations.compare import mod_revision
+from ...operations.key_windows import KeyWindows
+from ...operations.kv import range_request
 from ...operations.txn import Txn, get, put
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
@@ -66,6 +68,7 @@ class AsyncMirrorCopy:
     def __init__(self, kv: AsyncKV, route: Route, max_ops: int = MAX_OPS) -> None:
         self._kv = kv
         self._route = route
+        self._windows = KeyWindows()
         self._key = progress_key(route.dest_prefix)
         machine = environment.current()
         self._name = f"{machine.process_name()} {machine.random.randbytes(8).hex()}"
@@ -276,7 +279,8 @@ class AsyncMirrorCopy:
         """Read the next page of the destination's keys."""
         route = self._route
         first = route.there(next_key) if next_key else route.dest_prefix or b"\0"
-        return route.dest_page(await read_page(self._kv, first, route.dest_prefix, limit))
+        found = await read_page(self._kv, first, route.dest_prefix, limit, windows=self._windows)
+        return route.dest_page(found)
 
     async def write(self, writes: Sequence[Write], **progress: Any) -> None:
         """Write keys and progress in one revision, or raise RequestTooLarge."""
@@ -378,12 +382,13 @@ async def last_change(source: AsyncKV, witness: tuple[bytes, int]) -> int | None
 
 
 async def read_page(
-    kv: AsyncKV, first: bytes, prefix: bytes, limit: int, **more: Any
+    kv: AsyncKV, first: bytes, prefix: bytes, limit: int, *, windows: KeyWindows, revision: int = 0
 ) -> RangeResult:
     """Read the next page of a prefix, halving the limit while the response is too large."""
     while True:
+        request = range_request(first, prefix_end(prefix), limit=limit, revision=revision)
         try:
-            return await kv.range(first, prefix_end(prefix), limit=limit, **more)
+            return RangeResult.of(await kv._core.execute(windows.read, request))
         except ReplyTooLarge:
             if limit <= 1:
                 raise

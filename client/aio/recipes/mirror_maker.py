@@ -20,6 +20,7 @@ from ...errors import (
     TimedOut,
     WaitTimedOut,
 )
+from ...operations.key_windows import KeyWindows
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
     FIRST_PAGE_KEYS,
@@ -99,6 +100,7 @@ class AsyncMirrorMaker:
         """The revision up to which all changes to already compared keys have been applied."""
         self._term = 0
         """The source's latest Raft term."""
+        self._windows = KeyWindows()
         self._page_keys = FIRST_PAGE_KEYS
         """Keys to compare per page. Reduced when a page exceeds the request timeout."""
 
@@ -321,7 +323,9 @@ class AsyncMirrorMaker:
         first = next_key or prefix or b"\0"
         began = monotonic()
         try:
-            found = await read_page(self._source, first, prefix, limit, revision=self._position)
+            found = await read_page(
+                self._source, first, prefix, limit, windows=self._windows, revision=self._position
+            )
             there = await copy.page(next_key, limit)
             difference = compare(self._route.source_page(found), there)
             then = copy.progress.compared(

@@ -19,8 +19,8 @@ from ...interceptors.caller import Caller
 from ...operations.lease import revoke
 from ...runtime import forks, reentrancy
 from ...runtime.background import Background, Work, stop_all
-from ...runtime.flow import Flow, Metadata, Series, first_flow, next_flow
-from ...runtime.interrupts import shielded, wait
+from ...runtime.flow import Flow, Metadata, Series
+from ...runtime.interrupts import finalize, shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
 from ..release import drain
@@ -79,12 +79,16 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         self, series: Callable[Concatenate[Caller, P], Series[T]], *args: P.args, **kwargs: P.kwargs
     ) -> Iterator[T]:
         """Run the operations of a series in turn, and yield their results."""
-        flows = series(self.caller, *args, **kwargs)
-        flow = first_flow(flows)
-        while flow is not None:
-            result = self.runtime.run(flow)
-            yield result
-            flow = next_flow(flows, result)
+        try:
+            flows = series(self.caller, *args, **kwargs)
+        except (TypeError, ValueError) as error:
+            raise_as_misuse(error)
+        try:
+            while flows.has_next:
+                yield self.runtime.run(flows.next())
+        finally:
+            if flows.needs_closing:
+                finalize(flows.close)
 
     def reentrant_core(self, depth: int) -> SyncCore:
         """Return the core that a re-entrant call uses, with separate connections.

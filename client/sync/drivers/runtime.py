@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import sys
 import threading
+import time
 import weakref
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
@@ -20,9 +21,12 @@ from ...runtime.addresses import resolve
 from ...runtime.clock import monotonic
 from ...runtime.flow import (
     AwaitChange,
+    AwaitLatch,
     CallBlocking,
     Flow,
+    LetOthersRun,
     LookUp,
+    Receive,
     Resolve,
     Send,
     Sleep,
@@ -30,10 +34,10 @@ from ...runtime.flow import (
     raise_from_first_step,
     reject_step,
 )
-from ...runtime.interrupts import reject_simulation, shielded, wait
+from ...runtime.interrupts import reject_simulation, run_shielded, shielded, wait
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
-from ...runtime.waiting import Event, sleep
+from ...runtime.waiting import Event, await_latch, sleep
 from ...transport.selection import select_transport
 from .transports import make_transport
 
@@ -90,9 +94,11 @@ class SyncRuntime:
 
     # Flows
 
-    @shielded
     def run(self, flow: Flow[T]) -> T:
         """Run a flow, and return its result."""
+        return run_shielded(lambda: self._run(flow), None)  # cheaper than the decorator
+
+    def _run(self, flow: Flow[T]) -> T:
         if not self._begun:
             self.begin()
         return self._drive(flow)
@@ -108,6 +114,8 @@ class SyncRuntime:
                     if type(step) is Send:
                         subchannel, rpc, request, timeout, metadata, patience = step
                         outcome = subchannel.callables[rpc](request, timeout, metadata, patience)
+                    elif type(step) is AwaitLatch:
+                        outcome = await_latch(step.latch, step.seconds)
                     else:
                         outcome = self._wait(step)
                 except BaseException as error:
@@ -123,6 +131,10 @@ class SyncRuntime:
 
     def _wait(self, step: Step) -> Any:
         match step:
+            case LetOthersRun():
+                time.sleep(0)
+            case Receive(stream, seconds):
+                return self._receive(stream, seconds)
             case LookUp(resolver, name):
                 return self._look_up(resolver, name)
             case Resolve(host, port):
@@ -143,6 +155,16 @@ class SyncRuntime:
             case _:
                 reject_step(step)
         return None
+
+    def _receive(self, stream: Any, seconds: float) -> Any:
+        try:
+            try:
+                self._timers.set(stream.cancel, monotonic() + seconds)
+            except RuntimeError:  # without a thread for the timer, the wait could be endless
+                stream.cancel()
+            return next(stream, None)
+        finally:
+            self._timers.set(stream.cancel, None)
 
     @reentrancy.reentrancy_safe
     def _look_up(self, resolver: Callable[..., Any], *name: Any) -> Any:

@@ -21,6 +21,7 @@ from ...errors import (
     TimedOut,
     WaitTimedOut,
 )
+from ...operations.key_windows import KeyWindows
 from ...recipes.mirroring.contents import shown
 from ...recipes.mirroring.copying import (
     FIRST_PAGE_KEYS,
@@ -100,6 +101,7 @@ class MirrorMaker:
         """The revision up to which all changes to already compared keys have been applied."""
         self._term = 0
         """The source's latest Raft term."""
+        self._windows = KeyWindows()
         self._page_keys = FIRST_PAGE_KEYS
         """Keys to compare per page. Reduced when a page exceeds the request timeout."""
 
@@ -322,7 +324,9 @@ class MirrorMaker:
         first = next_key or prefix or b"\0"
         began = monotonic()
         try:
-            found = read_page(self._source, first, prefix, limit, revision=self._position)
+            found = read_page(
+                self._source, first, prefix, limit, windows=self._windows, revision=self._position
+            )
             there = copy.page(next_key, limit)
             difference = compare(self._route.source_page(found), there)
             then = copy.progress.compared(

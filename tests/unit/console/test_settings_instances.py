@@ -222,6 +222,9 @@ def test_the_scan_reports_when_it_stops_at_its_limit(count, is_truncated):
         async def range(self, start, end, *, limit, revision, keys_only=False):
             return await super().range(start, end, limit=limit, revision=revision, keys_only=True)
 
+        async def scan(self, start, end, *, page_size, revision, next_size):
+            yield await self.range(start, end, limit=page_size, revision=revision)
+
     store = Store(f"settings/app{n}/prod/releases/1".encode() for n in range(count))
     found, _ = asyncio.run(read_settings_keys(store, [ALL_SETTINGS]))
     assert (len(found.layers), found.is_truncated) == (MAX_LAYERS, is_truncated)

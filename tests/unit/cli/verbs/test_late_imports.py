@@ -25,7 +25,8 @@ def test_a_command_imports_no_other_commands():
     script = (
         "import sys; from etcd_pinwheel.cli.program import run; run(['get', '--help'], 'pinwheel');"
         "verbs = {name for name in sys.modules if name.startswith('etcd_pinwheel.cli.verbs.')};"
-        "wanted = {f'etcd_pinwheel.cli.verbs.{name}' for name in ('get', 'arguments', 'ranges')};"
+        "names = 'get', 'arguments', 'ranges', 'scans';"
+        "wanted = {f'etcd_pinwheel.cli.verbs.{name}' for name in names};"
         "assert verbs == wanted, verbs"
     )
     subprocess.run([sys.executable, "-c", script], check=True)

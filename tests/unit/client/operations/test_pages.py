@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import FutureRevision
-from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
+from etcd_pinwheel.client.streams import scan
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest, RangeResponse, ResponseHeader
 from etcd_pinwheel.protos.mvccpb import KeyValue
@@ -35,14 +35,11 @@ def read(scene: Scene, behind: Sequence[int], **options: Any) -> list[list[bytes
     def answer(step: Send) -> Any:
         return BEHIND if len(scene.sent) - 1 in behind else page(step.request)
 
-    pages = kv.pages(scene.call, "p/", prefix=True, page_size=1, **options)
-    seen, result = [], None
-    try:
-        while True:
-            result = scene.play(pages.send(result), answer)
-            seen.append([each.key for each in result])
-    except StopIteration:
-        return seen
+    pages = scan.pages(scene.call, "p/", prefix=True, page_size=1, **options)
+    seen = []
+    while pages.has_next:
+        seen.append([each.key for each in scene.play(pages.next(), answer)])
+    return seen
 
 
 def sent_requests(scene: Scene) -> list[tuple[int, bool]]:

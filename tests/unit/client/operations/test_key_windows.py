@@ -1,0 +1,80 @@
+"""Paging without RangeStream: the pages are exact, and the server's work is linear."""
+
+from bisect import bisect_left
+from hashlib import sha256
+from unittest.mock import patch
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcd_pinwheel.client.operations import key_windows
+from etcd_pinwheel.client.streams import scan
+from etcd_pinwheel.protos.etcdserverpb import RangeResponse
+from tests.support.client.scene import A, Scene
+
+
+def digest(number):
+    return sha256(b"%d" % number).hexdigest().encode()
+
+
+SHAPES = {
+    "numbers": lambda n: b"jobs/%d" % n,
+    "padded numbers": lambda n: b"jobs/%020d" % n,
+    "hex hashes": lambda n: b"blobs/" + digest(n),
+    "binary hashes": lambda n: sha256(b"%d" % n).digest(),
+    "even namespaces": lambda n: b"/pods/%s/deployment-%s" % (digest(n // 170)[:8], digest(n)[:5]),
+    "skewed paths": lambda n: (
+        b"/registry/%s/team-%d/web-%s"
+        % ((b"pods", b"pods", b"events", b"secrets")[n % 4], n**0.4, digest(n)[:10])
+    ),
+    "a long prefix": lambda n: b"x" * 300 + digest(n),
+}
+
+
+def read(keys, page_size, seconds=0.001):
+    """Page through sorted keys and check the pages. Return what the server counted per request."""
+    scene, counts = Scene("round_robin", A), []
+    scene.attempt_seconds = seconds
+
+    def respond(step):
+        request = step.request
+        assert request.revision == (7 if counts else 0)
+        start = bisect_left(keys, request.key)
+        end = len(keys) if request.range_end == b"\0" else bisect_left(keys, request.range_end)
+        counts.append(end - start)
+        kvs = [{"key": key} for key in keys[start : min(end, start + request.limit)]]
+        more = len(kvs) < end - start
+        return RangeResponse(header={"revision": 7}, kvs=kvs, count=end - start, more=more)
+
+    pages = scan.pages(scene.call, "", prefix=True, page_size=page_size, timeout=5)
+    with patch.object(key_windows, "CHEAP_COUNT", 0):
+        for start in range(0, len(keys) or 1, page_size):
+            page = scene.play(pages.next(), respond)
+            assert [kv.key for kv in page] == keys[start : start + page_size]
+            assert page.count == len(keys) - start
+            assert page.more == pages.has_next == (start + page_size < len(keys))
+    return counts
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_the_server_counts_each_key_a_few_times(shape):
+    """Without windows, it would count each key 250 times."""
+    keys = sorted(set(map(SHAPES[shape], range(25_000))))
+    counts = read(keys, 50)
+    print(shape, sum(counts) / len(keys), len(counts) / 500)
+    assert sum(counts) < 25 * len(keys)
+    assert len(counts) < 2 * len(keys) / 50
+
+
+PARTS = st.sampled_from([b"\0", b"\1", b"a", b"b", b"\xff", b"x" * 1023])
+
+
+@given(st.sets(st.lists(PARTS, min_size=1, max_size=4).map(b"".join)), st.integers(1, 4))
+def test_any_keys_are_paged_exactly(keys, page_size):
+    assert read(sorted(keys), page_size)
+
+
+def test_a_slow_cluster_gets_one_request_per_page():
+    keys = sorted(map(SHAPES["skewed paths"], range(1000)))
+    assert len(read(keys, 50, seconds=3)) == 20
