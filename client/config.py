@@ -152,6 +152,8 @@ class Config:
     """Whether to export Prometheus metrics, to the default registry or to the given one."""
     tracing: bool | TracerProvider = False
     """Whether to create OpenTelemetry spans, with the global provider or the given one."""
+    batch_reads: bool = False
+    """Whether to send concurrent gets together, as one read-only transaction."""
 
     if TYPE_CHECKING:  # a duration may be given as a timedelta, but is always read as a float
 
@@ -198,6 +200,8 @@ class Config:
             if not isinstance(value, bool) and not hasattr(value, method):
                 problem = f"must be True, False, or an object with a {method} method"
                 raise ConfigError(name, problem)
+        if not isinstance(self.batch_reads, bool):
+            raise ConfigError("batch_reads", f"must be True or False; got {self.batch_reads!r}")
         if type(self.max_receive_bytes) is not int or not 0 < self.max_receive_bytes < 2**31:
             raise ConfigError("max_receive_bytes", "must be a positive integer below 2**31")
         if type(self.max_concurrent_retries) is not int or self.max_concurrent_retries < 1:
@@ -335,6 +339,7 @@ class Settings(TypedDict, total=False):
     retry_backoff_first: Duration
     retry_backoff_max: Duration
     max_concurrent_retries: int
+    batch_reads: bool
     max_receive_bytes: int
     grpc_options: Mapping[str, ChannelArgument]
     transport: TransportName

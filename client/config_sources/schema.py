@@ -116,6 +116,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "proxy": _optional_string,
     "metrics": _boolean,
     "tracing": _boolean,
+    "batch_reads": _boolean,
 }
 NAMES: Final = tuple(_PARSERS)
 """The fields of ``Config``."""

@@ -92,6 +92,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         retry_limiter=RetryLimiter(config.max_concurrent_retries, environment.new_random()),
         first_attempt_share=policy.first_attempt_share,
         receive_limited=config.max_receive_bytes < Config.max_receive_bytes,
+        batch_reads=config.batch_reads,
         credentials=credentials,
     )
     _authenticate_queries(config, caller)

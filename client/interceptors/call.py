@@ -13,7 +13,7 @@ from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
 from ..error_handler.retry_modes import Retry
 from ..errors import NotSent
-from ..metadata import MetadataValue, merge_metadata
+from ..metadata import Metadata, MetadataValue, merge_metadata
 from ..runtime.flow import CallBlocking, Flow, Sleep
 from ..runtime.in_flight import Patience
 from .options import CallOptions
@@ -55,6 +55,10 @@ class Call:
     """Any mode but ``safe`` retries the call as if it were idempotent. :meta private:"""
     is_guarded: bool = False
     """Whether the exactly-once protocol makes duplicates harmless. :meta private:"""
+    is_batch: bool = False
+    """Whether it is a transaction that stands for several gets. :meta private:"""
+    untraced_headers: Metadata | None = None
+    """The metadata without the trace context, if the call has a span. :meta private:"""
     target: str | None = None
     """The only endpoint to use, bypassing the balancer. :meta private:"""
     ambiguous_failures: list[AttemptError] | None = None

@@ -71,6 +71,8 @@ class Race:
         self._info = RaceInfo.of(
             call.rpc, call.request, call.deadline - call.started, is_bulky=request.is_bulky
         )
+        if call.is_batch:
+            self._info = self._info._replace(is_expensive=False)
         self._retry_state = self._retry.new_state(call)
         self._racers = [first]
         """The attempts that have not ended, oldest first."""

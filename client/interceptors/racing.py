@@ -56,7 +56,11 @@ class RacingInterceptor(Interceptor):
 
     def _first_attempt(self, call: Call, proceed: Proceed) -> Flow[Any]:
         rpc, headers, share = call.rpc, call.headers, self._share
-        call.pick_info = request = pick_info_of(rpc, call.request, call.consistency)
+        call.pick_info = request = (
+            call.pick_info
+            if call.is_batch and call.pick_info
+            else pick_info_of(rpc, call.request, call.consistency)
+        )
         # The earliest time at which anything may be due. The race computes the exact one.
         overdue = inf if share == 1.0 else share * (call.deadline - call.started)
         seconds, cutoff = overdue if overdue < STALL_SECONDS else STALL_SECONDS, None

@@ -5,9 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..channel.credentials import Tokens
 from ..metadata import override
-from ..runtime.flow import Flow, Send, Sleep, Step
+from ..runtime.flow import AwaitLatch, Flow, LetOthersRun, Send, Sleep, Step
 from ..runtime.in_flight import InFlight
 from ..telemetry.observer import Observer
 from ..telemetry.record import CallRecord
@@ -35,13 +36,14 @@ class TelemetryInterceptor(Interceptor):
         record = CallRecord(call.rpc, clock())
         span = self._begin_span(record, call.target)
         if span is not None:
+            call.untraced_headers = call.headers
             call.headers = override(span.metadata, call.headers)
         try:
             flow = proceed(call)
             step = next(flow)
             while True:
                 # A login is a separate call. For the call that needs it, it counts as a wait.
-                if type(step) is Send and step.rpc is call.rpc:
+                if type(step) is Send and (step.rpc is call.rpc or _is_batch(step, call)):
                     url, reason = step.subchannel.url, ""
                 else:
                     url, reason = "", self._wait_reason(step, call)
@@ -68,6 +70,8 @@ class TelemetryInterceptor(Interceptor):
     def _wait_reason(self, step: Step, call: Call) -> str:
         if type(step) is Sleep:
             return "back-off"
+        if isinstance(step, AwaitLatch | LetOthersRun):
+            return "wait for a batch"
         if self._tokens is None or self._tokens.token is not None or call.rpc in NEED_NO_TOKEN:
             return "wait for a member"
         return "wait for a token"
@@ -87,3 +91,8 @@ class TelemetryInterceptor(Interceptor):
         if span is not None:
             with suppress(Exception):
                 span.end(record, error)
+
+
+def _is_batch(step: Send, call: Call) -> bool:
+    """Return whether a get is sending a batch, whose attempts then count as its own."""
+    return call.rpc is KV_RANGE and step.rpc is KV_TXN

@@ -9,8 +9,14 @@ from ...balancers.api import PickInfo
 from ...protos.errors import Code
 from ..channel.channel import Channel
 from ..channel.subchannel import Subchannel
-from ..error_handler.classification import OVERDUE, AttemptError, classify
-from ..error_handler.decision import IDEMPOTENT_WRITES, READ_ONLY, ErrorTable, Idempotency
+from ..error_handler.classification import OVERDUE, AttemptError, Cause, classify
+from ..error_handler.decision import (
+    IDEMPOTENT_WRITES,
+    READ_ONLY,
+    ErrorTable,
+    Idempotency,
+    RetryDecision,
+)
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import EtcdError, NotSent, WrongCluster
 from ..runtime.flow import AttemptFailed
@@ -54,6 +60,8 @@ class AttemptTracker:
         state.decision = self.table.judge(
             failure, call.rpc, state.kind, has_password=self._uses_tokens
         )
+        if call.is_batch and failure.cause is Cause.LEARNER:
+            state.decision = RetryDecision.RAISE  # it may serve the same gets one by one
         return failure
 
     def record_loser(self, call: Call) -> None:
@@ -80,7 +88,7 @@ class AttemptTracker:
         """Return the column of the error table that applies to a call."""
         if call.target is not None:
             return Idempotency.NON_IDEMPOTENT
-        if call.retry != "safe":
+        if call.retry != "safe" or (call.is_batch and call.idempotency is Idempotency.IDEMPOTENT):
             return Idempotency.IDEMPOTENT
         return self.table.kind_of(call.rpc, call.idempotency)
 
