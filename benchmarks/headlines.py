@@ -9,6 +9,7 @@ HEADLINES: Final = {
     "failover-summary": "failover",
     "clients-summary": "failover",
     "client-summary": "client",
+    "reads-summary": "client",
     "server-summary": "server",
 }
 """The page that each topic is copied from."""

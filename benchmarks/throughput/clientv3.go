@@ -1,4 +1,4 @@
-// The Go clientv3 counterpart of worker.py, with the same protocol, keys and values.
+// The Go clientv3 counterpart of worker.py and reads_worker.py, with the same protocol, keys and values.
 //
 // Usage: clientv3 HOST:PORT
 package main
@@ -35,6 +35,8 @@ type turn struct {
 	Operation string
 	Callers   int
 	Seconds   float64
+	Prefix    string
+	Keys      int
 }
 
 type tally struct {
@@ -94,6 +96,38 @@ func take(etcd *clientv3.Client, t turn) (result tally) {
 	return result
 }
 
+// readOnce reads all keys or events of a prefix. The parent checks their number.
+func readOnce(etcd *clientv3.Client, t turn) (result tally) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	runtime.GC()
+	began, cpuBegan := time.Now(), cpuSeconds()
+	switch t.Operation {
+	case "get_prefix":
+		found, err := etcd.Get(ctx, t.Prefix, clientv3.WithPrefix())
+		if err != nil {
+			log.Fatal(err)
+		}
+		result.Calls = len(found.Kvs)
+	case "pages":
+		chunks, err := etcd.GetStream(ctx, t.Prefix, clientv3.WithPrefix())
+		if err != nil {
+			log.Fatal(err)
+		}
+		for chunk := range chunks {
+			result.Calls += len(chunk.GetKvs())
+		}
+	case "watch":
+		for response := range etcd.Watch(ctx, t.Prefix, clientv3.WithPrefix(), clientv3.WithRev(1)) {
+			if result.Calls += len(response.Events); result.Calls >= t.Keys {
+				break
+			}
+		}
+	}
+	result.Seconds, result.CPUSeconds = time.Since(began).Seconds(), cpuSeconds()-cpuBegan
+	return result
+}
+
 // cpuSeconds is the user and system time of this process.
 func cpuSeconds() float64 {
 	var usage syscall.Rusage
@@ -116,6 +150,10 @@ func main() {
 	releases := map[string]string{"clientv3": version.Version, "grpc-go": grpc.Version, "go": runtime.Version()}
 	err = responses.Encode(map[string]any{"releases": releases})
 	for t := (turn{}); err == nil && turns.Decode(&t) == nil; {
-		err = responses.Encode(take(etcd, t))
+		if t.Keys > 0 {
+			err = responses.Encode(readOnce(etcd, t))
+		} else {
+			err = responses.Encode(take(etcd, t))
+		}
 	}
 }

@@ -34,6 +34,7 @@ class Contender:
     """The name in tables."""
     peer: Peer | None = None
     """A third-party client, which has a separate environment."""
+    script: Path = WORKER
 
     def under(self, policy: str, transport: str = "http2") -> Contender:
         """Return this etcd-pinwheel client with another policy and transport."""
@@ -50,7 +51,7 @@ class Contender:
         python = peers.interpreter(self.peer) if self.peer else Path(sys.executable)
         # Without -P, the modules next to worker.py would shadow the libraries it imports
         name, *settings = self.name.split(":")
-        return [str(python), "-P", str(WORKER), name, target, *settings]
+        return [str(python), "-P", str(self.script), name, target, *settings]
 
 
 BARE = Contender("bare", "grpcio stub")
@@ -121,10 +122,10 @@ class Worker:
         self._process = process
         self._errors = errors
 
-    def turn(self, operation: str, callers: int, seconds: float) -> dict[str, Any]:
+    def turn(self, operation: str, callers: int, seconds: float, **more: object) -> dict[str, Any]:
         """Run one measurement, and return the fields of its tally. Raises ``WorkerFailed``."""
         assert self._process.stdin is not None
-        line = json.dumps({"operation": operation, "callers": callers, "seconds": seconds})
+        line = json.dumps({"operation": operation, "callers": callers, "seconds": seconds, **more})
         try:
             self._process.stdin.write(line + "\n")
             self._process.stdin.flush()

@@ -2,7 +2,7 @@
 
 It runs as a script, because other clients' environments contain neither this repository nor
 etcd-pinwheel. It imports only the client that it measures. Usage: ``worker.py CLIENT HOST:PORT``,
-followed by the policy and the transport for etcd-pinwheel.
+followed by the policy, the transport and any settings to switch on for etcd-pinwheel.
 
 stdin and stdout carry one JSON object per line. A turn is ``{"operation": "put", "callers": 32,
 "seconds": 0.5}``, and its response has the fields of :class:`Tally`. The worker's first line lists
@@ -100,11 +100,11 @@ def bare(target: str) -> Iterator[Operations]:
 
 @contextmanager
 def pinwheel(
-    target: str, policy: str = "round_robin", transport: str = "http2"
+    target: str, policy: str = "round_robin", transport: str = "http2", *switches: str
 ) -> Iterator[Operations]:
     from etcd_pinwheel import Client
 
-    settings: Any = {"balancer": policy, "transport": transport}
+    settings: Any = {"balancer": policy, "transport": transport, **dict.fromkeys(switches, True)}
     with Client([target], timeout=DEADLINE_SECONDS, **settings) as etcd:
 
         def put(key: bytes) -> bytes:
@@ -169,11 +169,11 @@ async def bare_aio(target: str) -> AsyncIterator[Operations]:
 
 @asynccontextmanager
 async def pinwheel_aio(
-    target: str, policy: str = "round_robin", transport: str = "http2"
+    target: str, policy: str = "round_robin", transport: str = "http2", *switches: str
 ) -> AsyncIterator[Operations]:
     from etcd_pinwheel import AsyncClient
 
-    settings: Any = {"balancer": policy, "transport": transport}
+    settings: Any = {"balancer": policy, "transport": transport, **dict.fromkeys(switches, True)}
     async with AsyncClient([target], timeout=DEADLINE_SECONDS, **settings) as etcd:
 
         async def put(key: bytes) -> bytes:

@@ -1,0 +1,24 @@
+"""The benchmark of large reads."""
+
+import pytest
+
+from benchmarks.throughput import reads
+from benchmarks.throughput.contenders import TASKS, WorkerFailed
+from benchmarks.throughput.reads import ASYNCIO, BLOCKING, Case, Samples
+
+
+@pytest.mark.slow
+def test_each_operation_is_measured_and_checked():
+    operations = ("get_prefix", "pages", "watch")
+    cases = [Case(client, name, 50) for client in (BLOCKING, ASYNCIO) for name in operations]
+    cases += [
+        Case(BLOCKING, "mirror", 50),
+        Case(BLOCKING, "get", 5, signals=reads.GUNICORN),
+        Case(reads.batching(TASKS.default), "get", callers=4),
+    ]
+    samples = Samples()
+    with reads.loaded(None, 50) as endpoint:
+        samples.measure(endpoint, cases, rounds=1)
+        with pytest.raises(WorkerFailed, match="pages"):
+            samples.measure(endpoint, [Case(BLOCKING, "pages", 51)], rounds=1)
+    assert all(samples.ratio(case, cases[0], "seconds") > 0 for case in cases)
