@@ -139,6 +139,7 @@ nav:
       - Availability: benchmarks/availability.md
       - Routing: benchmarks/routing.md
       - Client cost: benchmarks/client.md
+      - Large reads: benchmarks/reads.md
       - Watches and leases: benchmarks/streams.md
       - Bundled server: benchmarks/server.md
       - Large stores: benchmarks/store.md

@@ -199,7 +199,7 @@ def summary(samples: Samples, keys: int) -> str:
     """Summarize the comparisons with clientv3. The README repeats this text."""
 
     def versus_go(case: Case, field: str) -> str:
-        return f"{samples.ratio(case, replace(case, client=GO), field):.1f}"
+        return f"{samples.ratio(case, replace(case, client=GO), field):.2f}"
 
     tasks = Case(batching(TASKS.default), "get", callers=128)
     threads = Case(batching(THREADS.default), "get", callers=32)
@@ -240,7 +240,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     console.print(f"results: {report.save_json('reads', results)}")
     if options.write_docs:
         blocks = {"reads-summary": summary(samples, keys), **pages.blocks("reads", facts, tables)}
-        console.print(f"page: {pages.write_blocks('client', blocks)}")
+        console.print(f"page: {pages.write_blocks('reads', blocks)}")
 
 
 if __name__ == "__main__":

@@ -52,7 +52,7 @@ def test_the_readme_has_the_headline_figures_of_the_pages() -> None:
     """After a change by hand: ``python -m benchmarks.pages``."""
     readme = (ROOT / "README.md").read_text()
     for topic, headline in headlines(PAGES).items():
-        assert re.search(r"\d%", headline), f"{topic} has not been measured"
+        assert re.search(r"\d(%| times)", headline), f"{topic} has not been measured"
         assert replace_measured(readme, headline, topic) == readme
 
 
