@@ -49,6 +49,7 @@ TYPES = {
     "Mapping[str, MetadataValue] | None": "table",
     "float": "seconds",
     "float | None": "seconds or None",
+    "bool": "boolean",
     "int": "integer",
     "int | str | None": "integer or string",
     "PathLike | bytes | None": "PEM file or bytes",

@@ -1,4 +1,4 @@
-"""The byte limits of watch buffers. No I/O."""
+"""The limits of watch buffers. No I/O."""
 
 import pytest
 
@@ -29,6 +29,17 @@ def test_a_watch_pauses_at_its_byte_limit_and_resumes_at_half(script):
     assert [each.start_revision for each in script.sent("create")] == [7]
     assert script.taken(watcher) == list(range(5, 22))
     assert (watcher.state, watcher.buffered_bytes) == (WatcherState.LIVE, 0)
+
+
+def test_a_watch_that_catches_up_pauses_only_if_its_consumer_is_behind(script):
+    script.watch()  # the ID of the second watch shows that there is no grpc-proxy
+    watcher = script.watch(buffer_events=2)
+    for first, state in (2, WatcherState.LIVE), (5, WatcherState.PAUSED):
+        events = [Event(kv=KeyValue(key=b"k", mod_revision=first + n)) for n in range(3)]
+        history = WatchResponse(watch_id=watcher.watch_id, header={"revision": 5000}, events=events)
+        script.machine.received(history, script.now)
+        assert watcher.state is state
+    assert [batch.revision for batch in iter(watcher.take, None)] == list(range(2, 8))
 
 
 def test_an_event_above_the_limit_is_delivered(script):

@@ -531,16 +531,6 @@ def test_an_outage_can_be_limited(script: Script) -> None:
 # Limits
 
 
-def test_a_watch_that_catches_up_pauses_only_if_its_consumer_is_behind(script):
-    watcher = script.watch(buffer_events=2)
-    script.created(0, 10)
-    script.hear(response(watcher.watch_id, 5000, 11, 12, 13))
-    assert watcher.state is WatcherState.LIVE
-    script.hear(response(watcher.watch_id, 5000, 14, 15, 16))
-    assert watcher.state is WatcherState.PAUSED
-    assert script.taken(watcher) == [11, 12, 13, 14, 15, 16]
-
-
 def test_a_full_watch_is_paused_and_resumed_without_loss(script: Script) -> None:
     """#291: unread queues grew; to stop reading the stream would stall the other watches."""
     slow, quick = script.watch(buffer_events=4), script.watch()
