@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any
 
 import pytest
@@ -87,12 +88,17 @@ def until_promoted(etcd: Any, member_id: int) -> Any:
 def test_update_changes_the_peer_urls(trio: LocalCluster, connect: Connect) -> None:
     etcd = connect(trio.endpoints, timeout=WAIT_SECONDS)
     nobody, nobody_either = ReservedPorts(2), ReservedPorts(2)
+    # Raft silently drops a change until the leader has finished applying the previous one
+    await_leader = partial(connect([trio.wait_for_leader().endpoint]).put, "barrier")
     added = etcd.members.add(peer_url_of(nobody))
+    await_leader()
     url = peer_url_of(nobody_either)
     updated = etcd.members.update(added, [url])
     assert {each.peer_urls for each in updated if each.id == added.id} == {(url,)}
+    await_leader()
     with pytest.raises(Refused, match="Peer URLs already exists"):
         etcd.members.add([url])
+    await_leader()
     etcd.members.remove(added)
 
 
