@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, overload
 
@@ -133,6 +133,12 @@ class KeyValue:
 _KeyValueDraft = draft_of(KeyValue)
 
 
+def to_key_values(kvs: Iterable[mvccpb.KeyValue], revision: int) -> tuple[KeyValue, ...]:
+    """Convert the keys of a range that was read at a revision."""
+    convert = KeyValue.of
+    return tuple([convert(kv, revision) for kv in kvs])
+
+
 @dataclass(frozen=True, slots=True)
 class _Result:
     """The fields that all results share."""
@@ -160,7 +166,7 @@ class PutResult(_Result):
 
         :meta private:
         """
-        draft: Any = _new(_PutResultDraft)
+        draft: Any = _new(_PutResultDraft)  # skips the constructor that it inherits
         draft._header = header = reply.header
         draft.revision = header.revision
         draft.prev_kv = KeyValue.of(reply.prev_kv) if reply.HasField("prev_kv") else None
@@ -225,9 +231,8 @@ class RangeResult(_Result):
         :meta private:
         """
         header = reply.header
-        revision, to_key_value = header.revision, KeyValue.of
-        kvs = tuple([to_key_value(kv, revision) for kv in reply.kvs])
-        return cls(revision, header, kvs, reply.count, reply.more)
+        revision = header.revision
+        return cls(revision, header, to_key_values(reply.kvs, revision), reply.count, reply.more)
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,10 +14,10 @@ from __future__ import annotations
 from copy import copy
 from typing import Final
 
-from ...balancers.api import Consistency
 from ...protos.etcdserverpb import RangeRequest, RangeResponse
 from ...protos.rpcs import KV_RANGE
 from ..arguments import Duration
+from ..error_handler.request_kinds import consistency_of
 from ..errors import FutureRevision
 from ..interceptors.caller import Caller
 from ..keys import FROM_KEY
@@ -39,7 +39,7 @@ _KEY_BYTES: Final = 1024
 
 
 class KeyWindows:
-    """What the earlier pages of a range have shown about the distribution of its keys."""
+    """A reader of consecutive pages, which learns the distribution of the keys."""
 
     def __init__(self) -> None:
         self._width = 0
@@ -106,7 +106,7 @@ class KeyWindows:
 
     def _send(self, caller: Caller, request: RangeRequest, deadline: float) -> Flow[RangeResponse]:
         started, is_first = caller.now(), self._fastest_seconds == float("inf")
-        need = Consistency.ANY_MEMBER if request.serializable else Consistency.QUORUM
+        need = consistency_of(KV_RANGE, request)
         try:
             response = yield from caller.invoke(KV_RANGE, request, caller.left(deadline), need=need)
         except FutureRevision:

@@ -21,7 +21,7 @@ from ..interceptors.caller import Caller
 from ..keys import KeyLike
 from ..operations.key_windows import CHEAP_COUNT, KeyWindows
 from ..operations.kv import range_request
-from ..results import KeyValue, RangeResult
+from ..results import RangeResult, to_key_values
 from ..runtime.flow import AttemptFailed, Flow, T
 from .range_stream import RangeStream
 
@@ -44,8 +44,8 @@ class Page(NamedTuple):
 
     def to_result(self) -> RangeResult:
         """Convert the page for the application."""
-        revision, to_key_value = self.header.revision, KeyValue.of
-        kvs = tuple([to_key_value(kv, revision) for kv in self.kvs])
+        revision = self.header.revision
+        kvs = to_key_values(self.kvs, revision)
         return RangeResult(revision, self.header, kvs, self.remaining, self.more)
 
 
