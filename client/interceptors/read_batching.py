@@ -46,8 +46,8 @@ MAX_GETS: Final = 64
 SAME_DEADLINE_SECONDS: Final = 0.05
 """A get whose deadline is at most this much after the sender's would fail in the same way."""
 SINGLY_SECONDS: Final = 60.0
-"""How long gets are sent singly if their batch would probably fail again. That applies to the keys
-of a batch that timed out, of which one may be too large for the link. It also applies to all
+"""The period without batching for gets whose batch would probably fail again. It applies to the
+keys of a batch that timed out, of which one may be too large for the link. It also applies to all
 serializable gets after a learner, which serves no transactions, has rejected a batch."""
 MAX_SUSPECTS: Final = 1024
 _SHARED_ERRORS: Final = (

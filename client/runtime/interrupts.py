@@ -257,7 +257,7 @@ def run_handlers() -> None:
         shield.error = error
         if type(error) is KeyboardInterrupt:
             raise
-        # The client would take a TimeoutError, for example, for a failure of its own
+        # The client's except clauses must not catch a handler's error, such as TimeoutError
         raise Interrupted from None
     finally:
         _state.shield = shield
