@@ -14,10 +14,10 @@ from collections.abc import Sequence
 from math import inf
 from pathlib import Path
 
-from benchmarks.failover_docs import write_docs
-from benchmarks.failover_targets import FAULT_NAMES, targets_plan, targets_table
-from benchmarks.other_clients.comparison import comparison_plan
-from benchmarks.real_etcd import etcd_binary
+from benchmarks.client.failover_docs import write_docs
+from benchmarks.client.failover_targets import FAULT_NAMES, targets_plan, targets_table
+from benchmarks.client.other_clients.comparison import comparison_plan
+from benchmarks.support.real_etcd import etcd_binary
 from etcd_pinwheel import ConfigError
 from etcd_pinwheel.benchmarks.failover import faults
 from etcd_pinwheel.benchmarks.failover.benchmark import RESULTS_FILE, Benchmark

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.earlier import server_of
+from benchmarks.support.previous_release import server_of
 from etcd_pinwheel import PermissionDenied
 from etcd_pinwheel.server_stub.local import LocalCluster
 from tests.support.mixed_clusters import (

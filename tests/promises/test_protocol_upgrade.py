@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.earlier import server_of
+from benchmarks.support.previous_release import server_of
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
 from tests.support.mixed_clusters import QUICK, SECONDS

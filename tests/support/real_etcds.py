@@ -2,7 +2,7 @@
 
 import pytest
 
-from benchmarks import real_etcd
+from benchmarks.support import real_etcd
 
 from .plugins.skips import not_applicable
 

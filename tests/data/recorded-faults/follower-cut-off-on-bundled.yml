@@ -1,4 +1,4 @@
-# Recorded from the bundled server by benchmarks/health: follower partitioned
+# Recorded from the bundled server by benchmarks/operations/health: follower partitioned
 # from 40 s to 221 s.
 rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 10s

@@ -1,4 +1,4 @@
-# Recorded from etcd by benchmarks/health: follower partitioned
+# Recorded from etcd by benchmarks/operations/health: follower partitioned
 # from 40 s to 220 s.
 rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 10s

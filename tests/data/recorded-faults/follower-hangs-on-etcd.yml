@@ -1,4 +1,4 @@
-# Recorded from etcd by benchmarks/health: follower hangs
+# Recorded from etcd by benchmarks/operations/health: follower hangs
 # from 60 s to 240 s.
 rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 10s

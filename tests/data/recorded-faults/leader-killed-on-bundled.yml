@@ -1,4 +1,4 @@
-# Recorded from the bundled server by benchmarks/health: leader killed
+# Recorded from the bundled server by benchmarks/operations/health: leader killed
 # from 40 s to 220 s.
 rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 10s

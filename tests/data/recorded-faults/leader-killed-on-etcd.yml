@@ -1,4 +1,4 @@
-# Recorded from etcd by benchmarks/health: leader killed
+# Recorded from etcd by benchmarks/operations/health: leader killed
 # from 60 s to 240 s.
 rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 10s

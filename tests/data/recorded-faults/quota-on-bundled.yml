@@ -1,4 +1,4 @@
-# Recorded from the bundled server by benchmarks/health: database fills up
+# Recorded from the bundled server by benchmarks/operations/health: database fills up
 # from 40 s to 220 s.
 rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 10s

@@ -1,4 +1,4 @@
-# Recorded from etcd by benchmarks/health: database fills up
+# Recorded from etcd by benchmarks/operations/health: database fills up
 # from 60 s to 240 s.
 rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 10s

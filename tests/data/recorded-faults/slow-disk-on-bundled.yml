@@ -1,4 +1,4 @@
-# Recorded from the bundled server by benchmarks/health: slow leader disk
+# Recorded from the bundled server by benchmarks/operations/health: slow leader disk
 # from 40 s to 220 s.
 rule_files: [../../../examples/monitoring/alerts.yml]
 evaluation_interval: 10s

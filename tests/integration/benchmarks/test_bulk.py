@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from benchmarks import pages
-from benchmarks.throughput import bulk
-from benchmarks.throughput.contenders import GO
+from benchmarks.client.throughput import bulk
+from benchmarks.client.throughput.contenders import GO
+from benchmarks.support import pages
 from etcd_pinwheel.server_stub.local import LocalMember
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.capacity import __main__ as capacity
+from benchmarks.operations.capacity import __main__ as capacity
 
 
 def test_what_is_missing_is_told_before_anything_is_measured(

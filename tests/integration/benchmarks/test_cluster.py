@@ -8,12 +8,12 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from benchmarks import pages
-from benchmarks.cluster import page
-from benchmarks.cluster.run import GROWTH_WATCHERS, Bench, Plan, fanout_row, growth_row
-from benchmarks.cluster.samples import Sample, Samples
-from benchmarks.cluster.sides import BUNDLED, ETCD, Side
-from benchmarks.cluster.tables import CONCURRENT_PUTS, tables, throughput_ratio
+from benchmarks.server.cluster import page
+from benchmarks.server.cluster.run import GROWTH_WATCHERS, Bench, Plan, fanout_row, growth_row
+from benchmarks.server.cluster.samples import Sample, Samples
+from benchmarks.server.cluster.sides import BUNDLED, ETCD, Side
+from benchmarks.server.cluster.tables import CONCURRENT_PUTS, tables, throughput_ratio
+from benchmarks.support import pages
 
 PLAN = Plan(rounds=1, seconds=0.1, fanout_puts=1, sizes=(1_000,))
 
@@ -87,8 +87,8 @@ def test_a_sample_without_a_leader_is_discarded(monkeypatch: pytest.MonkeyPatch)
     """The mock members never name themselves as the leader, as during an election."""
     worker = MagicMock()
     worker.__enter__.return_value.turn.return_value = {"failed": 0}
-    monkeypatch.setattr("benchmarks.cluster.run.working", lambda *_: worker)
-    monkeypatch.setattr("benchmarks.cluster.sides.Client", MagicMock())
+    monkeypatch.setattr("benchmarks.server.cluster.run.working", lambda *_: worker)
+    monkeypatch.setattr("benchmarks.server.cluster.sides.Client", MagicMock())
     sides = {name: Side(name, MagicMock(), [MagicMock()]) for name in (ETCD, BUNDLED)}
     with ExitStack() as stack:
         first = next(Bench(PLAN, sides, stack).run(lambda: None))

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from benchmarks import pages
+from benchmarks.client.failover_docs import write_docs
+from benchmarks.client.failover_targets import targets_plan
+from benchmarks.client.other_clients.comparison import comparison_plan
 from benchmarks.failover import __main__ as in_checkout
-from benchmarks.failover_docs import write_docs
-from benchmarks.failover_targets import targets_plan
-from benchmarks.other_clients.comparison import comparison_plan
-from benchmarks.peers import PeerUnavailable
+from benchmarks.support import pages
+from benchmarks.support.third_party_clients import PeerUnavailable
 from etcd_pinwheel import Config, ConfigError
 from etcd_pinwheel.benchmarks.failover import faults, observations
 from etcd_pinwheel.benchmarks.failover.benchmark import Benchmark
@@ -371,8 +371,8 @@ def test_a_client_that_cannot_be_installed_fails_with_the_reason(monkeypatch, tm
     def unavailable(_peer):
         raise PeerUnavailable("no such release")
 
-    monkeypatch.setattr("benchmarks.peers.interpreter", unavailable)
-    monkeypatch.setattr("benchmarks.peers.go_program", unavailable)
+    monkeypatch.setattr("benchmarks.support.third_party_clients.interpreter", unavailable)
+    monkeypatch.setattr("benchmarks.support.third_party_clients.go_program", unavailable)
     client = comparison_plan(make_plan(), with_peers=True).clients[-1]
     assert client.name == "aetcd==1.0.0"
     with closing(WorkerProcess(client, Job([], "", 0.0, 0.0), tmp_path)) as process:

@@ -6,18 +6,18 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.fleet import __main__ as command
-from benchmarks.fleet import timelines
-from benchmarks.fleet.members import (
+from benchmarks.client.fleet import __main__ as command
+from benchmarks.client.fleet import timelines
+from benchmarks.client.fleet.members import (
     ELECTION_SECONDS,
     ROUND_TRIP_SECONDS,
     SERVICE_SECONDS,
     Clock,
     Member,
 )
-from benchmarks.fleet.run import FAULTS, Fault, Fleet, Outcome, Run
-from benchmarks.fleet.tables import callers_table, members_table
-from benchmarks.fleet.watchers import watchers_table, watching_fleets
+from benchmarks.client.fleet.run import FAULTS, Fault, Fleet, Outcome, Run
+from benchmarks.client.fleet.tables import callers_table, members_table
+from benchmarks.client.fleet.watchers import watchers_table, watching_fleets
 from etcd_pinwheel.client.balancing import BUILT_IN
 
 SMALL = Fleet(clients=300, seed=7)

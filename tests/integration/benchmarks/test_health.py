@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.health import __main__ as health
-from benchmarks.health.faults import FAULTS
-from benchmarks.health.metrics import ROWS, draw, increase, p99
-from benchmarks.health.replay import input_series, metrics_in, notation
-from benchmarks.health.scrape import Recording, Scrape, parsed, quantile, total
+from benchmarks.operations.health import __main__ as health
+from benchmarks.operations.health.faults import FAULTS
+from benchmarks.operations.health.metrics import ROWS, draw, increase, p99
+from benchmarks.operations.health.replay import input_series, metrics_in, notation
+from benchmarks.operations.health.scrape import Recording, Scrape, parsed, quantile, total
 
 SYNC = "etcd_disk_wal_fsync_duration_seconds"
 TEXT = f"""# TYPE etcd_server_has_leader gauge

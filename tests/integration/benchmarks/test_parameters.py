@@ -9,9 +9,9 @@ from typing import Self
 
 import pytest
 
-from benchmarks.parameters import elections, history, quota, snapshots
-from benchmarks.parameters.servers import BUNDLED, ETCD, LABELS
-from benchmarks.steady import Call, first_success
+from benchmarks.operations.parameters import elections, history, quota, snapshots
+from benchmarks.operations.parameters.servers import BUNDLED, ETCD, LABELS
+from benchmarks.support.steady import Call, first_success
 
 BOTH = (ETCD, BUNDLED)
 

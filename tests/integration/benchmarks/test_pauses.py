@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.pauses import BUNDLED, ETCD, LABELS, OPERATIONS, Pause, longest_gap, table
+from benchmarks.server.pauses import BUNDLED, ETCD, LABELS, OPERATIONS, Pause, longest_gap, table
 
 
 def test_the_longest_gap_is_one_that_overlaps_with_the_operation() -> None:

@@ -9,8 +9,8 @@ import pytest
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from benchmarks.membership.testbed import Record
-from benchmarks.membership.timelines import draw
+from benchmarks.server.membership.testbed import Record
+from benchmarks.server.membership.timelines import draw
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.loadgen.stats import Call
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from benchmarks.throughput import reads
-from benchmarks.throughput.contenders import TASKS, WorkerFailed
-from benchmarks.throughput.reads import ASYNCIO, BLOCKING, Case, Samples
+from benchmarks.client.throughput import reads
+from benchmarks.client.throughput.contenders import TASKS, WorkerFailed
+from benchmarks.client.throughput.reads import ASYNCIO, BLOCKING, Case, Samples
 
 
 @pytest.mark.slow

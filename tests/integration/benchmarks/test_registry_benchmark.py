@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.registry.__main__ import Outcome, Samples, draw, main, summary, table
+from benchmarks.client.registry.__main__ import Outcome, Samples, draw, main, summary, table
 
 OUTCOME = Outcome([(-3.0, 40), (-2.9, 0), (0.0, 0), (1.5, 40)], 0, 1.5, 1234)
 MEASURED = {
@@ -40,7 +40,7 @@ def test_the_tables_and_the_picture(tmp_path: Path) -> None:
 def test_an_instance_count_that_cannot_converge_is_rejected(
     instances: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("benchmarks.registry.__main__.interpreter", None)
+    monkeypatch.setattr("benchmarks.client.registry.__main__.interpreter", None)
     with pytest.raises(SystemExit):
         main(["--instances", instances])
     assert f"multiple of 20; got {instances}" in capsys.readouterr().err

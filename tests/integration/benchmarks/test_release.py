@@ -2,9 +2,9 @@
 
 import pytest
 
-from benchmarks import report
-from benchmarks.throughput import release
-from benchmarks.throughput.release import CONTROL, NEW, OLD
+from benchmarks.client.throughput import release
+from benchmarks.client.throughput.release import CONTROL, NEW, OLD
+from benchmarks.support import report
 from etcd_pinwheel.server_stub.local import LocalMember
 
 

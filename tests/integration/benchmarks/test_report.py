@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-from benchmarks.headlines import headlines
-from benchmarks.pages import BEGIN, END, PAGES, replace_measured, section
-from benchmarks.report import ROOT, span
+from benchmarks.support.headlines import headlines
+from benchmarks.support.pages import BEGIN, END, PAGES, replace_measured, section
+from benchmarks.support.report import ROOT, span
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 
@@ -49,7 +49,7 @@ def test_a_page_without_a_place_for_numbers_is_an_error() -> None:
 
 
 def test_the_readme_has_the_headline_figures_of_the_pages() -> None:
-    """After a change by hand: ``python -m benchmarks.pages``."""
+    """After a change by hand: ``python -m benchmarks.support.pages``."""
     readme = (ROOT / "README.md").read_text()
     for topic, headline in headlines(PAGES).items():
         assert re.search(r"\d(%| times)", headline), f"{topic} has not been measured"

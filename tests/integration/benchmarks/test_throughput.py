@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import pages, report
-from benchmarks.throughput import __main__ as throughput
-from benchmarks.throughput import overhead, page, tables, telemetry, thread_switch
-from benchmarks.throughput.contenders import DEFAULT_POLICY, GO, TASKS, THREADS, WIRE
-from benchmarks.throughput.run import CLIENTS, SERVERS, Plan
-from benchmarks.throughput.servers import BUNDLED, ECHO, ETCD
-from benchmarks.throughput.turn import Cell, Turn, Turns
-from benchmarks.throughput.wire import Trailers, frame
-from benchmarks.throughput.worker import KEYS, VALUE, keys_from
+from benchmarks.client.throughput import __main__ as throughput
+from benchmarks.client.throughput import overhead, page, tables, telemetry, thread_switch
+from benchmarks.client.throughput.contenders import DEFAULT_POLICY, GO, TASKS, THREADS, WIRE
+from benchmarks.client.throughput.run import CLIENTS, SERVERS, Plan
+from benchmarks.client.throughput.servers import BUNDLED, ECHO, ETCD
+from benchmarks.client.throughput.turn import Cell, Turn, Turns
+from benchmarks.client.throughput.wire import Trailers, frame
+from benchmarks.client.throughput.worker import KEYS, VALUE, keys_from
+from benchmarks.support import pages, report
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.server_stub.local import LocalMember

@@ -8,8 +8,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from benchmarks.zookeeper import coordination, outages, servers
-from benchmarks.zookeeper.outages import Outage
+from benchmarks.operations.zookeeper import coordination, outages, servers
+from benchmarks.operations.zookeeper.outages import Outage
 
 
 def test_the_tables_compare_etcd_with_zookeeper() -> None:

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from benchmarks.earlier import server_of
+from benchmarks.support.previous_release import server_of
 from etcd_pinwheel.testing import LocalMember, LocalMemberError
 
 

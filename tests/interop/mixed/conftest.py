@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.real_etcd import BUILT
+from benchmarks.support.real_etcd import BUILT
 from tests.support.real_etcds import release
 
 

@@ -8,8 +8,8 @@ from contextlib import suppress
 
 import pytest
 
-from benchmarks.membership.__main__ import LEARNER, run
-from benchmarks.membership.cases import CASES
+from benchmarks.server.membership.__main__ import LEARNER, run
+from benchmarks.server.membership.cases import CASES
 from etcd_pinwheel import Client, Refused, delete, put
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
 from tests.support.mixed_clusters import (
@@ -190,7 +190,7 @@ def test_binaries_that_do_not_fit_are_refused(wrong):
 
 @pytest.mark.parametrize("is_in_etcd", [False, True], ids=["an etcd in ours", "ours in etcd"])
 def test_a_learner_on_the_leaders_side_of_a_partition_costs_no_quorum(newest, is_in_etcd):
-    """The case "2 + 2" of etcd's design of learners; benchmarks/membership has the others."""
+    """The case "2 + 2" of etcd's design of learners; see also benchmarks/server/membership."""
     case = next(each for each in CASES if each.name == "2 + 2")
     programs = (newest, None) if is_in_etcd else (None, newest)
     record = run(case, LEARNER, *programs)

@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 from kazoo.client import KazooClient
 
-from benchmarks.zookeeper import servers
-from benchmarks.zookeeper.systems import connected
+from benchmarks.operations.zookeeper import servers
+from benchmarks.operations.zookeeper.systems import connected
 from etcd_pinwheel import Client
 from tests.support.examples import EXAMPLES
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.peers import PYTHON_ETCD3, Peer, interpreter
+from benchmarks.support.third_party_clients import PYTHON_ETCD3, Peer, interpreter
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.builds import prebuilt
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.peers import AETCD, PYTHON_ETCD3_MASTER, Peer, interpreter
+from benchmarks.support.third_party_clients import AETCD, PYTHON_ETCD3_MASTER, Peer, interpreter
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.paths import ROOT

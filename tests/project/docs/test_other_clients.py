@@ -13,7 +13,7 @@ from typing import IO, Any, cast
 import grpc
 import pytest
 
-from benchmarks.peers import AETCD, ETCD3AIO, PYTHON_ETCD3, Peer, interpreter
+from benchmarks.support.third_party_clients import AETCD, ETCD3AIO, PYTHON_ETCD3, Peer, interpreter
 from etcd_pinwheel import Client, WaitTimedOut
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.paths import ROOT

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from benchmarks.capacity import __main__ as capacity
+from benchmarks.operations.capacity import __main__ as capacity
 
 
 @pytest.mark.process

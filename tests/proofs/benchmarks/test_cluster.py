@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import report
-from benchmarks.cluster import __main__ as cluster
-from benchmarks.cluster.run import GROWTH
+from benchmarks.server.cluster import __main__ as cluster
+from benchmarks.server.cluster.run import GROWTH
+from benchmarks.support import report
 from etcd_pinwheel.server_stub.local import LocalCluster
 
 
@@ -19,7 +19,7 @@ def test_a_tiny_run_measures_every_row(tmp_path: Path, monkeypatch: pytest.Monke
     monkeypatch.setattr(report, "RESULTS", tmp_path)
     # An election fails the requests in flight, so a stalled member must not cause one
     stable = partial(LocalCluster, "--election-timeout=5000")
-    monkeypatch.setattr("benchmarks.cluster.sides.LocalCluster", stable)
+    monkeypatch.setattr("benchmarks.server.cluster.sides.LocalCluster", stable)
     code = cluster.main(["--quick", "--rounds", "1", "--seconds", "0.05", "--sizes", "1000"])
     (written,) = tmp_path.glob("cluster-*.json")
     samples = json.loads(written.read_text())["samples"]

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import report
-from benchmarks.parameters import __main__ as parameters
+from benchmarks.operations.parameters import __main__ as parameters
+from benchmarks.support import report
 
 
 @pytest.mark.process

@@ -6,11 +6,13 @@ import sys
 
 import pytest
 
-from benchmarks.registry.__main__ import SERVICES, measure
+from benchmarks.client.registry.__main__ import SERVICES, measure
 
 
 @pytest.mark.process
 def test_a_small_run() -> None:
-    found = measure([sys.executable, "-m", "benchmarks.registry.pinwheel_worker"], 4 * SERVICES)
+    found = measure(
+        [sys.executable, "-m", "benchmarks.client.registry.pinwheel_worker"], 4 * SERVICES
+    )
     assert all(outcome.seconds for outcome in found.values())
     assert all(outcome.most_empty == 0 for outcome in found.values())

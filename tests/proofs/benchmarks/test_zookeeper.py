@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.zookeeper import servers
-from benchmarks.zookeeper.systems import with_zookeeper
+from benchmarks.operations.zookeeper import servers
+from benchmarks.operations.zookeeper.systems import with_zookeeper
 
 
 @pytest.mark.process

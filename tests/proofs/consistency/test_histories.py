@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.real_etcd import BUILT
+from benchmarks.support.real_etcd import BUILT
 from etcd_pinwheel import Client, OutcomeUnknown
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from tests.support.consistency.workload import TIMEOUT_SECONDS, Workload

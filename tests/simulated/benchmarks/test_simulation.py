@@ -5,7 +5,7 @@ import statistics
 
 import pytest
 
-from benchmarks.simulation import failover, speed
+from benchmarks.client.simulation import failover, speed
 from etcd_pinwheel.benchmarks.failover.clients import POLICIES
 from etcd_pinwheel.benchmarks.failover.measures import FAILURE_RATE
 from tests.support.effort import scaled

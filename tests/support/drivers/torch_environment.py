@@ -12,7 +12,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
-from benchmarks.peers import ENVIRONMENTS, install, reason
+from benchmarks.support.third_party_clients import ENVIRONMENTS, install, reason
 from tests.support.paths import ROOT
 
 HOME = ENVIRONMENTS / "torch"

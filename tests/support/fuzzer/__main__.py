@@ -7,7 +7,7 @@ import logging
 import sys
 import time
 
-from benchmarks.real_etcd import BUILT
+from benchmarks.support.real_etcd import BUILT
 
 from .cluster import Failure
 from .run import Options, Run

@@ -13,7 +13,7 @@ from typing import Any, Self
 
 import grpc
 
-from benchmarks.real_etcd import Release
+from benchmarks.support.real_etcd import Release
 from etcd_pinwheel.protos import etcdserverpb, raftpb, rpcs
 from etcd_pinwheel.server_stub.local import LocalCluster
 from etcd_pinwheel.server_stub.local.ports import HOST, ReservedPorts

@@ -9,7 +9,7 @@ from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from benchmarks import real_etcd
+from benchmarks.support import real_etcd
 from etcd_pinwheel.protos import rpcs
 
 from .cluster import ETCDS, Cluster, Failure, Outcome

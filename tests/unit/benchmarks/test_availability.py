@@ -2,8 +2,8 @@
 
 import pytest
 
-from benchmarks.availability.application import Request
-from benchmarks.availability.scenarios import event_spans, resume_seconds, was_in_flight
+from benchmarks.client.availability.application import Request
+from benchmarks.client.availability.scenarios import event_spans, resume_seconds, was_in_flight
 from etcd_pinwheel import NotSent, TimedOut
 from etcd_pinwheel.protos.errors import Code
 

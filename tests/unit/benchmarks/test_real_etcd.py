@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import real_etcd
-from benchmarks.real_etcd import Release, newest, release
+from benchmarks.support import real_etcd
+from benchmarks.support.real_etcd import Release, newest, release
 
 
 @pytest.fixture(autouse=True)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.availability.routes import NAME, dns_record
+from benchmarks.client.availability.routes import NAME, dns_record
 from etcd_pinwheel import NotSent
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign

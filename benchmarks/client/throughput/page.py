@@ -1,0 +1,81 @@
+"""The throughput benchmark's parts of client.md and server.md in docs/benchmarks."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from benchmarks.client.throughput import tables
+from benchmarks.client.throughput.contenders import GO, THREADS, WIRE, Contender
+from benchmarks.client.throughput.run import CLIENTS, Plan
+from benchmarks.client.throughput.servers import ETCD
+from benchmarks.client.throughput.turn import Cell, Turns
+from benchmarks.support import pages
+from benchmarks.support.report import counted, span
+from etcd_pinwheel.benchmarks.reporting import plots
+from etcd_pinwheel.benchmarks.reporting.plots import BLUE, INK, PALE, TEAL
+
+LEGEND: Final = {"etcd-pinwheel": BLUE, "other Python clients": PALE, "Go": TEAL}
+
+
+def summary(turns: Turns, plan: Plan) -> str:
+    """Summarize CPU time over all workloads against etcd. The README repeats this text."""
+    packages: list[str] = []
+    python: list[float | None] = []
+    go: list[float | None] = []
+    go_threaded: list[float | None] = []
+    for runtime in plan.runtimes:
+        for other in runtime.others:
+            packages.append(f"`{other.title}`")
+            python += tables.cpu_ratios(turns, ETCD, runtime.default, other, plan)
+        ratios = tables.cpu_ratios(turns, ETCD, runtime.default, GO, plan)
+        for (_, callers), ratio in zip(plan.rows, ratios, strict=True):
+            (go_threaded if runtime.name == THREADS.name and callers > 1 else go).append(ratio)
+    threads = span((callers for callers in plan.callers if callers > 1), "d")
+    return (
+        f"With the default balancer, a request takes {span(python, '.0%')} of the CPU time of "
+        f"{', '.join(packages[:-1])} and {packages[-1]}. Compared with {GO.title}, it takes "
+        f"{span(go, '.2f')} times as much with asyncio or one thread, and "
+        f"{span(go_threaded, '.2f')} times as much with {threads} threads."
+    )
+
+
+def client(turns: Turns, plan: Plan, facts: Mapping[str, str]) -> dict[str, str]:
+    """Return the generated text of client.md by topic."""
+    return {
+        "client-summary": summary(turns, plan),
+        **pages.blocks("throughput", facts, tables.client_tables(turns, ETCD, plan)),
+    }
+
+
+def server(turns: Turns, plan: Plan, facts: Mapping[str, str]) -> dict[str, str]:
+    """Return the generated text of server.md by topic."""
+    without_go = {name: facts[name] for name in facts if name not in ("clientv3", "go", "grpc-go")}
+    return pages.blocks("single-member", without_go, [tables.servers_table(turns, plan, WIRE)])
+
+
+def draw(path: Path, turns: Turns, plan: Plan) -> Path:
+    """Chart the CPU time per request against etcd, with one panel per workload."""
+    bars: list[tuple[str, Contender, str]] = []
+    for runtime in plan.runtimes:
+        bars.append((f"etcd-pinwheel ({runtime.name})", runtime.default, BLUE))
+        bars += [(f"{other.title} ({runtime.name})", other, PALE) for other in runtime.others]
+    labels, clients, colors = zip(*bars, (GO.title, GO, TEAL), strict=True)
+    figure, rows = plots.grid(
+        len(plan.operations), len(plan.callers), 400, sharex=True, sharey=True
+    )
+    panels = [plot for row in rows for plot in row]
+    for (operation, callers), plot in zip(plan.rows, panels, strict=True):
+        cells = (Cell(CLIENTS, ETCD, each.name, operation, callers) for each in clients)
+        costs = [turns.median(cell, tables.cpu) or 0.0 for cell in cells]
+        plot.bar_label(plot.barh(labels, costs, color=colors), fmt="{:.0f}", padding=3, size=9)
+        plot.set_title(f"{operation}, {counted(callers, 'caller')}")
+        plot.tick_params(axis="y", labelcolor=INK)
+        plot.margins(x=0.2)
+        plot.grid(axis="x")
+        plot.grid(False, axis="y")
+    panels[0].invert_yaxis()
+    figure.supxlabel("Client CPU time per request in µs (lower is better)", size=10)
+    plots.head(figure, "CPU time per request", LEGEND)
+    return plots.save(figure, path)

@@ -1,0 +1,247 @@
+"""Measure large reads, watches that catch up, batched gets, and the cost of signal handlers."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
+from hashlib import sha256
+from itertools import count, islice
+from pathlib import Path
+from random import Random
+from statistics import median
+from typing import Any, Final
+
+from benchmarks.client.throughput.contenders import (
+    GO,
+    TASKS,
+    THREADS,
+    WORKER,
+    Contender,
+    WorkerFailed,
+    third_party,
+    working,
+)
+from benchmarks.client.throughput.turn import rotated
+from benchmarks.client.throughput.worker import KEYS, VALUE
+from benchmarks.support import pages, real_etcd, report, third_party_clients
+from etcd_pinwheel import Client
+from etcd_pinwheel.benchmarks.reporting.tables import Table
+from etcd_pinwheel.server_stub.local import LocalMember
+
+SCRIPT: Final = WORKER.with_name("reads_worker.py")
+BLOCKING: Final = Contender("pinwheel", "Client", script=SCRIPT)
+ASYNCIO: Final = Contender("pinwheel-aio", "AsyncClient", script=SCRIPT)
+PEER: Final = replace(third_party("aetcd", third_party_clients.AETCD), script=SCRIPT)
+GUNICORN: Final = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGWINCH", "SIGUSR1", "SIGABRT")
+"""The signals that a gunicorn worker handles."""
+PARTS: Final = ("large", "gets", "signals", "scaling")
+MAX_TURN_SECONDS: Final = 120.0
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """One client's operation, either once over ``keys`` or repeatedly from ``callers``."""
+
+    client: Contender
+    operation: str
+    keys: int = 0
+    callers: int = 0
+    signals: tuple[str, ...] = ()
+
+
+class Samples:
+    """The tally of each case in each round."""
+
+    def __init__(self) -> None:
+        self.tallies: dict[Case, list[dict[str, Any]]] = {}
+
+    def measure(self, endpoint: str, cases: Sequence[Case], rounds: int) -> None:
+        """Run the cases in turns. Raises WorkerFailed if one does not read what it should."""
+        with ExitStack() as stack:
+            clients = dict.fromkeys(case.client for case in cases)
+            workers = {each: stack.enter_context(working(each, endpoint)) for each in clients}
+            for number in range(rounds):
+                for case in rotated(cases, number):
+                    tally = workers[case.client].turn(
+                        case.operation,
+                        case.callers,
+                        MAX_TURN_SECONDS if case.keys else 0.5,
+                        prefix=prefix_of(case.keys),
+                        keys=case.keys,
+                        signals=case.signals,
+                    )
+                    if tally["error"] or case.keys not in (0, tally["calls"]):
+                        raise WorkerFailed(f"{case.client.title}, {case.operation}: {tally}")
+                    tally["rate"] = tally["calls"] / tally["seconds"]
+                    tally["cpu_us"] = tally["cpu_seconds"] / tally["calls"] * 1e6
+                    self.tallies.setdefault(case, []).append(tally)
+
+    def ratio(self, case: Case, to: Case, field: str) -> float:
+        """Return the median of the ratios within a round."""
+        pairs = zip(self.tallies[case], self.tallies[to], strict=True)
+        return float(median(mine[field] / other[field] for mine, other in pairs))
+
+    def cells(self, case: Case, to: Case, field: str, form: str = ".2f") -> list[str]:
+        """Format a case's median, and its ratio to another case."""
+        value = median(each[field] for each in self.tallies[case])
+        return [format(value, form), f"{self.ratio(case, to, field):.2f}"]
+
+
+def prefix_of(keys: int) -> str:
+    return f"benchmark/reads/{keys}/"
+
+
+def skewed_keys(prefix: str) -> Iterator[str]:
+    """Yield paths like those of Kubernetes, in namespaces of very different sizes."""
+    random = Random(0)
+    for number in count():
+        kind = random.choice(("configmaps", "events", "pods", "pods", "secrets"))
+        for index in range(min(round(50 * random.paretovariate(1)), 20_000)):
+            name = sha256(b"%d %d" % (number, index)).hexdigest()[:10]
+            yield f"{prefix}{kind}/team-{number}/web-{name}"
+
+
+@contextmanager
+def loaded(binary: Path | None, *sizes: int) -> Iterator[str]:
+    """Run a member with a prefix of each size, and yield its endpoint."""
+    with LocalMember(binary=binary) as member:
+        with Client(member.endpoint, timeout=60) as etcd:
+            for size in sizes:
+                etcd.put_many((key, VALUE) for key in islice(skewed_keys(prefix_of(size)), size))
+            etcd.put_many(dict.fromkeys(KEYS, VALUE))
+        yield member.endpoint
+
+
+def large_reads(samples: Samples, endpoint: str, keys: int, rounds: int) -> Table:
+    """Compare each way to read many keys with clientv3's."""
+    cases = [
+        Case(client, operation, keys)
+        for operation in ("get_prefix", "pages", "watch")
+        for client in (BLOCKING, ASYNCIO, PEER, GO)
+        if (client, operation) != (PEER, "pages")
+    ]
+    cases.insert(-3, Case(BLOCKING, "watch", keys, signals=("SIGTERM",)))
+    samples.measure(endpoint, cases, rounds)
+    rows = [
+        [
+            f"{case.operation}: {case.client.title}{', SIGTERM handler' if case.signals else ''}",
+            *samples.cells(case, Case(GO, case.operation, keys), "seconds"),
+            *samples.cells(case, Case(GO, case.operation, keys), "cpu_seconds"),
+        ]
+        for case in cases
+    ]
+    note = f"Medians of {report.counted(rounds, 'round')}. For pages, clientv3 uses GetStream."
+    columns = ("Read", "Time (s)", "vs. Go", "CPU time (s)", "vs. Go")
+    return Table(f"Reading {keys:,} keys or events", columns, rows, note)
+
+
+def batching(client: Contender) -> Contender:
+    return Contender(f"{client.name}:batch_reads", f"{client.title}, batch_reads")
+
+
+def concurrent_gets(samples: Samples, endpoint: str, rounds: int) -> Table:
+    """Compare gets with and without ``batch_reads`` with the other clients' single calls."""
+    rows = []
+    for runtime, callers in (TASKS, 128), (THREADS, 32):
+        clients = batching(runtime.default), runtime.default, runtime.others[0], GO
+        cases = [Case(client, "get", callers=callers) for client in clients]
+        samples.measure(endpoint, cases, rounds)
+        rows += [
+            [
+                f"{callers} callers: {case.client.title}",
+                *samples.cells(case, cases[-1], "rate", ",.0f"),
+                *samples.cells(case, cases[-1], "cpu_us", ".0f"),
+            ]
+            for case in cases
+        ]
+    note = (
+        f"Medians of {report.counted(rounds, 'round')}. The rows with batch_reads compare"
+        " transactions of many gets with clientv3's single calls."
+    )
+    columns = ("Client", "Gets per second", "vs. Go", "CPU per get (µs)", "vs. Go")
+    return Table("Concurrent gets", columns, rows, note)
+
+
+def signal_handlers(samples: Samples, endpoint: str, rounds: int) -> Table:
+    """Compare gets on the main thread with and without the application's signal handlers."""
+    handlers = {"None": (), "SIGTERM": ("SIGTERM",), "The six of a gunicorn worker": GUNICORN}
+    cases = {name: Case(BLOCKING, "get", 300, signals=each) for name, each in handlers.items()}
+    samples.measure(endpoint, list(cases.values()), rounds)
+    rows = [[name, *samples.cells(cases[name], cases["None"], "cpu_us", ".0f")] for name in cases]
+    note = f"Medians of {report.counted(rounds, 'round')}."
+    columns = ("Signal handlers", "CPU per get (µs)", "vs. none")
+    return Table("Gets on the main thread", columns, rows, note)
+
+
+def scaling_row(binary: Path | None, keys: int, rounds: int) -> list[str]:
+    """Compare scans with one request, and with scans of a tenth of the keys."""
+    whole, samples = Case(BLOCKING, "get_prefix", keys), Samples()
+    paged, mirrored = (replace(whole, operation=each) for each in ("pages", "mirror"))
+    pairs = [
+        (paged, whole),
+        *((each, replace(each, keys=keys // 10)) for each in (paged, mirrored)),
+    ]
+    with loaded(binary, keys, keys // 10) as endpoint:
+        samples.measure(endpoint, list(dict.fromkeys(c for pair in pairs for c in pair)), rounds)
+    return [f"{samples.ratio(*pair, 'seconds'):.1f}" for pair in pairs]
+
+
+def scaling(keys: int, rounds: int) -> Table:
+    rows = [[each.version, *scaling_row(each.etcd, keys, rounds)] for each in real_etcd.installed()]
+    columns = ("etcd", "pages vs. get_prefix", "pages vs. a tenth", "mirror vs. a tenth")
+    note = f"Medians of {report.counted(rounds, 'round')}. Linear time is 10 times a tenth's."
+    return Table(f"Relative time to scan {keys:,} keys", columns, rows, note)
+
+
+def summary(samples: Samples, keys: int) -> str:
+    """Summarize the comparisons with clientv3. The README repeats this text."""
+
+    def versus_go(case: Case, field: str) -> str:
+        return f"{samples.ratio(case, replace(case, client=GO), field):.2f}"
+
+    tasks = Case(batching(TASKS.default), "get", callers=128)
+    threads = Case(batching(THREADS.default), "get", callers=32)
+    return (
+        f"With `batch_reads`, 128 tasks reach {versus_go(tasks, 'rate')} times the get throughput"
+        f" of clientv3's single calls, and 32 threads {versus_go(threads, 'rate')} times. Paging"
+        f" through {keys:,} keys takes {versus_go(Case(BLOCKING, 'pages', keys), 'seconds')} times"
+        " as long as clientv3's stream, and a watch that catches up on as many events"
+        f" {versus_go(Case(BLOCKING, 'watch', keys), 'seconds')} times as long as its watch."
+    )
+
+
+def main(argv: Sequence[str] | None = None) -> None:
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.client.throughput.reads", description=__doc__
+    )
+    parser.add_argument("--keys", type=int, default=500_000, help="the size of the large prefix")
+    parser.add_argument("--rounds", type=int, default=5, help="measurements of each large read")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, help="the parts to run")
+    choice.add_argument("--write-docs", action="store_true", help="update the manual and README")
+    options = parser.parse_args(argv)
+    keys, rounds, parts = options.keys, options.rounds, options.only
+    facts, samples, tables = report.machine_with_etcd(), Samples(), []
+    if "large" in parts:
+        with loaded(real_etcd.etcd_binary(), keys) as endpoint:
+            tables.append(large_reads(samples, endpoint, keys, rounds))
+    if "scaling" in parts:
+        tables.append(scaling(keys, rounds))
+    with loaded(real_etcd.etcd_binary()) as endpoint:
+        if "gets" in parts:
+            tables.append(concurrent_gets(samples, endpoint, 6 * rounds))
+        if "signals" in parts:
+            tables.append(signal_handlers(samples, endpoint, 12 * rounds))
+    console = report.console()
+    report.show(console, tables)
+    results = {"machine": facts, **{table.title: [table.header, *table.rows] for table in tables}}
+    console.print(f"results: {report.save_json('reads', results)}")
+    if options.write_docs:
+        blocks = {"reads-summary": summary(samples, keys), **pages.blocks("reads", facts, tables)}
+        console.print(f"page: {pages.write_blocks('reads', blocks)}")
+
+
+if __name__ == "__main__":
+    main()
