@@ -50,7 +50,7 @@ coverage: $(TEST)/.installed  ## branch coverage of make test, in build/coverage
 	$(TEST)/bin/coverage report
 
 etcds: $(STAMP)  ## build etcd 3.5 to 3.7 with Go, once
-	@$(BIN)/python benchmarks/support/real_etcd.py 3.7 3.6 3.5
+	@$(BIN)/python -m benchmarks real-etcd 3.7 3.6 3.5
 
 check: lint mypy test  ## run this before every commit
 
@@ -79,34 +79,34 @@ format: $(STAMP)  ## format and sort imports
 	$(BIN)/ruff format .
 
 bench-throughput: $(STAMP)  ## CPU time per request and throughput, versus other clients
-	$(BIN)/python -m benchmarks.client.throughput
+	$(BIN)/python -m benchmarks throughput
 
 bench-failover: $(BENCH)/.installed  ## compare the balancers under faults; options: ARGS=--help
-	@$(BENCH)/bin/python -m benchmarks.failover $(ARGS)
+	@$(BENCH)/bin/python -m benchmarks failover $(ARGS)
 
 bench-cluster: $(STAMP)  ## throughput and latency of three members, versus etcd
-	$(BIN)/python -m benchmarks.server.cluster
+	$(BIN)/python -m benchmarks cluster
 
 bench-membership: $(STAMP)  ## write availability while adding a voter or a learner
-	$(BIN)/python -m benchmarks.server.membership
+	$(BIN)/python -m benchmarks membership
 
 bench-startup: $(STAMP)  ## startup time of three members, versus etcd
-	$(BIN)/python -m benchmarks.server.startup
+	$(BIN)/python -m benchmarks startup
 
 bench-fleet: $(STAMP)  ## simulated load of 10,000 clients during faults
-	$(BIN)/python -m benchmarks.client.fleet
+	$(BIN)/python -m benchmarks fleet
 
 bench-simulation: $(STAMP)  ## speed of simulate(); more with ARGS=--help
-	$(BIN)/python -m benchmarks.client.simulation $(ARGS)
+	$(BIN)/python -m benchmarks simulation $(ARGS)
 
 bench-registry: $(STAMP)  ## service discovery during a full etcd restart
-	$(BIN)/python -m benchmarks.client.registry
+	$(BIN)/python -m benchmarks registry
 
 bench-memory: $(STAMP)  ## memory and startup time with a million keys
-	$(BIN)/python -m benchmarks.server.memory
+	$(BIN)/python -m benchmarks memory
 
 bench-store: $(STAMP)  ## bytes written by compaction and latency of limited reads, versus etcd
-	$(BIN)/python -m benchmarks.server.store
+	$(BIN)/python -m benchmarks store
 
 clean:  ## remove what the targets above made
 	rm -rf $(VENV) .venvs .etcds build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis

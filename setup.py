@@ -31,7 +31,7 @@ SOURCE_DIRECTORIES = (
     "server_stub",
 )
 CHECKOUT_ONLY = ("etcd_pinwheel.benchmarks.failover", "__main__")
-"""``python -m benchmarks.failover`` can update the docs, so it needs the repository."""
+"""``python -m benchmarks failover`` can update the docs, so it needs the repository."""
 LINK = re.compile(r"(!?)\[([^]]*)\]\((?!https?:|#)([^)]+)\)")
 
 

@@ -1,1 +1,7 @@
-"""Benchmarks, with one module or package per topic. The results are in docs/benchmarks/."""
+"""The benchmarks. ``python -m benchmarks`` lists them, and docs/benchmarks/ has the results."""
+
+import sys
+
+from benchmarks.support.former_commands import FormerCommandFinder
+
+sys.meta_path.insert(0, FormerCommandFinder())

@@ -4,7 +4,7 @@ The client's only endpoint is a follower in a cluster of three. The client grant
 keeps them for one TTL. Its connection is then reset once, and it keeps them for two more TTLs. A
 lease counts as lost if the client reports it lost, or if the leader no longer lists it.
 
-    python -m benchmarks.client.leases [--leases 2000] [--ttl 10] [--round-trip-ms 20] [--server etcd]
+    python -m benchmarks leases [--leases 2000] [--ttl 10] [--round-trip-ms 20] [--server etcd]
 """
 
 from __future__ import annotations
@@ -167,7 +167,7 @@ def table(results: dict[Case, Result]) -> Table:
 def main() -> None:
     """Measure, print the table and write the JSON."""
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.leases", description=(__doc__ or "").splitlines()[0]
+        prog="python -m benchmarks leases", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument("--leases", type=int, default=2000, help="number of leases")
     parser.add_argument("--ttl", type=int, default=10, help="lease TTL in seconds")

@@ -53,7 +53,7 @@ def measure(member: LocalMember, watches: int, round_trip_seconds: float, runs: 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.watch_resumption", description=__doc__
+        prog="python -m benchmarks watch-resumption", description=__doc__
     )
     parser.add_argument("--watches", type=int, default=1000, help="number of watches")
     parser.add_argument(

@@ -155,9 +155,7 @@ def mirror_table(rows: Sequence[Sequence[str]], round_trip_ms: float) -> Table:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.operations.sites", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks sites", description=__doc__)
     parser.add_argument(
         "--write-docs", action="store_true", help="update docs/operations/multi-site.md"
     )

@@ -3,7 +3,7 @@
 Each server runs as two single members, one with authentication enabled and one without. The same
 requests are sent over plain gRPC, over gRPC with a user's token, and as JSON.
 
-    python -m benchmarks.server.access [--rounds 5] [--seconds 1] [--write-docs]
+    python -m benchmarks access [--rounds 5] [--seconds 1] [--write-docs]
 """
 
 from __future__ import annotations
@@ -189,7 +189,7 @@ def table(samples: Samples, rounds: int) -> Table:
 
 def main(argv: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.server.access", description=(__doc__ or "").splitlines()[0]
+        prog="python -m benchmarks access", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument("--rounds", type=int, default=5, help="measurements per combination")
     parser.add_argument("--seconds", type=float, default=1.0, help="duration of each measurement")

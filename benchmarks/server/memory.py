@@ -4,7 +4,7 @@ The benchmark fills a store, starts a server on it and reads the server's memory
 times the store's operations in another process. It then writes large values to a new server, kills
 the server and restarts it.
 
-    python -m benchmarks.server.memory [--keys 1000000] [--key-bytes 64] [--value-bytes 64]
+    python -m benchmarks memory [--keys 1000000] [--key-bytes 64] [--value-bytes 64]
                                 [--large-values 1000] [--write-docs]
 
 Resident memory includes pages of the mapped file, which the kernel can reclaim at any time.
@@ -170,7 +170,7 @@ def run_fresh(*arguments: str) -> dict[str, float]:
 def main() -> None:
     """Run the phases, print the tables, save the results and optionally update the page."""
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.server.memory", description=(__doc__ or "").splitlines()[0]
+        prog="python -m benchmarks memory", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument("--keys", type=int, default=1_000_000, help="keys in the store")
     parser.add_argument("--key-bytes", type=int, default=64, help="size of each key")

@@ -4,7 +4,7 @@ The benchmark fills a store and runs each operation on all of it. Meanwhile, ano
 a lease and reads a small key in a loop. A stall is the longest gap between two responses to the
 same kind of request.
 
-    python -m benchmarks.server.pauses [--keys 500000] [--members 1] [--only etcd-pinwheel] [--write-docs]
+    python -m benchmarks pauses [--keys 500000] [--members 1] [--only etcd-pinwheel] [--write-docs]
 """
 
 from __future__ import annotations
@@ -328,7 +328,7 @@ def table(measured: Mapping[str, Sequence[Pause]], keys: int, members: int) -> T
 def main() -> None:
     """Measure, print the table, save the results and optionally update the page."""
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.server.pauses", description=(__doc__ or "").splitlines()[0]
+        prog="python -m benchmarks pauses", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument("--keys", type=int, default=500_000, help="keys in the store")
     parser.add_argument("--members", type=int, default=1, help="cluster size")

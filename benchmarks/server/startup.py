@@ -3,7 +3,7 @@
 Each start uses a new interpreter. The clock starts after the gRPC client is loaded and before the
 server is imported. The bundled server (in-process and as subprocesses) and etcd alternate.
 
-    python -m benchmarks.server.startup [--runs 5] [--write-docs]
+    python -m benchmarks startup [--runs 5] [--write-docs]
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ def table(measured: Mapping[str, Sequence[Mapping[str, float]]]) -> Table:
 
 def main() -> None:
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.server.startup", description=(__doc__ or "").splitlines()[0]
+        prog="python -m benchmarks startup", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument("--runs", type=int, default=5, help="starts per kind of cluster")
     parser.add_argument(

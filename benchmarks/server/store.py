@@ -3,7 +3,7 @@
 The benchmark puts keys in scattered order, reads the first and the last key, overwrites the keys
 and compacts. It reads the server's I/O counters, so it needs Linux.
 
-    python -m benchmarks.server.store [--keys 2000 200000] [--value-bytes 100] [--write-docs]
+    python -m benchmarks store [--keys 2000 200000] [--value-bytes 100] [--write-docs]
 """
 
 from __future__ import annotations
@@ -123,7 +123,7 @@ def table(measured: Mapping[str, Sequence[Result]]) -> Table:
 def main() -> None:
     """Measure both servers, print the table and save the results as JSON."""
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.server.store", description=(__doc__ or "").splitlines()[0]
+        prog="python -m benchmarks store", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument("--keys", type=int, nargs="+", default=[2_000, 200_000], help="store sizes")
     parser.add_argument("--value-bytes", type=int, default=100, help="size of each value")

@@ -1,11 +1,12 @@
 """Helpers that write benchmark results into the pages in docs/benchmarks/.
 
 The README repeats the headline results. Writing a page also updates the README, and ``python -m
-benchmarks.support.pages`` updates only the README.
+benchmarks pages`` updates only the README.
 """
 
 from __future__ import annotations
 
+import argparse
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
@@ -80,4 +81,7 @@ def write_headlines(folder: Path = PAGES) -> Path:
 
 
 if __name__ == "__main__":
+    argparse.ArgumentParser(
+        prog="python -m benchmarks pages", description="Update the README's headline results."
+    ).parse_args()
     print(write_headlines())

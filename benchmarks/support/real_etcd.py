@@ -149,7 +149,10 @@ def _numbers(version: str) -> tuple[int, ...]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Build etcd releases from the Go module proxy.")
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks real-etcd",
+        description="Build etcd releases from the Go module proxy.",
+    )
     parser.add_argument("minor", nargs="+", choices=BUILT, help="minor versions to build")
     for minor in parser.parse_args().minor:
         if not built(minor):

@@ -54,9 +54,7 @@ async def measure(cluster: LocalCluster, names: Sequence[str]) -> tuple[list[Tab
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.availability", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks availability", description=__doc__)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--only", nargs="+", choices=SCENARIOS, help="run only these scenarios")
     choice.add_argument(

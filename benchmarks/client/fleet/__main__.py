@@ -20,7 +20,7 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.client.fleet", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m benchmarks fleet", description=__doc__)
     parser.add_argument("--clients", type=int, default=Fleet.clients, help="number of clients")
     parser.add_argument("--members", type=int, default=Fleet.members, help="cluster size")
     parser.add_argument(

@@ -4,7 +4,7 @@ A thousand instances of twenty services register, and a thousand watchers follow
 All etcd members are killed and restarted, once with their data and once with an empty store. One
 more instance of each service starts during the outage::
 
-    python -m benchmarks.client.registry [--instances 1000] [--write-docs]
+    python -m benchmarks registry [--instances 1000] [--write-docs]
 
 The same run measures an equivalent implementation on top of python-etcd3.
 """
@@ -264,7 +264,7 @@ def draw(path: Path, measured: Mapping[str, Mapping[str, Outcome]]) -> Path:
 
 def main(argv: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.registry", description=(__doc__ or "").splitlines()[0]
+        prog="python -m benchmarks registry", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument(
         "--instances", type=int, default=1000, help="number of instances and of watchers"

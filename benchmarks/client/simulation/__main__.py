@@ -13,9 +13,7 @@ BEFORE_SIMULATION = "7b5e418"
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.simulation", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks simulation", description=__doc__)
     add = parser.add_argument
     add("part", nargs="?", default="speed", choices=("speed", "failover", "overhead"))
     add("--runs", type=int, default=5, help="runs per measurement")

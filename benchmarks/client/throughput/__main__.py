@@ -31,9 +31,7 @@ QUICK = Plan(rounds=1, seconds=0.2, warm_up_seconds=0.05)
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.throughput", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks throughput", description=__doc__)
     parser.add_argument("--quick", action="store_true", help="run one short round (under a minute)")
     parser.add_argument("--rounds", type=int, help="measurements per client and workload")
     parser.add_argument("--seconds", type=float, help="duration of each measurement")

@@ -191,9 +191,7 @@ def missed_targets(rounds: Sequence[Round]) -> Iterator[str]:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.throughput.bulk", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks bulk", description=__doc__)
     parser.add_argument("--rounds", type=int, default=7, help="measurements per contender")
     parser.add_argument("--keys", type=int, default=50_000, help="keys per bulk call")
     parser.add_argument(

@@ -2,7 +2,7 @@
 
 The throughput benchmark measures whole requests and is sensitive to other load on the machine.
 This benchmark uses no network and is stable on a busy machine. Run it before and after a change to
-the request path: ``python -m benchmarks.client.throughput.overhead``.
+the request path: ``python -m benchmarks overhead``.
 """
 
 from __future__ import annotations
@@ -244,8 +244,7 @@ def picks_table(picks: Mapping[str, float]) -> Table:
 
 def main() -> None:
     argparse.ArgumentParser(
-        prog="python -m benchmarks.client.throughput.overhead",
-        description=(__doc__ or "").splitlines()[0],
+        prog="python -m benchmarks overhead", description=(__doc__ or "").splitlines()[0]
     ).parse_args()
     rounds = [[*measure(), *asyncio.run(measure_aio())] for _ in range(ROUNDS)]
     report.show(report.console(), [overhead_table(fastest(rounds)), picks_table(picks_us())])

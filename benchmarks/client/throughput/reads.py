@@ -213,9 +213,7 @@ def summary(samples: Samples, keys: int) -> str:
 
 
 def main(argv: Sequence[str] | None = None) -> None:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.throughput.reads", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks reads", description=__doc__)
     parser.add_argument("--keys", type=int, default=500_000, help="the size of the large prefix")
     parser.add_argument("--rounds", type=int, default=5, help="measurements of each large read")
     choice = parser.add_mutually_exclusive_group()

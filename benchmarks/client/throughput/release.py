@@ -99,9 +99,7 @@ def table(release: str, measured: Mapping[str, Sequence[Round]]) -> Table:
 
 
 def main(argv: Sequence[str] | None = None) -> None:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.throughput.release", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks release", description=__doc__)
     parser.add_argument("--release", default=RELEASE, help="the commit to compare with")
     parser.add_argument("--rounds", type=int, default=ROUNDS, help="measurements per version")
     parser.add_argument("--calls", type=int, default=CALLS, help="requests per measurement")

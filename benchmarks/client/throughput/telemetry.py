@@ -122,9 +122,7 @@ def ratio(turns: Sequence[Turn], name: str, reference: str) -> float:
 
 
 def main(argv: Sequence[str] | None = None) -> None:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.throughput.telemetry", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks telemetry", description=__doc__)
     parser.add_argument("--rounds", type=int, default=ROUNDS, help="measurements per setting")
     parser.add_argument("--calls", type=int, default=CALLS, help="requests per measurement")
     parser.add_argument(

@@ -1,6 +1,6 @@
 """Compare the built-in HTTP/2 transport with grpcio: startup, memory, unknown write outcomes.
 
-    python -m benchmarks.client.transports [--runs 5] [--repeats 3] [--write-docs]
+    python -m benchmarks transports [--runs 5] [--repeats 3] [--write-docs]
 
 ``benchmarks.client.throughput`` measures the CPU time per request of both transports.
 """
@@ -17,7 +17,7 @@ from benchmarks.support.real_etcd import etcd_binary
 def main() -> None:
     """Measure, print the tables, save the results and optionally update the page."""
     parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.client.transports", description=(__doc__ or "").splitlines()[0]
+        prog="python -m benchmarks transports", description=(__doc__ or "").splitlines()[0]
     )
     parser.add_argument("--runs", type=int, default=5, help="new processes per client")
     parser.add_argument("--repeats", type=int, default=3, help="runs per fault; 0 skips the faults")

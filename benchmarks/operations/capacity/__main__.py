@@ -63,9 +63,7 @@ DISKS: Mapping[str, Callable[[str], AbstractContextManager[LocalMember]]] = {
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.operations.capacity", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks capacity", description=__doc__)
     parser.add_argument(
         "--rounds", type=int, default=3, help="measurements per workload and server"
     )

@@ -26,9 +26,7 @@ START_INTERVAL_SECONDS: Final = 10.0
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.operations.health", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks health", description=__doc__)
     names = [fault.name for fault in FAULTS]
     parser.add_argument(
         "--only",

@@ -15,9 +15,7 @@ PAGE = "../operations/setup"
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.operations.parameters", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks parameters", description=__doc__)
     parser.add_argument("--kills", type=int, default=3, help="leader kills per election timeout")
     parser.add_argument("--seconds", type=int, default=40, help="duration of the compaction test")
     parser.add_argument("--entries", type=int, default=15_000, help="puts before each restart")

@@ -20,9 +20,7 @@ MEGABYTES: Final = (0, 100)
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.operations.request_paths", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks request-paths", description=__doc__)
     parser.add_argument(
         "--calls", type=int, default=200, help="requests per path (default: %(default)s)"
     )

@@ -41,9 +41,7 @@ KINDS: Mapping[str, Kind] = {
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.operations.zookeeper", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks zookeeper", description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="rounds of the single-server tests")
     parser.add_argument("--faults", type=int, default=2, help="runs per leader fault; 0 skips them")
     parser.add_argument(

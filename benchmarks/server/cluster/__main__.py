@@ -24,9 +24,7 @@ QUICK = Plan(rounds=1, seconds=0.3, fanout_puts=5, sizes=(1_000, 10_000))
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.server.cluster", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks cluster", description=__doc__)
     parser.add_argument("--quick", action="store_true", help="run one short round (under a minute)")
     parser.add_argument("--rounds", type=int, help="measurements per workload and cluster")
     parser.add_argument("--seconds", type=float, help="duration of each measurement")

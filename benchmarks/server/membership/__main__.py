@@ -26,9 +26,7 @@ Runs = dict[tuple[str, str], Record]
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        prog="python -m benchmarks.server.membership", description=__doc__
-    )
+    parser = argparse.ArgumentParser(prog="python -m benchmarks membership", description=__doc__)
     names = [each.name for each in CASES]
     parser.add_argument(
         "--only",

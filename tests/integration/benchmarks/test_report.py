@@ -49,7 +49,7 @@ def test_a_page_without_a_place_for_numbers_is_an_error() -> None:
 
 
 def test_the_readme_has_the_headline_figures_of_the_pages() -> None:
-    """After a change by hand: ``python -m benchmarks.support.pages``."""
+    """After a change by hand: ``python -m benchmarks pages``."""
     readme = (ROOT / "README.md").read_text()
     for topic, headline in headlines(PAGES).items():
         assert re.search(r"\d(%| times)", headline), f"{topic} has not been measured"
