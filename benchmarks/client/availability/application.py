@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Sequence
-from contextlib import asynccontextmanager, suppress
-from itertools import cycle
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from functools import partial
 from time import monotonic
 from typing import Any, Final, NamedTuple
 
 from etcd_pinwheel import AsyncClient, CallError, Client, ClientClosed
+from etcd_pinwheel.loadgen.background import in_background
+from etcd_pinwheel.loadgen.open_loop import OpenLoop
 
 VARIANTS: Final[dict[str, tuple[type[Any], Any]]] = {
     f"{client.__name__}, {transport}": (client, transport)
@@ -19,6 +21,9 @@ VARIANTS: Final[dict[str, tuple[type[Any], Any]]] = {
 INTERVAL_SECONDS: Final = 0.1
 LEASE_SECONDS: Final = 10
 WATCHED_KEY: Final = "watched"
+
+Schedule = Sequence[Callable[[], Coroutine[Any, Any, None]]]
+"""The operations that a client cycles through."""
 
 
 class Request(NamedTuple):
@@ -99,20 +104,18 @@ async def connected(applications: Sequence[Application]) -> AsyncIterator[None]:
         await asyncio.gather(*(each.close() for each in applications))
 
 
-@asynccontextmanager
-async def load(
-    schedules: Iterable[Sequence[Callable[[], Coroutine[Any, Any, None]]]],
-    interval_seconds: float = INTERVAL_SECONDS,
-) -> AsyncIterator[None]:
+def load(
+    schedules: Iterable[Schedule], interval_seconds: float = INTERVAL_SECONDS
+) -> AbstractAsyncContextManager[None]:
     """Start the next operation of each schedule at every interval, and await them at the end."""
-    async with asyncio.TaskGroup() as group:
 
-        async def generate() -> None:
-            for operations in zip(*map(cycle, schedules), strict=True):
-                for operation in operations:
-                    group.create_task(operation())
-                await asyncio.sleep(interval_seconds)
+    async def call(schedule: Schedule, number: int) -> str:
+        await schedule[number % len(schedule)]()
+        return ""
 
-        generator = group.create_task(generate())
-        yield
-        generator.cancel()
+    return in_background(
+        *(
+            OpenLoop(partial(call, each), every_seconds=interval_seconds, failures=CallError)
+            for each in schedules
+        )
+    )

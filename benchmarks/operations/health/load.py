@@ -7,9 +7,12 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from itertools import count, islice
 from typing import Final
 
 from etcd_pinwheel import AsyncClient, EtcdError
+from etcd_pinwheel.loadgen.background import in_background
+from etcd_pinwheel.loadgen.open_loop import OpenLoop
 
 EVERY_SECONDS: Final = 0.05
 TIMEOUT_SECONDS: Final = 2.0
@@ -39,18 +42,22 @@ def load_on(endpoints: list[str]) -> Iterator[Load]:
 
 
 async def _write(endpoints: list[str], load: Load, done: threading.Event) -> None:
+    numbers = count(1)
+    in_flight: set[int] = set()
+
     async def put(number: int) -> None:
         with suppress(EtcdError):  # failures show up in the metrics
             await etcd.put(f"health/{number % 1000}", b"v" * load.value_bytes)
+        in_flight.remove(number)
 
-    number = 0
-    async with AsyncClient(endpoints, timeout=TIMEOUT_SECONDS) as etcd:
-        running: set[asyncio.Task[None]] = set()
-        while not done.is_set():
-            for _ in range(min(load.puts, MAX_IN_FLIGHT - len(running))):
-                number += 1
-                task = asyncio.create_task(put(number))
-                running.add(task)
-                task.add_done_callback(running.discard)
-            await asyncio.sleep(EVERY_SECONDS)
-        await asyncio.gather(*running)
+    async def burst(_: int) -> str:
+        batch = list(islice(numbers, min(load.puts, MAX_IN_FLIGHT - len(in_flight))))
+        in_flight.update(batch)
+        await asyncio.gather(*map(put, batch))
+        return ""
+
+    async with (
+        AsyncClient(endpoints, timeout=TIMEOUT_SECONDS) as etcd,
+        in_background(OpenLoop(burst, every_seconds=EVERY_SECONDS, failures=EtcdError)),
+    ):
+        await asyncio.to_thread(done.wait)

@@ -10,9 +10,9 @@ from statistics import median
 from typing import Final
 
 from benchmarks.operations.parameters.servers import BUNDLED, ETCD, cluster
-from benchmarks.support.steady import SteadyCalls
 from etcd_pinwheel import Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
+from etcd_pinwheel.loadgen.threaded import SteadyCalls
 
 WRITE_EVERY_SECONDS: Final = 0.02
 WRITE_TIMEOUT_SECONDS: Final = 2.0

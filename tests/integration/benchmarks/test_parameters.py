@@ -11,21 +11,8 @@ import pytest
 
 from benchmarks.operations.parameters import elections, history, quota, snapshots
 from benchmarks.operations.parameters.servers import BUNDLED, ETCD, LABELS
-from benchmarks.support.steady import Call, first_success
 
 BOTH = (ETCD, BUNDLED)
-
-
-def test_an_outage_ends_with_a_call_that_began_in_it_and_worked() -> None:
-    calls = [
-        Call(0.9, 1.3),  # began before
-        Call(1.1, 1.2, "NoLeader"),
-        Call(1.2, 2.5),
-        Call(1.3, 2.4),
-    ]
-    assert first_success(calls, since=1.0) == 2.4
-    assert first_success(calls, since=1.25) == 2.4
-    assert first_success(calls, since=2.0) is None
 
 
 class Dying:

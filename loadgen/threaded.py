@@ -1,4 +1,4 @@
-"""Open-loop calls at a fixed interval, for measuring the length and cost of an outage."""
+"""An open-loop load for blocking clients, for measuring the length and cost of an outage."""
 
 from __future__ import annotations
 
@@ -6,21 +6,13 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from types import TracebackType
 from typing import Final, Self
 
+from .stats import Call
+
 MAX_IN_FLIGHT: Final = 256
 """Limit on concurrent calls. Each one needs a thread."""
-
-
-@dataclass(frozen=True, slots=True)
-class Call:
-    """One completed call. Times come from ``time.monotonic``."""
-
-    began: float
-    ended: float
-    error: str = ""
 
 
 class SteadyCalls:
@@ -28,7 +20,7 @@ class SteadyCalls:
 
     def __init__(self, call: Callable[[], object], every_seconds: float) -> None:
         self.calls: list[Call] = []
-        """The completed calls."""
+        """The completed calls, with their start and end on the monotonic clock."""
         self._call = call
         self._every_seconds = every_seconds
         self._changed = threading.Condition()
@@ -88,6 +80,4 @@ class SteadyCalls:
 
 def first_success(calls: Iterable[Call], since: float) -> float | None:
     """Return the earliest end of a successful call that started at or after ``since``, or None."""
-    return min(
-        (each.ended for each in calls if each.began >= since and not each.error), default=None
-    )
+    return min((each.ended for each in calls if each.due >= since and not each.error), default=None)
