@@ -164,6 +164,12 @@ def table(results: dict[Case, Result]) -> Table:
     )
 
 
+def excerpt(full: Table) -> Table:
+    """Select the first server's results for the manual. By default, that server is etcd."""
+    columns = ("Client", "Transport", "Leases lost", "Peak streams", "Client CPU")
+    return pages.excerpt(full, *columns, where=lambda server: server == full.rows[0][0])
+
+
 def main() -> None:
     """Measure, print the table and write the JSON."""
     parser = argparse.ArgumentParser(
@@ -197,7 +203,7 @@ def main() -> None:
     path = report.save_json("leases", {"machine": facts, "runs": runs})
     console.print(f"results: {path}")
     if options.write_docs:
-        text = pages.section(facts, [table(results)])
+        text = pages.section(facts, [excerpt(table(results))])
         console.print(f"page: {pages.write('streams', text, topic='leases')}")
 
 

@@ -78,6 +78,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         f"{report.counted(options.runs, 'run')} with Client.",
     )
     report.show(console, [table])
+    console.print(f"results: {report.save_tables('watch-resumption', facts, [table])}")
     if options.write_docs:
         text = pages.section(facts, [table])
         console.print(f"page: {pages.write('streams', text, topic='watches')}")

@@ -16,7 +16,7 @@ from typing import Final
 
 from benchmarks.support.pages import replace_measured, section
 from benchmarks.support.real_etcd import etcd_binary
-from benchmarks.support.report import ROOT, console, machine_with_etcd, show
+from benchmarks.support.report import ROOT, console, machine_with_etcd, save_tables, show
 from etcd_pinwheel import Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember
@@ -163,6 +163,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     facts = machine_with_etcd()
     tables = [measure_sites(), measure_mirror(40)]
     show(console(), tables)
+    console().print(f"results: {save_tables('sites', facts, tables)}")
     if options.write_docs:
         PAGE.write_text(replace_measured(PAGE.read_text(), section(facts, tables)))
     return 0

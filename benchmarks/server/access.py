@@ -187,6 +187,11 @@ def table(samples: Samples, rounds: int) -> Table:
     return Table(f"Single member, {CALLERS} callers", header, rows, note)
 
 
+def excerpt(full: Table) -> Table:
+    """Select the columns that the manual shows."""
+    return pages.excerpt(full, "Authenticated: throughput", "JSON: throughput", "JSON: CPU ratio")
+
+
 def main(argv: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks access", description=(__doc__ or "").splitlines()[0]
@@ -205,7 +210,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     results = {"machine": facts, "samples": [asdict(sample) for sample in taken]}
     console.print(f"results: {report.save_json('access', results)}")
     if options.write_docs:
-        texts = pages.blocks("access", facts, sections)
+        texts = pages.blocks("access", facts, [excerpt(sections[0])])
         console.print(f"page: {pages.write_blocks('server', texts)}")
 
 

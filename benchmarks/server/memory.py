@@ -9,6 +9,9 @@ the server and restarts it.
 
 Resident memory includes pages of the mapped file, which the kernel can reclaim at any time.
 Anonymous memory excludes them.
+
+Each random key has one version. Anonymous memory is sampled after every large put, and the peak
+during the restart is the kernel's VmHWM.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import partial
 from typing import Any, Final
 
@@ -325,6 +325,13 @@ def table(measured: Mapping[str, Sequence[Pause]], keys: int, members: int) -> T
     return Table(f"{size}, {keys:,} keys plus {keys // 5:,} on one lease", header, rows, note)
 
 
+def excerpt(full: Table) -> Table:
+    """Select the durations and the read stalls for the manual."""
+    shown = pages.excerpt(full, *(name for name in full.header[1:] if "keepalive" not in name))
+    note = "Single run. A stall is the longest gap between another client's linearizable reads."
+    return replace(shown, note=note)
+
+
 def main() -> None:
     """Measure, print the table, save the results and optionally update the page."""
     parser = argparse.ArgumentParser(
@@ -360,7 +367,7 @@ def main() -> None:
     results = {side: [asdict(pause) for pause in pauses] for side, pauses in measured.items()}
     console.print(f"results: {report.save_json('pauses', {'machine': facts, **results})}")
     if options.write_docs:
-        texts = pages.blocks("large-operations", facts, [found])
+        texts = pages.blocks("large-operations", facts, [excerpt(found)])
         console.print(f"page: {pages.write_blocks('store', texts)}")
 
 

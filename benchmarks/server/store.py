@@ -1,7 +1,7 @@
 """Measure the bytes that a compaction writes and the latency of limited reads, compared with etcd.
 
 The benchmark puts keys in scattered order, reads the first and the last key, overwrites the keys
-and compacts. It reads the server's I/O counters, so it needs Linux.
+and compacts. It counts the bytes that the server passes to write calls, so it needs Linux.
 
     python -m benchmarks store [--keys 2000 200000] [--value-bytes 100] [--write-docs]
 """
@@ -120,6 +120,13 @@ def table(measured: Mapping[str, Sequence[Result]]) -> Table:
     return Table("Limited reads and compaction", header, rows, note)
 
 
+def excerpt(full: Table) -> Table:
+    """Select the columns that the manual shows."""
+    return pages.excerpt(
+        full, "Keys", "First key (ms)", "Compaction writes (MiB)", "Compaction CPU (s)"
+    )
+
+
 def main() -> None:
     """Measure both servers, print the table and save the results as JSON."""
     parser = argparse.ArgumentParser(
@@ -146,7 +153,7 @@ def main() -> None:
     path = report.save_json("store", {"machine": facts, **results})
     console.print(f"results: {path}")
     if options.write_docs:
-        texts = pages.blocks("compaction", facts, [table(measured)])
+        texts = pages.blocks("compaction", facts, [excerpt(table(measured))])
         console.print(f"page: {pages.write_blocks('store', texts)}")
 
 

@@ -7,13 +7,13 @@ benchmarks pages`` updates only the README.
 from __future__ import annotations
 
 import argparse
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from benchmarks.support.headlines import headlines
 from benchmarks.support.report import ROOT
-from etcd_pinwheel.benchmarks.reporting.hardware import facts_in_words
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 PAGES: Final = ROOT / "docs" / "benchmarks"
@@ -21,24 +21,39 @@ BEGIN: Final = "<!-- measured: begin -->"
 END: Final = "<!-- measured: end -->"
 DEFAULT_TOPIC: Final = "measured"
 """The default topic, for a page that has a single block of results."""
+NAMED_VERSIONS: Final = ("etcd", "ZooKeeper", "kazoo")
+"""The facts of a run that a page shows. The others stay with the raw results."""
 
 
 def section(facts: Mapping[str, str], tables: Sequence[Table]) -> str:
-    """Format a run as its tables, followed by the date, hardware and versions."""
-    return "\n\n".join([*(table.markdown() for table in tables), facts_in_words(facts)])
+    """Format a run as its tables, followed by the server's version."""
+    text = "\n\n".join(table.markdown() for table in tables)
+    versions = ", ".join(f"{name} {facts[name]}" for name in NAMED_VERSIONS if name in facts)
+    if not versions:
+        return text
+    separator = " " if tables[-1].note else "\n\n"
+    return f"{text}{separator}With {versions}."
 
 
 def blocks(topic: str, facts: Mapping[str, str], tables: Sequence[Table]) -> dict[str, str]:
-    """Format a run for a page that several benchmarks share.
+    """Format a run as one topic, for ``write_blocks``."""
+    return {topic: section(facts, tables)}
 
-    Returns:
-        The text by topic: the results under ``topic``, and the hardware and versions under
-        ``<topic>-environment``, which the page shows with the method.
+
+def excerpt(table: Table, *columns: str, where: Callable[[str], bool] = lambda _: True) -> Table:
+    """Reduce one of the terminal's tables for the manual.
+
+    Args:
+        table: The full table.
+        columns: The headings of the columns to keep after the first. By default, all are kept.
+        where: Selects the rows to keep by their first cell.
     """
-    return {
-        topic: "\n\n".join(table.markdown() for table in tables),
-        f"{topic}-environment": facts_in_words(facts),
-    }
+    kept = [0, *map(table.header.index, columns)] if columns else range(len(table.header))
+    return replace(
+        table,
+        header=[table.header[at] for at in kept],
+        rows=[[row[at] for at in kept] for row in table.rows if where(row[0])],
+    )
 
 
 def replace_measured(page: str, measured: str, topic: str = DEFAULT_TOPIC) -> str:

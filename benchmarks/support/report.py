@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -68,3 +68,9 @@ def save_json(name: str, content: object) -> Path:
     path = RESULTS / f"{name}-{datetime.now(UTC):%Y%m%d-%H%M%S}.json"
     path.write_text(json.dumps(content, indent=1) + "\n")
     return path
+
+
+def save_tables(name: str, facts: Mapping[str, str], tables: Sequence[Table]) -> Path:
+    """Save a run whose tables are its raw results, with the date, load and versions."""
+    cells = {table.title: [table.header, *table.rows] for table in tables}
+    return save_json(name, {"machine": facts, **cells})

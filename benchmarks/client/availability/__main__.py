@@ -9,7 +9,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
@@ -53,6 +53,22 @@ async def measure(cluster: LocalCluster, names: Sequence[str]) -> tuple[list[Tab
     return tables, is_met
 
 
+def overview(tables: Mapping[str, Table]) -> Table:
+    """Merge each scenario's rows by route, as ranges over its faults and the client variants."""
+    groups: dict[str, list[Sequence[str]]] = {}
+    for name, table in tables.items():
+        for row in table.rows:
+            route = row[0].rpartition(", ")[2]
+            groups.setdefault(f"{name.replace('-', ' ').capitalize()}: {route}", []).append(row)
+    rows = []
+    for situation, group in groups.items():
+        measures = zip(*(cell.split(" / ") for row in group for cell in row[1:-1]), strict=True)
+        ranges = (report.span(map(float, each), "g") for each in measures)
+        is_met = all(row[-1] == "met" for row in group)
+        rows.append((situation, " / ".join(ranges), "met" if is_met else "missed"))
+    return Table("", ("Situation", "Result", "Target"), rows, "One run per fault.")
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks availability", description=__doc__)
     choice = parser.add_mutually_exclusive_group()
@@ -61,10 +77,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
         "--write-docs", action="store_true", help="update docs/benchmarks/availability.md"
     )
     options = parser.parse_args(arguments)
+    facts = report.machine_with_etcd()
     with LocalCluster(binary=etcd_binary(), partitions=True) as cluster:
         tables, is_met = asyncio.run(measure(cluster, options.only or list(SCENARIOS)))
+    report.console().print(f"results: {report.save_tables('availability', facts, tables)}")
     if options.write_docs:
-        text = pages.section(report.machine_with_etcd(), tables)
+        text = pages.section(facts, [overview(dict(zip(SCENARIOS, tables, strict=True)))])
         report.console().print(f"page: {pages.write('availability', text)}")
     return 0 if is_met else 1
 

@@ -1,4 +1,21 @@
-"""The faults, and the target that each one is judged by."""
+"""The faults, and the target that each one is judged by.
+
+Member faults: Each client starts five reads and five writes per second, and opens a watch and a
+lease on the member that will fail. That member is paused or partitioned from its peers for at
+least 11 s. Service has resumed once no later request fails, and every response or event that took
+over 0.5 s has arrived. A DNS name meets its target if its slowest client is within 1 s of the
+slowest client with three endpoints.
+
+Slow links: The first case limits the bandwidth of each client connection. The second delays the
+peer links, which slows every commit as a slow disk would.
+
+Recovery: All members, or both followers, are paused while the clients keep writing. The cluster
+has recovered when a round_robin client completes its first write.
+
+Maintenance: A failed write counts as in flight if it had one attempt, has an unknown outcome, and
+started during a transfer or at most 0.1 s before it. In the rolling restart, a transfer lasts from
+the leader's stop signal to its exit.
+"""
 
 from __future__ import annotations
 

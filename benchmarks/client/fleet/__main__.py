@@ -1,4 +1,33 @@
-"""Simulate thousands of clients and their balancers while one cluster member fails."""
+"""Simulate thousands of clients and their balancers while one cluster member fails.
+
+The results depend on the seed but not on the hardware. The model:
+
+- Clients start within 12 s and send a request every 2 s on average, with a 3 s deadline. Half are
+  writes and half are linearizable reads. Each health_aware client detects a fault independently,
+  at a cost of one or two requests, so a busier client loses a smaller share.
+- A member processes requests sequentially. A request or a quorum check takes 0.3 ms, a new
+  connection 0.5 ms and a round trip 1 ms. Each member can serve about three times its even share.
+  Forwarded writes cost the leader nothing, which is the worst case for sending writes there.
+- A request that a member serves alone (a health check, Status or the cluster ID check) takes
+  0.1 ms. On a follower of a five-member etcd 3.7 cluster, an empty transaction used about a
+  quarter of the mean CPU time of a put and a linearizable get.
+- Clients reconnect with exponential backoff from 0.1 s to 2 s, with up to 20% jitter.
+- The network between members is not simulated, and watches have no events.
+
+The faults:
+
+- Restart (5 s): the member is killed and all its connections break. Afterward, health_aware sends
+  it one request at a time until it responds, then ramps up over slow_start. This avoids failures
+  while the member accepts connections, but rebalances slightly later than round_robin. A restored
+  connection needs the cluster ID check but no probe. A new client first probes after 20 to 40 s.
+- Partition from clients (25 s): client traffic to the member is dropped. Keepalive pings detect
+  this after 5 to 15 s, unless the balancer does so first.
+- Partition from peers (15 s): the member serves only requests that need no quorum. It notices the
+  partition after 1.5 s.
+- Leader restart (5 s): during the 1.5 s election, reads wait and writes are dropped. health_aware
+  holds its writes, then sends them to the member that confirmed the new leader, so they arrive
+  evenly. The clients move to the new leader with their later writes.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +41,7 @@ from rich.progress import Progress
 
 from benchmarks.client.fleet import timelines
 from benchmarks.client.fleet.run import FAULTS, Fleet, simulate
-from benchmarks.client.fleet.tables import blocks, callers_table, members_table, title
+from benchmarks.client.fleet.tables import callers_table, members_table, overview, title
 from benchmarks.client.fleet.watchers import watchers_table, watching_fleets
 from benchmarks.support import pages, report
 from etcd_pinwheel.benchmarks.reporting import hardware
@@ -20,7 +49,9 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks fleet", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks fleet", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--clients", type=int, default=Fleet.clients, help="number of clients")
     parser.add_argument("--members", type=int, default=Fleet.members, help="cluster size")
     parser.add_argument(
@@ -86,7 +117,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     folder = report.RESULTS
     if options.write_docs:
         folder = pages.PAGES
-        texts = blocks(outcomes, facts["date"])
+        texts = {"fleet": overview(outcomes).markdown()}
         if watchers:
             texts["fleet-watchers"] = watchers[0].markdown()
         console.print(f"page: {pages.write_blocks('fleet', texts)}")

@@ -1,11 +1,10 @@
-"""Tables and summary of the fleet simulation."""
+"""Tables of the fleet simulation."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from benchmarks.client.fleet.run import EVEN_SECONDS, EVEN_WITHIN, Outcome
-from benchmarks.support import pages
 from benchmarks.support.report import span
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
@@ -65,34 +64,31 @@ def members_table(outcomes: Sequence[Outcome]) -> Table:
     )
 
 
-def summary(outcomes: Sequence[Outcome]) -> str:
-    """Summarize each balancer's share of failed requests over all faults."""
-    shares: dict[str, list[float]] = {}
-    for each in outcomes:
-        shares.setdefault(each.policy, []).append(each.failed / each.calls)
-    ranges = ", ".join(f"{span(found, '.2%')} with `{policy}`" for policy, found in shares.items())
+def overview(outcomes: Sequence[Outcome]) -> Table:
+    """Tabulate each balancer's range over all faults, for the manual."""
+    rows = []
+    for policy in dict.fromkeys(each.policy for each in outcomes):
+        runs = [each for each in outcomes if each.policy == policy]
+        rows.append(
+            (
+                f"`{policy}`",
+                span((each.failed / each.calls for each in runs), ".2%"),
+                span((each.slow / each.calls for each in runs), ".2%"),
+                span((each.peak_retries for each in runs), ","),
+                span((each.peak_probes_after_recovery for each in runs), ","),
+                span((each.peak_load for each in runs), ".0%"),
+            )
+        )
     fleet = outcomes[0].fleet
-    return (
-        f"In a simulation of {fleet.clients:,} clients and {fleet.members} members in which one "
-        f"member fails, the share of failed requests depends on the fault and the balancer: "
-        f"{ranges}."
+    slowed = "" if fleet.slowness == 1 else f" (slowness {fleet.slowness:g})"
+    return Table(
+        f"{fleet.clients:,} clients, {fleet.members} members{slowed}",
+        ("Balancer", "Failed", "Slow", "Peak retries/s", "Peak probes/s", "Peak load"),
+        rows,
+        f"Ranges over the faults, one run each with seed {fleet.seed}. Slow requests took over "
+        "250 ms. Probes are counted at the recovered member. Peak load is the busiest member's "
+        "request rate relative to an even share.",
     )
-
-
-def blocks(outcomes: Sequence[Outcome], date: str) -> dict[str, str]:
-    """Return the generated text of docs/benchmarks/fleet.md by topic."""
-    fleet = outcomes[0].fleet
-    facts = {
-        "date": date,
-        "clients": f"{fleet.clients:,}",
-        "members": str(fleet.members),
-        "slowness": f"{fleet.slowness:g}",
-        "seed": str(fleet.seed),
-    }
-    return {
-        "fleet-summary": summary(outcomes),
-        **pages.blocks("fleet", facts, [callers_table(outcomes), members_table(outcomes)]),
-    }
 
 
 def title(outcome: Outcome) -> str:

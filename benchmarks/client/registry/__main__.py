@@ -7,6 +7,10 @@ more instance of each service starts during the outage::
     python -m benchmarks registry [--instances 1000] [--write-docs]
 
 The same run measures an equivalent implementation on top of python-etcd3.
+That implementation uses one thread per lease and per watch, and starts over 1 s after any error.
+On a slow machine, its threads can time out and never converge. Both run in four processes. Each
+client serves 25 instances and 25 watchers, and leases have a 10 s TTL. An empty store is the worst
+case of restoring an old backup. An empty watcher lists no instances at all.
 """
 
 from __future__ import annotations
@@ -211,38 +215,12 @@ def table(measured: Mapping[str, Mapping[str, Outcome]]) -> Table:
         for client, outcomes in measured.items()
     ]
     header = ("Scenario", "Client", "Converged after", "Peak empty watchers", "Messages to etcd")
-    note = (
-        "Single run. Time and messages count from the restart of the first member until every "
-        "watcher has the current instance list. An empty watcher lists no instances at all."
-    )
+    note = "Single run, from the first member's restart until every watcher is up to date."
     return Table("Recovery from a full cluster restart", header, rows, note)
 
 
 def _converged(outcome: Outcome) -> str:
     return f"{outcome.seconds:.1f} s" if outcome.seconds else f"over {TIMEOUT_SECONDS:g} s"
-
-
-def summary(measured: Mapping[str, Mapping[str, Outcome]], etcd_version: str) -> str:
-    """Summarize the time to converge over both kinds of restart."""
-    ranges = []
-    for client, outcomes in measured.items():
-        seconds = [each.seconds for each in outcomes.values()]
-        took = f"over {TIMEOUT_SECONDS:g}" if None in seconds else report.span(seconds, ".1f")
-        ranges.append(f"{took} s with `{client}`")
-    return (
-        f"After a full restart of a real etcd {etcd_version} cluster, service discovery converges "
-        f"in {' and '.join(ranges)} (one run per scenario)."
-    )
-
-
-def blocks(
-    measured: Mapping[str, Mapping[str, Outcome]], facts: Mapping[str, str]
-) -> dict[str, str]:
-    """Return the generated text of docs/benchmarks/fleet.md by topic."""
-    return {
-        "discovery-summary": summary(measured, facts["etcd"]),
-        **pages.blocks("discovery", facts, [table(measured)]),
-    }
 
 
 def draw(path: Path, measured: Mapping[str, Mapping[str, Outcome]]) -> Path:
@@ -295,7 +273,8 @@ def main(argv: Sequence[str] | None = None) -> None:
     console.print(f"results: {report.save_json('registry', {'machine': facts, **results})}")
     if options.write_docs:
         console.print(f"chart: {draw(pages.PAGES / 'fleet-discovery.svg', measured)}")
-        console.print(f"page: {pages.write_blocks('fleet', blocks(measured, facts))}")
+        texts = pages.blocks("discovery", facts, [table(measured)])
+        console.print(f"page: {pages.write_blocks('fleet', texts)}")
 
 
 if __name__ == "__main__":

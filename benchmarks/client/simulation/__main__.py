@@ -32,7 +32,10 @@ def main() -> None:
         table = overhead.measure(options.baseline, runs)
     console = report.console()
     report.show(console, [table])
-    if options.write_docs:
+    console.print(f"results: {report.save_tables('simulation', facts, [table])}")
+    if options.write_docs and options.part == "overhead":
+        console.print("no page was updated: the manual has no comparisons with earlier commits")
+    elif options.write_docs:
         texts = pages.blocks(options.part, facts, [table])
         console.print(f"page: {pages.write_blocks('simulation', texts)}")
 

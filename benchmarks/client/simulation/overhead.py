@@ -2,6 +2,9 @@
 
 CPU time is too noisy to show 2%, so this counts instructions with Valgrind. The count still varies
 with the memory layout, so each run has another hash seed.
+
+The result is the difference in user-space instructions between 2,500 and 500 sequential requests
+to one bundled member.
 """
 
 from __future__ import annotations

@@ -1,4 +1,18 @@
-"""Measure CPU time per request and throughput of etcd clients and single-member servers."""
+"""Measure CPU time per request and throughput of etcd clients and single-member servers.
+
+A run takes about ten minutes, or under a minute with --quick. Each client runs in its own process
+against one member. It puts or gets a 64-byte value under one of 1,000 keys, with a 5 s deadline.
+The grpcio and grpc.aio stubs are bare gRPC calls, the minimum cost of a client built on grpcio.
+
+CPU time is the user and system time of the whole process. It is a better measure than throughput,
+because the client and the server compete for the same cores. Clients alternate in a different
+order each round. Distrust a run whose background load is well above 0.1 cores.
+
+With one caller, grpc-go passes each request to a writer goroutine and gets the response from a
+reader goroutine, while this client uses the calling thread. With many threads, Go stays ahead even
+if the threads share writes or wake one at a time. clientv3 has its default settings and needs Go.
+etcd-client-py wraps a Rust client.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +45,9 @@ QUICK = Plan(rounds=1, seconds=0.2, warm_up_seconds=0.05)
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks throughput", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks throughput", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--quick", action="store_true", help="run one short round (under a minute)")
     parser.add_argument("--rounds", type=int, help="measurements per client and workload")
     parser.add_argument("--seconds", type=float, help="duration of each measurement")

@@ -168,17 +168,22 @@ def table(rounds: Sequence[Round], count: int) -> Table:
             f"{cpu_ratio(rounds, client, operation):.2f}",
         ]
 
-    columns = ("keys per second", "vs. loop", "CPU per key (µs)", "vs. Go")
+    columns = ("keys per second", "vs. loop", "CPU per key (µs)", "CPU vs. Go")
     header = ("Method", *(f"{client}: {column}" for client, column in product(CLIENTS, columns)))
     rows = [
         [f"{operation}_many", *(cell for client in CLIENTS for cell in cells(client, operation))]
         for operation in OPERATIONS
     ]
     note = (
-        f"Medians of {report.counted(len(rounds), 'round')} of {count:,} keys. The loop uses the "
-        f"same client. {GO.title} makes single calls from {GOROUTINES} goroutines."
+        f"Medians of {report.counted(len(rounds), 'round')} of {count:,} keys. "
+        f"{GO.title} makes single calls from {GOROUTINES} goroutines."
     )
     return Table("Throughput and client CPU time", header, rows, note)
+
+
+def excerpt(full: Table) -> Table:
+    """Select the columns that the manual shows."""
+    return pages.excerpt(full, *(name for name in full.header[1:] if "CPU per key" not in name))
 
 
 def missed_targets(rounds: Sequence[Round]) -> Iterator[str]:
@@ -213,7 +218,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     ]
     console.print(f"results: {report.save_json('bulk', {'machine': facts, 'rounds': raw})}")
     if options.write_docs:
-        text = pages.section(facts, [found])
+        text = pages.section(facts, [excerpt(found)])
         console.print(f"page: {pages.write('client', text, topic='bulk')}")
     missed = list(missed_targets(rounds))
     for target in missed:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +16,7 @@ from benchmarks.support import pages
 from benchmarks.support.report import counted, span
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, INK, PALE, TEAL
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 LEGEND: Final = {"etcd-pinwheel": BLUE, "other Python clients": PALE, "Go": TEAL}
 
@@ -41,18 +43,40 @@ def summary(turns: Turns, plan: Plan) -> str:
     )
 
 
+def client_excerpts(full: Sequence[Table]) -> list[Table]:
+    """Select the manual's part of ``client_tables``. The chart has the absolute CPU times."""
+    ratios, _, rates = full
+    shown = ("health_aware", "grpcio transport", GO.title)
+    return [
+        pages.excerpt(ratios, where=lambda name: not name.endswith("stub")),
+        pages.excerpt(
+            rates, rates.header[1], rates.header[-1], where=lambda name: name.endswith(shown)
+        ),
+    ]
+
+
+def server_excerpt(full: Table) -> Table:
+    """Select the bundled server's throughput from ``servers_table``."""
+    columns = ("Request", "Throughput (req/s)", "vs. etcd")
+    shown = pages.excerpt(full, *columns, where=lambda server: server == "Bundled")
+    return replace(shown, note=full.note.removesuffix(tables.ECHO_NOTE))
+
+
 def client(turns: Turns, plan: Plan, facts: Mapping[str, str]) -> dict[str, str]:
     """Return the generated text of client.md by topic."""
     return {
         "client-summary": summary(turns, plan),
-        **pages.blocks("throughput", facts, tables.client_tables(turns, ETCD, plan)),
+        **pages.blocks(
+            "throughput", facts, client_excerpts(tables.client_tables(turns, ETCD, plan))
+        ),
     }
 
 
 def server(turns: Turns, plan: Plan, facts: Mapping[str, str]) -> dict[str, str]:
     """Return the generated text of server.md by topic."""
-    without_go = {name: facts[name] for name in facts if name not in ("clientv3", "go", "grpc-go")}
-    return pages.blocks("single-member", without_go, [tables.servers_table(turns, plan, WIRE)])
+    return pages.blocks(
+        "single-member", facts, [server_excerpt(tables.servers_table(turns, plan, WIRE))]
+    )
 
 
 def draw(path: Path, turns: Turns, plan: Plan) -> Path:

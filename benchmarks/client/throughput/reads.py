@@ -1,4 +1,10 @@
-"""Measure large reads, watches that catch up, batched gets, and the cost of signal handlers."""
+"""Measure large reads, watches that catch up, batched gets, and the cost of signal handlers.
+
+A run takes about 15 minutes. The keys are Kubernetes-style paths in namespaces of very different
+sizes, written in transactions of about 128 keys. The watches start at the first revision. Of the
+other Python clients, aetcd has the highest get throughput with 128 callers, and etcd3 is the only
+one for threads.
+"""
 
 from __future__ import annotations
 
@@ -133,7 +139,7 @@ def large_reads(samples: Samples, endpoint: str, keys: int, rounds: int) -> Tabl
         for case in cases
     ]
     note = f"Medians of {report.counted(rounds, 'round')}. For pages, clientv3 uses GetStream."
-    columns = ("Read", "Time (s)", "vs. Go", "CPU time (s)", "vs. Go")
+    columns = ("Read", "Time (s)", "vs. Go", "CPU time (s)", "CPU vs. Go")
     return Table(f"Reading {keys:,} keys or events", columns, rows, note)
 
 
@@ -156,11 +162,8 @@ def concurrent_gets(samples: Samples, endpoint: str, rounds: int) -> Table:
             ]
             for case in cases
         ]
-    note = (
-        f"Medians of {report.counted(rounds, 'round')}. The rows with batch_reads compare"
-        " transactions of many gets with clientv3's single calls."
-    )
-    columns = ("Client", "Gets per second", "vs. Go", "CPU per get (µs)", "vs. Go")
+    note = f"Medians of {report.counted(rounds, 'round')}. clientv3 makes single calls."
+    columns = ("Client", "Gets per second", "vs. Go", "CPU per get (µs)", "CPU vs. Go")
     return Table("Concurrent gets", columns, rows, note)
 
 
@@ -171,7 +174,7 @@ def signal_handlers(samples: Samples, endpoint: str, rounds: int) -> Table:
     samples.measure(endpoint, list(cases.values()), rounds)
     rows = [[name, *samples.cells(cases[name], cases["None"], "cpu_us", ".0f")] for name in cases]
     note = f"Medians of {report.counted(rounds, 'round')}."
-    columns = ("Signal handlers", "CPU per get (µs)", "vs. none")
+    columns = ("Signal handlers", "CPU per get (µs)", "CPU vs. none")
     return Table("Gets on the main thread", columns, rows, note)
 
 
@@ -195,6 +198,25 @@ def scaling(keys: int, rounds: int) -> Table:
     return Table(f"Relative time to scan {keys:,} keys", columns, rows, note)
 
 
+def excerpts(full: Sequence[Table]) -> list[Table]:
+    """Select the rows and columns of a complete run that the manual shows."""
+    large, scans, gets, signals = full
+    return [
+        pages.excerpt(
+            large,
+            "Time (s)",
+            "vs. Go",
+            "CPU vs. Go",
+            where=lambda name: not name.endswith((GO.title, "handler")),
+        ),
+        scans,
+        pages.excerpt(
+            gets, "Gets per second", "vs. Go", "CPU vs. Go", where=lambda name: "Client" in name
+        ),
+        pages.excerpt(signals, "CPU vs. none", where=lambda name: name != "None"),
+    ]
+
+
 def summary(samples: Samples, keys: int) -> str:
     """Summarize the comparisons with clientv3. The README repeats this text."""
 
@@ -213,7 +235,9 @@ def summary(samples: Samples, keys: int) -> str:
 
 
 def main(argv: Sequence[str] | None = None) -> None:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks reads", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks reads", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--keys", type=int, default=500_000, help="the size of the large prefix")
     parser.add_argument("--rounds", type=int, default=5, help="measurements of each large read")
     choice = parser.add_mutually_exclusive_group()
@@ -234,10 +258,12 @@ def main(argv: Sequence[str] | None = None) -> None:
             tables.append(signal_handlers(samples, endpoint, 12 * rounds))
     console = report.console()
     report.show(console, tables)
-    results = {"machine": facts, **{table.title: [table.header, *table.rows] for table in tables}}
-    console.print(f"results: {report.save_json('reads', results)}")
+    console.print(f"results: {report.save_tables('reads', facts, tables)}")
     if options.write_docs:
-        blocks = {"reads-summary": summary(samples, keys), **pages.blocks("reads", facts, tables)}
+        blocks = {
+            "reads-summary": summary(samples, keys),
+            **pages.blocks("reads", facts, excerpts(tables)),
+        }
         console.print(f"page: {pages.write_blocks('reads', blocks)}")
 
 

@@ -2,6 +2,9 @@
 
 Both versions run in their own interpreters, with the same libraries, against one three-member
 etcd cluster. They take turns, and each ratio compares two measurements from the same round.
+
+One request is in flight unless the row says otherwise. tornado is hidden from both versions,
+because tenacity would import it and asyncio, which slows the start of a blocking client.
 """
 
 from __future__ import annotations
@@ -17,7 +20,7 @@ from statistics import median
 from typing import Final
 
 from benchmarks.client.throughput.turn import rotated
-from benchmarks.support import pages, previous_release, real_etcd, report
+from benchmarks.support import previous_release, real_etcd, report
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalCluster
 
@@ -103,9 +106,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--release", default=RELEASE, help="the commit to compare with")
     parser.add_argument("--rounds", type=int, default=ROUNDS, help="measurements per version")
     parser.add_argument("--calls", type=int, default=CALLS, help="requests per measurement")
-    parser.add_argument(
-        "--write-docs", action="store_true", help="update docs/benchmarks/client.md"
-    )
+    parser.add_argument("--write-docs", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args(argv)
     facts = report.machine_with_etcd()
     measured: dict[str, list[Round]] = {}
@@ -129,8 +130,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     report.show(console, [found])
     console.print(f"results: {report.save_json('release', {'machine': facts, **measured})}")
     if options.write_docs:
-        blocks = pages.blocks("release", facts, [found])
-        console.print(f"page: {pages.write_blocks('client', blocks)}")
+        console.print("no page was updated: the manual has no comparisons with earlier commits")
 
 
 if __name__ == "__main__":

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from benchmarks.client.throughput.contenders import DEFAULT_POLICY, GO, Contender
+from benchmarks.client.throughput.contenders import GO, Contender
 from benchmarks.client.throughput.run import CLIENTS, MAX_CALLERS, SERVERS, Plan
 from benchmarks.client.throughput.servers import BUNDLED, ECHO, ETCD
 from benchmarks.client.throughput.turn import Cell, Quantity, Turn, Turns
 from benchmarks.support.report import counted, number
 from etcd_pinwheel.benchmarks.reporting.tables import Table
+
+ECHO_NOTE = " The grpc.aio server does no work and shows the limit of a server built on grpcio."
 
 
 def cpu(turn: Turn) -> float:
@@ -74,8 +76,7 @@ def client_tables(turns: Turns, server: str, plan: Plan) -> list[Table]:
             f"Relative CPU time per request, against {against}",
             ("Comparison", *workloads),
             ratios,
-            f"etcd-pinwheel with {DEFAULT_POLICY}, the default balancer. Below 1.00, it uses less "
-            f"CPU time than the other client. Medians of {counted(plan.rounds, 'round')}.",
+            f"Below 1.00, this client uses less. Medians of {counted(plan.rounds, 'round')}.",
         ),
         Table(
             f"CPU time per request (µs), against {against}", ("Client", *workloads), medians(cpu)
@@ -119,8 +120,5 @@ def servers_table(turns: Turns, plan: Plan, load: Contender) -> Table:
         "Server CPU (µs/request)",
         "Load generator (cores)",
     )
-    note = (
-        f"Medians of {counted(plan.rounds, 'round')}. The grpc.aio server does no work and shows "
-        "the limit of a server built on grpcio."
-    )
+    note = f"Medians of {counted(plan.rounds, 'round')}.{ECHO_NOTE}"
     return Table(f"Single member, {MAX_CALLERS} callers, {load.title}", header, rows, note)

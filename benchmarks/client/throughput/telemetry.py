@@ -109,10 +109,7 @@ def table(measured: Mapping[str, Sequence[Turn]]) -> Table:
         *([name, *(f"{ratio(turns, name, baseline):.2f}" for turns in columns)] for name in others),
     ]
     rounds = report.counted(min(map(len, columns)), "round")
-    note = (
-        f"Medians of {rounds}. Later rows are multiples of the first. The control row repeats the "
-        "baseline and shows the noise."
-    )
+    note = f"Medians of {rounds}, as multiples of the first row. The control shows the noise."
     return Table("CPU time per get", ("Setting", *measured), rows, note)
 
 

@@ -2,7 +2,15 @@
 
     python -m benchmarks transports [--runs 5] [--repeats 3] [--write-docs]
 
-``benchmarks.client.throughput`` measures the CPU time per request of both transports.
+The throughput benchmark measures the CPU time per request of both transports.
+
+Memory is measured on a Client with round_robin connected to three etcd members, and on an
+AsyncClient with one watch per key.
+
+The faults are those of the failover benchmark. All four clients run at the same time, and none
+retries a put that may have been applied. A put has an unknown outcome if it was sent but its
+response was lost or late. No transport can tell whether such a put was applied, so small
+differences are random. Both retry a put that was never sent or that a stopping member rejected.
 """
 
 from __future__ import annotations
@@ -25,8 +33,6 @@ def main() -> None:
         "--write-docs", action="store_true", help="update docs/benchmarks/client.md"
     )
     options = parser.parse_args()
-    if options.write_docs and not options.repeats:
-        parser.error("--write-docs requires --repeats of at least 1")
     facts = report.machine_with_etcd()
     console = report.console()
     measured = processes.measure(etcd_binary(), options.runs)
@@ -40,7 +46,7 @@ def main() -> None:
     report.show(console, sections)
     console.print(f"results: {report.save_json('transports', results)}")
     if options.write_docs:
-        texts = pages.blocks("transports", facts, sections)
+        texts = pages.blocks("transports", facts, sections[:1])
         console.print(f"page: {pages.write_blocks('client', texts)}")
 
 

@@ -89,6 +89,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         speed_table("Write throughput by fsync latency", samples, disks),
     ]
     report.show(console, sections)
+    console.print(f"results: {report.save_tables('capacity', facts, sections)}")
     if options.write_docs:
         console.print(f"page: {pages.write(PAGE, pages.section(facts, sections)).resolve()}")
     return 0

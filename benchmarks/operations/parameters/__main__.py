@@ -38,6 +38,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         quota.table(steps),
     ]
     report.show(console, sections)
+    console.print(f"results: {report.save_tables('parameters', facts, sections)}")
     chart = report.RESULTS / "setup.svg"
     if options.write_docs:
         path = pages.write(PAGE, pages.section(facts, sections))

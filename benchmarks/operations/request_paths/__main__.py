@@ -45,6 +45,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     }
     tables = [calls_table(typical), replacement_table(replaced)]
     report.show(console, tables)
+    console.print(f"results: {report.save_tables('request-paths', facts, tables)}")
     folder = OPERATIONS if options.write_docs else report.RESULTS
     for name, found in typical.items():
         server = "etcd" if name == "etcd" else "the bundled server"

@@ -1,4 +1,20 @@
-"""Compare three-member clusters of the bundled server and etcd: throughput, latency and CPU."""
+"""Compare three-member clusters of the bundled server and etcd: throughput, latency and CPU.
+
+Under concurrent load, the bundled server is limited by the interpreter's CPU time, and no function
+dominates its profile.
+
+- Gets are limited by the one core of the member that serves them. HTTP/2 framing and gRPC call
+  handling take more time than reading the key. Concurrent linearizable gets share one ReadIndex
+  round, so the other members do little work.
+- Puts are limited by the leader, which handles the RPC, replicates the entry and applies it. The
+  followers apply it too, and compete for the same cores. Concurrent puts share one log append,
+  one fsync and one Raft message per follower.
+- A single caller gets no batching. Its throughput depends on round trips and fsync latency.
+- Watch fan-out is limited by encoding and framing one response per watcher.
+
+The load generator reads single keys and sends identical headers. A range read costs more. So does
+a request whose headers change on every call, such as a Go client's request with a deadline.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +40,9 @@ QUICK = Plan(rounds=1, seconds=0.3, fanout_puts=5, sizes=(1_000, 10_000))
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks cluster", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks cluster", description=(__doc__ or "").splitlines()[0]
+    )
     parser.add_argument("--quick", action="store_true", help="run one short round (under a minute)")
     parser.add_argument("--rounds", type=int, help="measurements per workload and cluster")
     parser.add_argument("--seconds", type=float, help="duration of each measurement")

@@ -9,13 +9,14 @@ from pathlib import Path
 from matplotlib.axes import Axes
 
 from benchmarks.server.cluster import tables
-from benchmarks.server.cluster.run import GROWTH, MAX_CALLERS, Load, Plan, growth_row
+from benchmarks.server.cluster.run import GROWTH, Load, Plan, growth_row
 from benchmarks.server.cluster.samples import Samples
 from benchmarks.server.cluster.sides import BUNDLED, ETCD
 from benchmarks.support import pages
 from benchmarks.support.report import counted, number, span
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, INK, PALE
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 
 def summary(samples: Samples, plan: Plan, etcd_version: str) -> str:
@@ -32,21 +33,29 @@ def summary(samples: Samples, plan: Plan, etcd_version: str) -> str:
     )
 
 
+def excerpts(speed: Table, sizes: Table, fanout: Table) -> list[Table]:
+    """Select the rows and columns that the manual shows. The chart also has the followers."""
+    return [
+        pages.excerpt(
+            speed, "Bundled (req/s)", "Bundled vs. etcd", where=lambda name: name.endswith("leader")
+        ),
+        pages.excerpt(sizes, *(name for name in sizes.header if name.endswith("vs. etcd"))),
+        pages.excerpt(fanout, "etcd (ms)", "Bundled (ms)"),
+    ]
+
+
 def blocks(samples: Samples, plan: Plan, facts: Mapping[str, str]) -> dict[str, str]:
     """Return the page's generated text by topic."""
-    speed = tables.speed_table("Throughput and latency", samples, tables.labels(plan))
+    speed = tables.speed_table("Throughput", samples, tables.labels(plan))
     rounds = f"{counted(plan.rounds, 'round')} of {plan.seconds:g} s"
     note = f"Medians of {rounds}. A plain get is linearizable."
-    crowded = {load.row: load.label for load in plan.loads if load.callers == MAX_CALLERS}
-    costs = tables.cost_table("CPU time per request (µs)", samples, crowded)
-    shown = [
+    shown = excerpts(
         replace(speed, note=note),
         tables.store_size_table(samples, plan),
         tables.fanout_table(samples, plan, by_size=False),
-    ]
+    )
     return {
         "server-summary": summary(samples, plan, facts["etcd"]),
-        "cluster-cpu": costs.markdown(),
         **pages.blocks("cluster", facts, shown),
     }
 

@@ -1,4 +1,17 @@
-"""Measure write availability while a member is added as a voter or as a learner."""
+"""Measure write availability while a member is added as a voter or as a learner.
+
+The scenarios come from etcd's learner design document. An outage is the longest time without a
+successful write. Writes start every 20 ms, with a 1 s timeout.
+
+- Snapshot: the leader must send its whole store to the new member.
+- Partitions: four voters need a quorum of three, but three voters and a learner need only two. The
+  2 + 2 partition separates the leader and the new member from the other two.
+- Second member: a one-member cluster that adds a voter is unavailable until that voter starts.
+- Wrong URL: the new member never joins. This can go unnoticed until another member crashes.
+
+They run without --strict-reconfig-check, which both servers enable by default. It rejects a new
+voter if too few members are connected to form the larger quorum.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +39,9 @@ Runs = dict[tuple[str, str], Record]
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks membership", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks membership", description=(__doc__ or "").splitlines()[0]
+    )
     names = [each.name for each in CASES]
     parser.add_argument(
         "--only",
@@ -70,7 +85,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     results = {f"{name}, {kind}": asdict(record) for (name, kind), record in runs.items()}
     console.print(f"results: {report.save_json('membership', {'machine': facts, **results})}")
     if options.write_docs:
-        texts = pages.blocks("membership", facts, [section])
+        texts = pages.blocks("membership", facts, [excerpt(section)])
         console.print(f"page: {pages.write_blocks('server', texts)}")
     drawn = {each.title: (runs[each.name, VOTER], runs[each.name, LEARNER]) for each in chosen}
     console.print(f"chart: {draw(report.RESULTS / 'membership.svg', 'Adding a member', drawn)}")
@@ -112,11 +127,15 @@ def table(chosen: Sequence[Case], runs: Runs) -> Table:
         "Removable, voter / learner",
     )
     note = (
-        "Single run per scenario. Outage is the longest time without a successful write. Removable "
-        "means that the new member can be removed while the fault lasts. If it cannot, the outage "
-        "lasts until the run ends."
+        "Single runs. If the new member is not removable during the fault, the outage lasts until "
+        "the run ends."
     )
     return Table("Adding a member as a voter or as a learner", header, rows, note)
+
+
+def excerpt(full: Table) -> Table:
+    """Select the columns that the manual shows."""
+    return pages.excerpt(full, *(name for name in full.header[1:] if "failed" not in name))
 
 
 def removable(record: Record) -> str:

@@ -16,7 +16,7 @@ from benchmarks.client.fleet.members import (
     Member,
 )
 from benchmarks.client.fleet.run import FAULTS, Fault, Fleet, Outcome, Run
-from benchmarks.client.fleet.tables import callers_table, members_table
+from benchmarks.client.fleet.tables import callers_table, members_table, overview
 from benchmarks.client.fleet.watchers import watchers_table, watching_fleets
 from etcd_pinwheel.client.balancing import BUILT_IN
 
@@ -230,9 +230,9 @@ def test_stream_checks_stay_within_their_rate_and_back_off_under_overload():
 
 def test_tables_have_a_row_for_each_run() -> None:
     outcomes = [outcome(policy, RESTART) for policy in BUILT_IN]
-    assert [len(table(outcomes).rows) for table in (callers_table, members_table)] == [
+    assert [len(table(outcomes).rows) for table in (callers_table, members_table, overview)] == [
         len(BUILT_IN)
-    ] * 2
+    ] * 3
 
 
 def test_workers_do_not_need_the_main_module():

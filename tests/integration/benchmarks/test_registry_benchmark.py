@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.client.registry.__main__ import Outcome, Samples, draw, main, summary, table
+from benchmarks.client.registry.__main__ import Outcome, Samples, draw, main, table
 
 OUTCOME = Outcome([(-3.0, 40), (-2.9, 0), (0.0, 0), (1.5, 40)], 0, 1.5, 1234)
 MEASURED = {
@@ -30,7 +30,6 @@ def test_the_tables_and_the_picture(tmp_path: Path) -> None:
     rows = table(MEASURED).rows
     assert rows[0] == ("Restart with its data", "ours", "1.5 s", "0", "1,234")
     assert rows[2][2] == "over 90 s"
-    assert "over 90 s with `ours` and 1.5 s with `by hand`" in summary(MEASURED, "3.7.4")
     drawn = draw(tmp_path / "drawn.svg", MEASURED).read_text()
     assert ">Restart with an empty store<" in drawn
     assert all(f">{kind}<" in drawn for kind in MEASURED)

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from benchmarks.support.headlines import headlines
-from benchmarks.support.pages import BEGIN, END, PAGES, replace_measured, section
+from benchmarks.support.pages import BEGIN, END, PAGES, excerpt, replace_measured, section
 from benchmarks.support.report import ROOT, span
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
@@ -34,13 +34,23 @@ def test_a_span_is_the_range_of_the_measured_values() -> None:
 
 def test_a_page_keeps_everything_but_the_numbers() -> None:
     page = f"# Speed\n\nProse.\n\n{BEGIN}\nold\n{END}\n\nMore prose.\n"
-    measured = section({"cpu": "fast", "date": "today"}, [Table("T", ("",), [("row",)])])
+    measured = section(
+        {"cpu": "fast", "date": "today", "etcd": "9.9"}, [Table("T", ("",), [("row",)])]
+    )
     once = replace_measured(page, measured)
     assert once.startswith("# Speed\n\nProse.\n")
     assert once.endswith(f"{END}\n\nMore prose.\n")
-    assert "Measured today; cpu: fast." in once
+    assert "| row |\n\nWith etcd 9.9.\n" in once
+    assert "today" not in once
+    assert "fast" not in once
     assert "old" not in once
     assert replace_measured(once, measured) == once
+
+
+def test_an_excerpt_has_the_selected_rows_and_columns() -> None:
+    table = Table("T", ("", "p50", "p99"), [("put", "1", "2"), ("get", "3", "4")], "Note.")
+    shown = excerpt(table, "p99", where=lambda name: name == "get")
+    assert shown == Table("T", ["", "p99"], [["get", "4"]], "Note.")
 
 
 def test_a_page_without_a_place_for_numbers_is_an_error() -> None:
@@ -68,6 +78,17 @@ def test_every_page_is_in_the_index() -> None:
     index = (PAGES / "index.md").read_text()
     names = {path.name for path in PAGES.glob("*.md")} - {"index.md"}
     assert {name for name in names if f"]({name})" in index} == names
+
+
+def test_the_section_stays_within_its_word_budget() -> None:
+    words = {page.name: len(page.read_text("utf-8").split()) for page in PAGES.glob("*.md")}
+    assert sum(words.values()) <= 6500, words
+
+
+def test_dates_and_load_averages_stay_out_of_the_manual() -> None:
+    run_facts = re.compile(r"Measured \d{4}-|load before the run")
+    manual = PAGES.parent.rglob("*.md")
+    assert [page.name for page in manual if run_facts.search(page.read_text("utf-8"))] == []
 
 
 def test_pages_are_short_and_pictures_small() -> None:

@@ -2,9 +2,11 @@
 
 import pytest
 
+from benchmarks.client.availability.__main__ import overview
 from benchmarks.client.availability.application import Request
 from benchmarks.client.availability.scenarios import event_spans, resume_seconds, was_in_flight
 from etcd_pinwheel import NotSent, TimedOut
+from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.protos.errors import Code
 
 
@@ -34,3 +36,13 @@ def test_a_watch_without_events_has_not_resumed():
 def test_only_a_write_in_flight_is_excused(method, start, error_type, attempts, expected):
     error = error_type("failed", code=Code.UNAVAILABLE, rpc="rpc", attempts=attempts)
     assert was_in_flight(Request(method, start, start + 5, error), [(10, 11)]) is expected
+
+
+def test_the_overview_shows_the_worst_result_and_any_missed_target():
+    rows = [
+        ("Hung leader, DNS name", "1.1 / 0", "1.5 / 0", "met"),
+        ("Hung follower, DNS name", "0.2 / 0", "10.5 / 0", "missed"),
+    ]
+    assert overview({"member-faults": Table("", (), rows)}).rows == [
+        ("Member faults: DNS name", "0.2\N{EN DASH}10.5 / 0", "missed")
+    ]
