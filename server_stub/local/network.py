@@ -41,6 +41,8 @@ class Network:
         self._proxies: dict[str, Proxy] = {}
         self._caller_ids: dict[Connection, int] = {}
         self._caller_names: dict[Connection, str] = {}
+        self._cuts: dict[object, tuple[Collection[Link], bool]] = {}
+        """The links of each cut, and whether it resets. The latest cut decides that for all."""
         self._blocked: set[Link] = set()
         self._delays: dict[Link, float] = {}
         self._resets = False
@@ -63,17 +65,25 @@ class Network:
         for name in list(self._proxies):
             self.remove(name)
 
-    def cut(self, links: Collection[Link], *, resets: bool = False) -> None:
+    def cut(self, links: Collection[Link], *, resets: bool = False) -> Callable[[], None]:
         """Block these links, in addition to those already blocked.
 
         Traffic is held back by default. With ``resets``, open and new connections are reset
-        instead, which blocks both directions.
+        instead, which blocks both directions. The returned function ends only this cut.
         """
-        self._loop.call(lambda: self._set_cuts(self._blocked | set(links), resets))
+
+        def heal() -> None:
+            self._cuts.pop(heal, None)
+            self.apply()
+
+        self._cuts[heal] = links, resets
+        self.apply()
+        return heal
 
     def heal(self) -> None:
         """Unblock all links, and deliver the traffic that was held back."""
-        self._loop.call(lambda: self._set_cuts(set(), False))
+        self._cuts.clear()
+        self.apply()
 
     def delay(self, links: Collection[Link], seconds: float) -> None:
         """Set the one-way delay of these links."""
@@ -82,7 +92,10 @@ class Network:
 
     def apply(self) -> None:
         """Reapply all cuts and delays, for example after more callers were identified."""
-        self._loop.call(lambda: self._set_cuts(self._blocked, self._resets))
+        cuts = list(self._cuts.values())
+        blocked = {link for links, _ in cuts for link in links}
+        resets = bool(cuts) and cuts[-1][1]
+        self._loop.call(lambda: self._set_cuts(blocked, resets))
 
     def bytes_sent(self, sender: str, receiver: str) -> int:
         """Count the bytes from one member to another, on connections opened by either."""
