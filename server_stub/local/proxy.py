@@ -259,12 +259,12 @@ class Proxy:
 
     Each new connection waits for ``admit``, which may inspect the caller's first bytes in
     ``connection.caller.early`` and may close the connection. ``on_closed`` is called once for each
-    connection that ends.
+    connection that ends. If ``target_port`` is None, ``admit`` chooses and reaches the target.
     """
 
     def __init__(
         self,
-        target_port: int,
+        target_port: int | None,
         admit: Callable[[Connection], Awaitable[None]],
         on_closed: Callable[[Connection], None] = lambda _: None,
     ) -> None:
@@ -324,7 +324,7 @@ class Proxy:
     async def _serve(self, connection: Connection) -> None:
         try:
             await self._admit(connection)
-            if not connection.is_over:
+            if not connection.is_over and self.target_port is not None:
                 await connection.reach(self.target_port)
         except OSError:
             connection.reset()
