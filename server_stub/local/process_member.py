@@ -56,7 +56,8 @@ class LocalMember(AnyMember):
     ) -> None:
         super().__init__(*flags, **place)
         self._own_group = own_group
-        self._command = [str(binary)] if binary is not None else _server_command()
+        self.command = [str(binary)] if binary is not None else _server_command()
+        """The program that the next start runs, without the flags."""
         self._environment = dict(environment or {})
         self._process: subprocess.Popen[str] | None = None
         self._output: Output | None = None
@@ -123,7 +124,7 @@ class LocalMember(AnyMember):
             raise LocalMemberError(f"{missing}; {how_to_install(missing)}") from missing
         inherited = {key: value for key, value in os.environ.items() if not _is_etcd_variable(key)}
         self._process = subprocess.Popen(
-            [*self._command, *self.command_line()],
+            [*self.command, *self.command_line()],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

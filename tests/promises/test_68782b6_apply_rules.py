@@ -39,7 +39,7 @@ def old_server(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def new_command():
-    return LocalCluster(size=1, processes=True)[0]._command
+    return LocalCluster(size=1, processes=True)[0].command
 
 
 def add_app(member):
@@ -69,7 +69,7 @@ def state_of(member):
 
 def upgrade(member, command):
     member.kill()
-    member._command = command
+    member.command = command
     member.start()
 
 

@@ -45,17 +45,17 @@ def test_a_member_that_is_upgraded_alone_says_what_to_do(tmp_path):
             etcd.put("kept", "yes", retry="at_least_once")
         with pytest.raises(LocalMemberError, match=f"cannot join the member at .*{ADVICE}"):
             cluster.add_learner(binary=None)
-        today = cluster[3]._command
+        today = cluster[3].command
         cluster.remove(cluster[3])
         first, second, _ = cluster
         first.stop()
-        first._command = today
+        first.command = today
         first.launch()
         wait_for_output(first, f"{second.peer_url}: the peer runs an earlier version")
         wait_for_output(first, '"error":"the peer runs an earlier version')
         wait_for_output(second, "it uses version 2 of the protocol")
         for member in cluster:
             member.kill()
-            member._command = today
+            member.command = today
         with Client(cluster.start().endpoints, timeout=SECONDS) as etcd:
             assert etcd.get("kept").text == "yes"

@@ -264,7 +264,7 @@ def test_both_kinds_go_back_to_the_former_release(newest):
             assert page.read() == b"true"
         wait_for_output(etcd, "The server is ready to downgrade")
         etcd.stop()
-        etcd._command = [str(former)]
+        etcd.command = [str(former)]
         etcd.start()
         ours.restart()
         eventually(

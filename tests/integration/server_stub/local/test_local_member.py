@@ -139,7 +139,7 @@ def test_a_failed_start_includes_the_output(binary: Path | None) -> None:
 
 def test_a_member_that_is_never_ready_is_killed() -> None:
     member = LocalMember(binary="/bin/sleep")
-    member._command = ["/bin/sh", "-c", "echo waiting; exec sleep 60", "--"]
+    member.command = ["/bin/sh", "-c", "echo waiting; exec sleep 60", "--"]
     member.launch()
     eventually(lambda: "waiting" in member.output)
     with pytest.raises(LocalMemberError, match=r"not ready within 0\.5 s.*\n.*waiting"):
