@@ -59,6 +59,11 @@ class SimulatedMember(SimulatedHost):
         """Whether the member is starting or running. A paused member counts as running."""
         return self._run is not None and not self._process.is_killed
 
+    @property
+    def is_ready(self) -> bool:
+        """Whether the member is running, and has begun to serve clients."""
+        return self.is_alive and self._ready.is_set()
+
     async def start(self) -> Self:
         """Start the member and wait until it serves clients, which requires a quorum.
 

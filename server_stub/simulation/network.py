@@ -40,6 +40,8 @@ class Network:
         """The name of each host, by address."""
         self.records: dict[str, Callable[[], list[str]]] = {"localhost": lambda: [LOOPBACK]}
         """The addresses of each DNS name."""
+        self.is_shuffled: dict[str, bool] = {}
+        """Whether a name's addresses are in random order, which is the default."""
         self.links: dict[tuple[str, str], Link] = {}
         self._dns_random = loop.new_random("dns")
 
@@ -53,14 +55,17 @@ class Network:
         return address
 
     def resolve(self, name: str) -> list[str]:
-        """Return a name's addresses in random order, like round-robin DNS. Raises ``gaierror``."""
+        """Return a name's addresses. Raises ``gaierror``."""
         try:
             return [str(ip_address(name))]
         except ValueError:
-            addresses = self.records.get(name.lower().removesuffix("."), list)()
+            record = name.lower().removesuffix(".")
+        addresses = self.records.get(record, list)()
         if not addresses:
             text = "unknown in the simulation; add it with cluster.dns_name()"
             raise socket.gaierror(socket.EAI_NONAME, text)
+        if not self.is_shuffled.get(record, True):
+            return addresses
         return self._dns_random.sample(addresses, len(addresses))
 
     def link(self, sender: str, receiver: str) -> Link:

@@ -44,6 +44,11 @@ class Timeline:
         return "\n".join(map(str, self))
 
     @property
+    def seconds(self) -> float:
+        """The virtual time since the simulation began."""
+        return self._clock()
+
+    @property
     def digest(self) -> str:
         """A hash of the events so far, and of the time, link and size of every network packet."""
         return self._hash.hexdigest()

@@ -52,13 +52,18 @@ class Topology:
         return self.hosts[-1]
 
     def dns_name(
-        self, name: str = "etcd.test", hosts: Sequence[SimulatedHost] | None = None
+        self,
+        name: str = "etcd.test",
+        hosts: Sequence[SimulatedHost] | None = None,
+        *,
+        shuffle: bool = True,
     ) -> str:
-        """Create or change a DNS name. Each lookup returns its addresses in random order.
+        """Create or change a DNS name.
 
         Args:
             name: The name, such as the one in the application's configuration.
             hosts: The hosts that it resolves to. None stands for the members at each lookup.
+            shuffle: Whether each lookup returns the addresses in random order.
 
         Returns:
             The endpoint, as ``name:2379``.
@@ -71,6 +76,7 @@ class Topology:
         targets = self.members if hosts is None else hosts
         record = name.lower().removesuffix(".")
         self._loop.network.records[record] = lambda: [host.address for host in targets]
+        self._loop.network.is_shuffled[record] = shuffle
         return f"{name}:{CLIENT_PORT}"
 
     def load_balancer(
