@@ -67,6 +67,7 @@ nav:
       - Quickstart: getting-started/quickstart.md
       - Choosing a balancer: getting-started/choosing-a-balancer.md
       - Running the failover benchmark: getting-started/failover-benchmark.md
+      - Benchmark scenarios: getting-started/scenarios.md
       - Platforms: getting-started/platforms.md
   - Client:
       - client/index.md

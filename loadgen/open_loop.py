@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from .. import environment
-from .stats import Call, cut_short
+from .stats import SLOW_SECONDS, Call, cut_short
 
 _precise_clock = environment.virtual_in_simulation(time.perf_counter)
 
@@ -37,6 +37,8 @@ class OpenLoop:
         """Those that have ended."""
         self.late_seconds = 0.0
         """The longest delay in starting a request. It is high if the process was short of CPU."""
+        self.late_starts = 0
+        """The requests that counted as slow before they had even started."""
         self._call = call
         self._every_seconds = every_seconds
         self._first_seconds = first_seconds
@@ -68,7 +70,9 @@ class OpenLoop:
         return _precise_clock() - self._began
 
     async def _make(self, number: int, due: float) -> None:
-        self.late_seconds = max(self.late_seconds, self._now - due)
+        late_seconds = self._now - due
+        self.late_seconds = max(self.late_seconds, late_seconds)
+        self.late_starts += late_seconds > SLOW_SECONDS
         member = error = ""
         try:
             member = await self._call(number)

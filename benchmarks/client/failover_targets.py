@@ -9,10 +9,10 @@ from typing import Final
 from etcd_pinwheel.benchmarks.failover import faults, measures
 from etcd_pinwheel.benchmarks.failover.claims import Expectation
 from etcd_pinwheel.benchmarks.failover.clients import ClientSpec
-from etcd_pinwheel.benchmarks.failover.faults import Fault
 from etcd_pinwheel.benchmarks.failover.measures import Measure
 from etcd_pinwheel.benchmarks.failover.plan import Plan
 from etcd_pinwheel.benchmarks.failover.results import Results
+from etcd_pinwheel.benchmarks.failover.scenario import Scenario
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.client.config import Config
 
@@ -27,7 +27,7 @@ BASELINE, DEFAULT = CLIENTS = tuple(
 class Target:
     """A limit for one measure under one fault."""
 
-    fault: Fault
+    fault: Scenario
     measure: Measure
     expected: Expectation
     is_relative: bool = False

@@ -1,5 +1,14 @@
-"""The failover benchmark, which measures clients while a cluster member fails.
+"""The failover benchmark, which measures clients while cluster members fail.
 
-``plan`` describes the runs, ``run`` injects one fault under load, and ``benchmark`` executes a plan
-and reports the results. Each client runs in a separate ``worker`` process.
+The main modules, from the highest layer to the lowest:
+
+    benchmark                   executes a plan, and reports the results
+    plan                        the runs that the command-line options describe
+    live, simulated             the two testbeds: processes in real time, and hosts in virtual time
+    run                         one scenario on either testbed
+    injector, member_faults     the timeline, and the effect of overlapping faults
+    worker                      one client under load
+    measures, audit, validity   the evaluation of a worker's recording
+    scenario_file, schema       scenarios as TOML, and their valid values
+    scenario, faults            scenarios as data, and the built-in ones
 """

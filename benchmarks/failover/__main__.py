@@ -19,16 +19,18 @@ from benchmarks.client.failover_targets import FAULT_NAMES, targets_plan, target
 from benchmarks.client.other_clients.comparison import comparison_plan
 from benchmarks.support.real_etcd import etcd_binary
 from etcd_pinwheel import ConfigError
-from etcd_pinwheel.benchmarks.failover import faults
-from etcd_pinwheel.benchmarks.failover.benchmark import RESULTS_FILE, Benchmark
+from etcd_pinwheel.benchmarks.failover import faults, schema
+from etcd_pinwheel.benchmarks.failover.benchmark import Benchmark
+from etcd_pinwheel.benchmarks.failover.export import RESULTS_FILE
 from etcd_pinwheel.benchmarks.failover.plan import EVERY_MS, Plan, make_plan
 from etcd_pinwheel.client.platforms import prepare_standard_streams
 
 QUICK_FAULTS = ("kill-follower", "kill-leader", "hang", "partition")
+PUBLISHED_FAULTS = tuple(each.name for each in (*faults.DEFAULT, faults.HANG_LOAD_BALANCER))
 
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m benchmarks.failover", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m benchmarks failover", description=__doc__)
     add = parser.add_argument
     many = {"nargs": "+", "action": "extend", "default": []}
     add("--fault", metavar="NAME", help=f"faults to inject: {', '.join(faults.BY_NAME)}", **many)
@@ -71,8 +73,22 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         metavar="SECONDS",
         help="do not start runs that would exceed this time limit",
     )
-    add("--write-docs", action="store_true", help="update the results in docs/benchmarks/")
+    add("--write-docs", action="store_true", help="run on etcd, and update docs/benchmarks/")
+    _add_scenario_arguments(parser)
     return parser.parse_args(argv)
+
+
+def _add_scenario_arguments(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument_group("as in `pinwheel bench failover --help`").add_argument
+    for kind, flags in (
+        (str, ("--scenario", "--via", "--duration")),
+        (int, ("--members", "--value-size", "--seed", "--schedules")),
+        (float, ("--rate", "--write-ratio")),
+    ):
+        for flag in flags:
+            add(flag, type=kind)
+    for flag in ("--tls", "--auth", "--simulate", "--print-scenario"):
+        add(flag, action="store_true", default=None)
 
 
 def plan_of(options: argparse.Namespace) -> Plan:
@@ -82,8 +98,10 @@ def plan_of(options: argparse.Namespace) -> Plan:
     is_watch_only = not options.targets and not idle.isdisjoint(options.fault)
     preset = FAULT_NAMES if options.targets else QUICK_FAULTS if options.quick else ()
     claims = options.claims or options.quick or options.only == "claims" or is_watch_only
+    if options.write_docs and not (preset or claims):
+        preset = PUBLISHED_FAULTS
     etcd = options.etcd
-    if etcd == "" or (etcd is None and compares_clients):
+    if etcd == "" or (etcd is None and (compares_clients or options.write_docs)):
         etcd = etcd_binary()
     plan = make_plan(
         faults=options.fault or preset,
@@ -93,6 +111,11 @@ def plan_of(options: argparse.Namespace) -> Plan:
         repeats=options.repeats,
         claims=claims and not compares_clients,
         every_ms=options.every_ms,
+        scenario=options.scenario,
+        options={key: getattr(options, key) for key in schema.OPTIONS},
+        simulate=bool(options.simulate),
+        seed=options.seed,
+        schedules=options.schedules,
     )
     if options.targets:
         return targets_plan(plan)
@@ -102,10 +125,14 @@ def plan_of(options: argparse.Namespace) -> Plan:
 def main(argv: Sequence[str] | None = None) -> int:
     options = arguments(argv)
     try:
-        benchmark = Benchmark(plan_of(options), options.output)
+        plan = plan_of(options)
+        if options.print_scenario:
+            print(plan.as_scenario_file(), end="")
+            return 0
+        benchmark = Benchmark(plan, options.output)
         exit_code = benchmark.run(options.at_most)
     except (ConfigError, OSError) as error:
-        print(f"Error: {error}", file=sys.stderr)
+        print(*getattr(error, "__notes__", ()), f"Error: {error}", sep="\n", file=sys.stderr)
         return 2
     except KeyboardInterrupt:
         return 128 + signal.SIGINT

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import json
 import tempfile
 import time
+from dataclasses import replace
 from datetime import datetime
 from math import inf
 from pathlib import Path
@@ -14,22 +14,28 @@ from typing import Final
 from rich.console import Console
 
 from ... import __version__
+from ...escaping import escape_message
 from ..reporting import hardware
 from . import claim_tables, observations
-from .chart import draw_chart
+from .chart import CHART_FILE, draw_chart
 from .comparison import comparison_table, label, measured
-from .export import as_json
+from .export import save_results
 from .focus import focus_tables
+from .live import run_live
 from .plan import Plan
 from .progress import Progress, rough_time
+from .random_report import save_schedule, totals_table, worst_schedule
 from .results import Results
-from .run import not_measured, run_fault
+from .run import not_measured
+from .scenario import Scenario
+from .simulated import run_simulated
+from .thresholds import threshold_checks
 from .timelines import draw_timelines
 from .verdicts import Finding, Verdict, findings
 
 COLUMNS: Final = 80
-RESULTS_FILE: Final = "results.json"
-CHART_FILE: Final = "failover.svg"
+EXIT_PROBLEM: Final = 1
+EXIT_THRESHOLD: Final = 3
 DETAILS_FILE: Final = "claims.md"
 
 
@@ -59,7 +65,8 @@ class Benchmark:
             time_limit_seconds: A run that would end later than this is not started.
 
         Returns:
-            The exit code: 1 if a run could not be measured or failed its audit, otherwise 0.
+            The exit code: 1 if a run could not be measured or failed its audit, 3 if a threshold
+            was exceeded, and otherwise 0.
 
         Raises:
             KeyboardInterrupt: After the finished runs have been reported.
@@ -79,35 +86,39 @@ class Benchmark:
 
     def report(self) -> int:
         """Print and save the results so far, and return the exit code."""
-        found = findings(self.plan, self.results) if self.plan.checks_claims else []
-        if self.results.outcomes:
-            if self.plan.checks_claims:
-                self._console.print()
+        plan, results = self.plan, self.results
+        found = findings(plan, results) if plan.checks_claims else []
+        if results.outcomes:
+            if plan.checks_claims:
                 self._show_claims(found)
+            elif plan.is_random:
+                self._show_schedules()
             else:
-                if any(fault.has_requests for fault in self.plan.faults):
-                    self._console.print()
-                    self._show_comparison()
-                for table in focus_tables(self.plan, self.results):
-                    self._console.print()
-                    self._console.print(table)
-            self._print(f"\n{observations.audit_summary(self.results.outcomes)}")
-            if late := observations.overload(self.results.outcomes):
+                self._show_comparison(plan)
+            self._print(f"\n{observations.audit_summary(results.outcomes)}")
+            if late := observations.overload(results.outcomes):
                 self._print(f"Warning: {late}. The machine was overloaded, which adds latency.")
-        problems = observations.problems(self.plan, self.results)
-        for problem in problems:
-            self._print(f"Error: {problem}", indent="  ", style="red")
+        if checks := threshold_checks(plan, results):
+            self._print("\nThresholds", style="bold")
+        for check in checks:
+            self._print(f"  {check}", indent="    ", style=None if check.passed else "red")
+        has_problems = self._show_problems()
         self._save(found)
-        return 1 if problems else 0
+        if has_problems:
+            return EXIT_PROBLEM
+        return 0 if all(check.passed for check in checks) else EXIT_THRESHOLD
 
     def _introduce(self) -> None:
         plan = self.plan
-        seconds = sum(plan.seconds_for(fault) for _, fault in plan.runs)
+        seconds = sum(plan.seconds_for(scenario) for _, scenario in plan.runs)
         runs = f"{len(plan.runs)} runs, each" if len(plan.runs) > 1 else "1 run"
         self._print(
-            f"Failover benchmark: {runs} on a new three-member cluster of {plan.server}. "
+            f"Failover benchmark: {runs} on a {'simulated' if plan.is_simulated else 'new'} "
+            f"cluster of {plan.server} ({plan.describe_clusters()}). "
             f"Estimated time: {rough_time(seconds)}."
         )
+        if plan.is_simulated and any(scenario.cluster.tls for scenario in plan.faults):
+            self._print("TLS cannot be simulated, so the connections are in plaintext.")
         if plan.config:
             self._print(
                 f"Every policy uses the settings in {plan.config}, except for its endpoints, "
@@ -117,52 +128,69 @@ class Benchmark:
     def _measure(self, time_limit_seconds: float) -> None:
         plan = self.plan
         deadline = time.monotonic() + time_limit_seconds
-        progress = Progress(self._console, [plan.seconds_for(fault) for _, fault in plan.runs])
-        for repeat, fault in plan.runs:
-            with progress.run(fault.title):
-                if time.monotonic() + plan.seconds_for(fault) > deadline:
-                    results = not_measured(fault, plan.clients, repeat, "time limit reached")
-                else:
-                    results = run_fault(
-                        fault,
-                        plan.clients,
-                        binary=plan.binary,
-                        repeat=repeat,
-                        every_ms=plan.every_ms,
-                    )
+        progress = Progress(self._console, [plan.seconds_for(each) for _, each in plan.runs])
+        for repeat, scenario in plan.runs:
+            with progress.run(scenario.title):
+                results = self._run(scenario, repeat, deadline)
+                if results.invalid:  # a laptop's brief stall should not cost the result
+                    self.results.invalid += results.invalid
+                    self._print(f"Repeating the run, because {results.invalid[0][1]}.")
+                    results = self._run(scenario, repeat, deadline)
                 self.results.add(results)
 
-    def _show_comparison(self) -> None:
+    def _run(self, scenario: Scenario, repeat: int, deadline: float) -> Results:
         plan = self.plan
-        self._console.print(comparison_table(plan, self.results))
-        timeout = max(client.timeout_seconds for client in plan.clients)
-        rate = (1 + plan.clients[0].reads) * 1000 / plan.every_ms
-        notes = [
-            f"Measured while the fault lasts, at {rate:g} requests per second "
-            f"with a {timeout:g} s timeout. Latency includes failed requests. An outage is a "
-            f"period without a successful request. Slow means {observations.SLOW}."
-        ]
-        if any(fault.reads_serializably for fault in plan.faults):
-            notes.append("Serializable gets, where a fault has them, are in addition to that rate.")
-        if any(fault.compares_members for fault in plan.faults):
-            notes.append("In zone runs, half of the requests go to the members directly.")
-        if plan.repeats > 1:
-            notes.append("The table shows medians, and the counts below are totals of all repeats.")
-        if any(client.is_configured for client in plan.clients):
-            notes.append("* marks the policy that your configuration selects.")
-        self._print(f"\n{' '.join(notes)}", style="dim")
-        for fault, by_client in measured(plan, self.results):
-            if not fault.has_requests:
-                continue
-            election = observations.election([run for each in by_client.values() for run in each])
+        if time.monotonic() + plan.seconds_for(scenario) > deadline:
+            return not_measured(scenario, plan.clients, repeat, "time limit reached")
+        if plan.seed is None:
+            return run_live(scenario, plan.clients, binary=plan.binary, repeat=repeat)
+        return run_simulated(scenario, plan.clients, seed=plan.seed + repeat, repeat=repeat)
+
+    def _show_comparison(self, plan: Plan) -> None:
+        with_requests = [each for each in measured(plan, self.results) if each[0].has_requests]
+        if with_requests:
+            self._console.print("", comparison_table(plan, self.results))
+            self._print(f"\n{observations.method(plan)}", style="dim")
+        for fault, by_client in with_requests:
+            runs = [run for each in by_client.values() for run in each]
+            election = observations.election(runs)
             self._print(f"\n{fault.title}" + (f" ({election})" if election else ""), style="bold")
             for client, outcomes in by_client.items():
                 if outcomes:
                     line = f"  {label(client)}: {observations.requests(outcomes)}"
                     self._print(line, indent="    ")
+        for table in focus_tables(plan, self.results):
+            self._console.print("", table)
+        runs = [run for run in self.results.outcomes if run.fault in {f.name for f in plan.faults}]
+        for operation in observations.skipped_operations(runs):
+            self._print(f"\nWarning: {operation}", indent="  ")
+
+    def _show_schedules(self) -> None:
+        self._console.print("", totals_table(self.plan, self.results))
+        self._print(f"\nThe worst schedule for {self.plan.judged[0]}:", style="bold")
+        self._show_comparison(self._worst_plan())
+
+    def _worst_plan(self) -> Plan:
+        return replace(self.plan, faults=[worst_schedule(self.plan, self.results)])
+
+    def _show_problems(self) -> bool:
+        """Print the reasons for exit code 1, and return whether there are any."""
+        missing = self.results.missing
+        tracebacks = {run.client: run.traceback for run in reversed(missing) if run.traceback}
+        for traceback in tracebacks.values():
+            self._console.print(f"\n{escape_message(traceback)}", soft_wrap=True)
+        problems = observations.problems(self.plan, self.results)
+        for problem in problems:
+            self._print(f"Error: {problem}", indent="  ", style="red")
+        if {run.reason for run in missing} & {reason for _, reason in self.results.invalid}:
+            self._print(
+                "This machine could not keep up. Close other programs, lower --rate, run fewer "
+                "policies with --balancer, or use --simulate."
+            )
+        return bool(problems)
 
     def _show_claims(self, found: list[Finding]) -> None:
-        self._console.print(claim_tables.summary_table(found).rich())
+        self._console.print("", claim_tables.summary_table(found).rich())
         for finding in found:
             if finding.verdict is Verdict.NOT_MET:
                 self._print(f"\n{finding.explanation()}")
@@ -173,9 +201,10 @@ class Benchmark:
             if self._is_new_directory:
                 self.output.rmdir()
             return
-        paths = {"Raw results": self.output / RESULTS_FILE}
-        content = as_json(plan, results, found, self.machine)
-        paths["Raw results"].write_text(json.dumps(content, default=str) + "\n")
+        paths = {"Raw results": save_results(plan, results, found, self.machine, self.output)}
+        if plan.is_random:
+            plan = self._worst_plan()
+            paths["Scenario"] = save_schedule(plan, plan.faults[0], self.output)
         if chart := draw_chart(plan, results, self.output / CHART_FILE):
             paths["Chart"] = chart
         if plan.checks_claims and results.outcomes:

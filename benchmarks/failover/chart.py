@@ -2,92 +2,180 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+import warnings
+from collections import Counter, defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from textwrap import fill
 from typing import Final
 
+import matplotlib
+from matplotlib.artist import Artist
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
+from matplotlib.text import Annotation
 
-from ...loadgen.stats import Call
+from ...loadgen.stats import Call, longest_gap
 from ..reporting import plots
 from ..reporting.plots import STEP_SECONDS
-from .comparison import label, measured
+from .comparison import label
 from .measures import FAILURE_RATE, is_slow
 from .observations import SLOW
 from .plan import Plan
-from .results import Outcome, Results
+from .results import Injection, Outcome, Results
 
+CHART_FILE: Final = "failover.svg"
 SUCCEEDED: Final = "#bfdbfe"
+FAULT_BAR: Final = "#cbd5e1"
 PANEL_WIDTH: Final = 205
 PANEL_HEIGHT: Final = 88
 LABEL_WIDTH: Final = 135
+LANE_HEIGHT: Final = 20
+MAX_STEPS: Final = 240
 
 
 def draw_chart(plan: Plan, results: Results, path: Path) -> Path | None:
-    """Write the chart as SVG and return its path, or None if no request was recorded."""
-    columns = [each for each in measured(plan, results) if each[0].has_requests]
-    if not columns:
+    """Write the chart as SVG and return its path, or None if no run had requests."""
+    attempted = {run.fault for run in results.outcomes} | {run.fault for run in results.missing}
+    scenarios = [each for each in plan.faults if each.has_requests and each.name in attempted]
+    if not scenarios:
         return None
-    width = max(plots.WIDTH, LABEL_WIDTH + PANEL_WIDTH * len(columns))
-    height = 120 + PANEL_HEIGHT * len(plan.clients)
+    # Titles are the user's text. The browser draws them, so matplotlib's font does not matter.
+    with matplotlib.rc_context({"text.parse_math": False}), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Glyph .* missing|Matplotlib currently does not support")
+        figure = _draw_figure(replace(plan, faults=scenarios), results)
+        return plots.save(figure, path)
+
+
+def _draw_figure(plan: Plan, results: Results) -> Figure:
+    names = {scenario.name for scenario in plan.faults}
+    outcomes = [run for run in results.outcomes if run.fault in names]
+    heights = [PANEL_HEIGHT] * len(plan.clients)
+    if has_timeline := len(names) == 1 and bool(outcomes) and len(outcomes[0].injections) > 1:
+        heights.insert(0, LANE_HEIGHT * len(_lanes(outcomes[0].injections)))
+    width = max(plots.WIDTH, LABEL_WIDTH + PANEL_WIDTH * len(names))
     figure, rows = plots.grid(
-        len(plan.clients), len(columns), height, width=width, sharex="col", sharey=True
+        len(heights),
+        len(names),
+        135 + sum(heights),
+        width=width,
+        sharex="col",
+        height_ratios=heights,
     )
-    for column, (fault, by_client) in enumerate(columns):
-        rows[0][column].set_title(fault.title)
+    if has_timeline:
+        _draw_timeline(rows[0][0], outcomes[0])
+    panels = rows[-len(plan.clients) :]
+    missing = Counter((run.fault, run.client) for run in results.missing)
+    for column, scenario in enumerate(plan.faults):
+        rows[0][column].set_title(scenario.title)
         rows[-1][column].set_xlabel("Time since the load began", color=plots.PALE)
-        for row, outcomes in zip(rows, by_client.values(), strict=True):
-            _draw_panel(row[column], outcomes)
-    plots.name_rows(rows, [fill(label(client), 16) for client in plan.clients])
-    runs = 1 + max(outcome.repeat for outcome in results.outcomes)
-    source = plan.server + (f", {runs} runs; labels are medians" if runs > 1 else "")
-    figure.suptitle(f"Share of requests by outcome ({source})", x=0.01, ha="left")
-    legend = [
+        seconds = (run.seconds for run in outcomes if run.fault == scenario.name)
+        plots.show_seconds(rows[-1][column], max(seconds, default=scenario.load_seconds()))
+        for row, client in zip(panels, plan.clients, strict=True):
+            key = scenario.name, client.name
+            _draw_panel(row[column], results.of(*key), missing[key])
+            row[column].tick_params(labelleft=not column)
+    plots.name_rows(panels, [fill(label(client), 16) for client in plan.clients])
+    mode = f" (simulated, seed {plan.seed})" if plan.is_simulated else ""
+    title = figure.suptitle(f"Share of requests by outcome{mode}\n", x=0.01, ha="left")
+    subtitle = _describe_source(plan, outcomes)
+    figure.add_artist(Annotation(subtitle, (0, 0.1), xycoords=title, color=plots.PALE))
+    legend = _legend(plan, outcomes)
+    figure.legend(handles=legend, loc="outside lower center", ncols=len(legend), handlelength=1.6)
+    return figure
+
+
+def _describe_source(plan: Plan, outcomes: Sequence[Outcome]) -> str:
+    runs = 1 + max((outcome.repeat for outcome in outcomes), default=0)
+    rate = f"{plan.faults[0].workload.rate:g} requests per second"
+    repeats = f"; labels are medians of {runs} runs" if runs > 1 else ""
+    if plan.is_external:
+        return rate
+    return f"{plan.describe_clusters()}; {plan.server}; {rate}{repeats}"
+
+
+def _legend(plan: Plan, outcomes: Sequence[Outcome]) -> list[Artist]:
+    legend: list[Artist] = [
         Patch(color=SUCCEEDED, label="Succeeded"),
         Patch(color=plots.ORANGE, label=f"Succeeded, but took {SLOW}"),
         Patch(color=plots.RED, label="Failed"),
-        Line2D([], [], color=plots.INK, linestyle="--", label="Fault begins"),
     ]
-    if any(run.recovered_at < run.seconds for run in results.outcomes):
+    if any(run.injected_at for run in outcomes):
+        legend.append(Line2D([], [], color=plots.INK, linestyle="--", label="Fault begins"))
+    if any(run.recovered_at < run.seconds for run in outcomes):
         legend.append(Line2D([], [], color=plots.INK, linestyle=":", label="Fault ends"))
     if any(client.is_configured for client in plan.clients):
         legend.append(Line2D([], [], linestyle="", label="* Your policy"))
-    figure.legend(handles=legend, loc="outside lower center", ncols=len(legend), handlelength=1.6)
-    return plots.save(figure, path)
+    return legend
 
 
-def shares(calls: Sequence[Call]) -> tuple[list[float], list[float]]:
+def _lanes(injections: Sequence[Injection]) -> list[list[Injection]]:
+    """Group the faults into rows, each with faults of one kind that do not overlap."""
+    lanes: list[list[Injection]] = []
+    for fault in injections:
+        for lane in lanes:
+            if lane[-1].kind == fault.kind and lane[-1].ended <= fault.began:
+                lane.append(fault)
+                break
+        else:
+            lanes.append([fault])
+    return lanes
+
+
+def _draw_timeline(panel: Axes, run: Outcome) -> None:
+    """Draw when each fault of the first repeat was active, and on which members."""
+    lanes = _lanes(run.injections)
+    for row, lane in enumerate(lanes):
+        for fault in (each for each in lane if each.began < run.seconds):
+            seconds = max(fault.ended - fault.began, run.seconds / 200)  # a brief one stays visible
+            panel.barh(row, seconds, left=fault.began, height=0.85, color=FAULT_BAR)
+            text = (
+                f"\N{NO-BREAK SPACE}{', '.join(fault.members)}{' (failed)' if fault.error else ''}"
+            )
+            panel.text(fault.began, row, text, va="center", fontsize=9, clip_on=True)
+    panel.set_yticks(range(len(lanes)), [lane[0].kind for lane in lanes], color=plots.INK)
+    panel.set_ylim(len(lanes) - 0.5, -0.5)
+    panel.grid(visible=False)
+
+
+def shares(
+    calls: Sequence[Call], step_seconds: float = STEP_SECONDS
+) -> tuple[list[float], list[float]]:
     """Return the percentages of failed and of slow requests in each step, by when they were due."""
     steps: defaultdict[int, list[Call]] = defaultdict(list)
     for call in calls:
-        steps[int(call.due / STEP_SECONDS)].append(call)
+        steps[int(call.due / step_seconds)].append(call)
     groups = [steps[step] for step in range(max(steps) + 1)]
     failed = [100 * sum(bool(call.error) for call in each) / (len(each) or 1) for each in groups]
     slow = [100 * sum(map(is_slow, each)) / (len(each) or 1) for each in groups]
     return failed, slow
 
 
-def _draw_panel(panel: Axes, outcomes: Sequence[Outcome]) -> None:
+def _draw_panel(panel: Axes, outcomes: Sequence[Outcome], missing: int) -> None:
     panel.set_ylim(0, 125)  # the room above 100% holds the label
     panel.set_yticks([0, 50, 100], ["0%", "50%", "100%"])
-    if not outcomes:
-        panel.text(0.5, 0.4, "not measured", transform=panel.transAxes, ha="center")
+    calls = [call for run in outcomes for call in run.calls()]
+    if missing or not calls:
+        text = f"{missing} of {missing + len(outcomes)} runs " * bool(calls) + "not measured"
+        box = {"facecolor": "white", "edgecolor": plots.RED}
+        panel.text(0.5, 0.4, text, transform=panel.transAxes, ha="center", bbox=box)
+    if not calls:
         return
-    failed, slow = shares([call for run in outcomes for call in run.calls()])
-    edges = [STEP_SECONDS * step for step in range(len(failed) + 1)]
+    first, seconds = outcomes[0], max(run.seconds for run in outcomes)
+    # A step without requests would look like a success.
+    step_seconds = max(STEP_SECONDS, seconds / MAX_STEPS, longest_gap(call.due for call in calls))
+    failed, slow = shares(calls, step_seconds)
+    edges = [step_seconds * step for step in range(len(failed) + 1)]
     degraded = [sum(pair) for pair in zip(failed, slow, strict=True)]
     panel.stairs([100], [0, edges[-1]], fill=True, color=SUCCEEDED)
     panel.stairs(degraded, edges, fill=True, color=plots.ORANGE)
     panel.stairs(failed, edges, fill=True, color=plots.RED)
-    first = outcomes[0]
-    panel.vlines(first.injected_at, 0, 118, color=plots.INK, linestyles="--", linewidth=1)
+    if first.injected_at:
+        panel.vlines(first.injected_at, 0, 118, color=plots.INK, linestyles="--", linewidth=1)
     if first.recovered_at < first.seconds:
         panel.vlines(first.recovered_at, 0, 100, color=plots.INK, linestyles=":", linewidth=1)
-    seconds = max(run.seconds for run in outcomes)
-    plots.show_seconds(panel, seconds)
     rate = FAILURE_RATE.median(FAILURE_RATE.values(outcomes))
     panel.text(seconds, 103, f"{rate} failed", ha="right", va="bottom", weight="bold")

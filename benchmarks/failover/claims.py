@@ -22,8 +22,8 @@ from .clients import (
     ROUND_ROBIN,
     ClientSpec,
 )
-from .faults import Fault
 from .measures import Measure
+from .scenario import Scenario
 
 
 @dataclass(frozen=True)
@@ -49,7 +49,7 @@ def exactly(value: float) -> Expectation:
 class Check:
     """One measure of a claim. If it has several faults, their values are summed."""
 
-    faults: tuple[Fault, ...]
+    faults: tuple[Scenario, ...]
     measure: Measure
     expected: Mapping[ClientSpec, Expectation]
     """The expectation for each client. The others are shown for comparison."""
@@ -82,11 +82,13 @@ ROTATING: Final = (ROUND_ROBIN, *HEALTH_CHECKING)
 UNRESPONSIVE: Final = (faults.PARTITION, faults.HANG, faults.BLACK_HOLE)
 WITH_STREAMS: Final = tuple(fault for fault in faults.WITH_CLAIMS if fault.has_streams)
 WITH_REQUESTS: Final = tuple(fault for fault in WITH_STREAMS if fault.has_requests)
+ROLLING: Final = (faults.ROLLING_RESTART, faults.ROLLING_RESTART_TLS, faults.ROLLING_DEFRAG)
+ROLLING_TITLE: Final = "Rolling maintenance"
 ALL_FAULTS: Final = "All faults"
 
 
 def _check(
-    under: Fault | tuple[Fault, ...],
+    under: Scenario | tuple[Scenario, ...],
     measure: Measure,
     clients: Sequence[ClientSpec],
     expectation: Expectation,
@@ -264,10 +266,14 @@ CLAIMS: Final = (
     ),
     Claim(
         14,
-        "health_aware fails no request during a rolling restart or defragmentation",
-        tuple(
-            _check(fault, measures.FAILED, HEALTH_CHECKING, NEVER)
-            for fault in (faults.ROLLING_RESTART, faults.ROLLING_DEFRAG)
+        "Rolling maintenance costs health_aware at most one write per leader transfer, and "
+        "exactly_once none",
+        # A stopping leader disconnects its clients before it hands over. During the transfer, it
+        # silently drops the writes that followers forward.
+        (
+            _check(ROLLING, measures.FAILED_GETS, HEALTH_CHECKING, NEVER, ROLLING_TITLE),
+            _check(ROLLING, measures.FAILED_PUTS, [EXACTLY_ONCE], NEVER, ROLLING_TITLE),
+            _check(ROLLING, measures.PUTS_BEYOND_TRANSFERS, [HEALTH_AWARE], NEVER, ROLLING_TITLE),
         ),
     ),
 )

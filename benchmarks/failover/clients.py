@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from random import Random
@@ -41,8 +42,6 @@ class ClientSpec:
     """Keyword arguments for ``Config``, except the endpoints."""
     require_leader: bool = False
     """Whether its watch leaves a member that has no leader. In clientv3 that is opt-in."""
-    reads: bool = True
-    """Whether it sends gets as well as puts."""
     is_configured: bool = False
     """Whether the user's configuration selects this policy."""
     command: Sequence[str] = ()
@@ -84,7 +83,7 @@ def named(name: str) -> ClientSpec:
     """
     if name in BY_NAME:
         return BY_NAME[name]
-    policy_of(name).build(Random(), {})
+    _check_policy(name, {})
     return _preset(name, pings=True, require_leader=True)
 
 
@@ -99,14 +98,15 @@ def from_file(path: PathLike, names: Sequence[str]) -> list[ClientSpec]:
         ConfigError: The file, a policy or its options are invalid.
     """
     selected = selected_policy(path)
-    policy_of(selected)  # a name that only the benchmark knows would fail in the application
+    # A name that only the benchmark knows would fail in the application.
+    _check_policy(selected, _read(path).balancer_options)
     clients = []
     for name in names or dict.fromkeys([*(policy.name for policy in POLICIES), selected]):
         overrides = {"balancer": name}
         if name == EXACTLY_ONCE.name:
             overrides = {"balancer": HEALTH_AWARE.name, "retry": "exactly_once"}
         config = _read(path, **overrides)
-        policy_of(config.balancer).build(Random(), config.balancer_options)
+        _check_policy(overrides["balancer"], config.balancer_options)
         if config.timeout > MAX_TIMEOUT_SECONDS:
             limit = f"must be at most {MAX_TIMEOUT_SECONDS:g} s for the benchmark"
             raise ConfigError("timeout", f"{limit}; got {config.timeout:g}")
@@ -119,6 +119,21 @@ def from_file(path: PathLike, names: Sequence[str]) -> list[ClientSpec]:
 def selected_policy(path: PathLike) -> str:
     """Return the name of the policy that a configuration file, or the environment, selects."""
     return str(_read(path).balancer)
+
+
+def _check_policy(name: str, options: Mapping[str, Any]) -> None:
+    """Build a balancer. If a custom one raises, add its traceback to the ConfigError as a note."""
+    try:
+        policy_of(name).build(Random(), options)
+    except Exception as error:
+        is_wrapped = isinstance(error, ConfigError)
+        cause = error.__cause__ if is_wrapped else error
+        is_absent = isinstance(cause, ModuleNotFoundError) and name.startswith(f"{cause.name}:")
+        if name in BY_NAME or cause is None or is_absent:
+            raise
+        rejection = error if is_wrapped else ConfigError("balancer", f"{name!r} raised {error!r}")
+        rejection.add_note("".join(traceback.format_exception(cause)))
+        raise rejection from cause
 
 
 def _read(path: PathLike, **overrides: str) -> Config:

@@ -2,21 +2,34 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
+from pathlib import Path
 from typing import Any, Final
 
 from ...loadgen.stats import figures, percentile_ms
 from .audit import audit_events, audit_writes
 from .comparison import measured
-from .focus import FOCUS
+from .focus import focus_measures
 from .measures import FAILURE_RATE, OUTAGE, P99, responses_by_member
 from .plan import Plan
 from .recording import GET, PUT
 from .results import PHASES, Outcome, Results
+from .thresholds import threshold_checks
 from .verdicts import Finding
 
+RESULTS_FILE: Final = "results.json"
 CALL_COLUMNS: Final = ("operation", "due_ms", "took_ms", "error", "member")
+
+
+def save_results(
+    plan: Plan, results: Results, found: Sequence[Finding], machine: Mapping[str, str], output: Path
+) -> Path:
+    """Write the results to a directory, and return the file's path."""
+    content = as_json(plan, results, found, machine)
+    (output / RESULTS_FILE).write_text(json.dumps(content, default=str) + "\n")
+    return output / RESULTS_FILE
 
 
 def as_json(
@@ -26,6 +39,9 @@ def as_json(
     return {
         "machine": machine,
         "server": plan.server,
+        "simulated": plan.is_simulated,
+        "seed": plan.seed,
+        "scenarios": [asdict(scenario) for scenario in plan.faults if not plan.is_external],
         "repeats": plan.repeats,
         "every_ms": plan.every_ms,
         "clients": {client.name: client.settings for client in plan.clients},
@@ -51,15 +67,26 @@ def as_json(
             }
             for fault, by_client in measured(plan, results)
             for client, outcomes in by_client.items()
-            for measure in FOCUS.get(fault.name, ())
+            for measure in focus_measures(fault)
         ],
         "claims": [_finding(each) for each in found],
         "missing": [
-            {"fault": run.fault, "setting": run.client, "repeat": run.repeat, "reason": run.reason}
+            {
+                "fault": run.fault,
+                "setting": run.client,
+                "repeat": run.repeat,
+                "reason": run.reason,
+                "traceback": run.traceback,
+            }
             for run in results.missing
         ],
+        "invalid": [
+            {"fault": run.fault, "policy": run.client, "repeat": run.repeat, "reason": reason}
+            for run, reason in results.invalid
+        ],
+        "thresholds": [asdict(check) for check in threshold_checks(plan, results)],
         "call_columns": CALL_COLUMNS,
-        "runs": [_outcome(outcome) for outcome in results.outcomes],
+        "runs": [_outcome(run, is_audited=not plan.is_external) for run in results.outcomes],
     }
 
 
@@ -78,7 +105,7 @@ def _finding(finding: Finding) -> dict[str, Any]:
     }
 
 
-def _outcome(outcome: Outcome) -> dict[str, Any]:
+def _outcome(outcome: Outcome, *, is_audited: bool) -> dict[str, Any]:
     recording = outcome.recording
     return {
         "fault": outcome.fault,
@@ -88,12 +115,13 @@ def _outcome(outcome: Outcome) -> dict[str, Any]:
         "undone": outcome.recovered_at,
         "seconds": outcome.seconds,
         "victim": outcome.faulted,
+        "faults": [asdict(each) for each in outcome.injections],
         "led_after": outcome.election_seconds,
         "latest_start": recording.latest_start,
         "operations": {kind: _operation(outcome, kind) for kind in (PUT, GET)},
         "answered": {phase: responses_by_member(outcome, phase) for phase in PHASES},
-        "audit": asdict(audit_writes(recording)),
-        "events": asdict(audit_events(recording)),
+        "audit": asdict(audit_writes(recording)) if is_audited else None,
+        "events": asdict(audit_events(recording)) if is_audited else None,
         "watch_error": recording.watch_error,
         "lease": asdict(recording.lease),
         "sockets": [[round(each.at, 3), dict(each.counts)] for each in recording.sockets],

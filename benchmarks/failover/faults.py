@@ -1,175 +1,92 @@
-"""The faults as data: the action, the affected member and the timing of each."""
+"""The built-in scenarios, which ``--fault`` selects by name."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass, replace
-from typing import Final
+from dataclasses import replace
+from typing import Any, Final
 
-from .results import MIN_WINDOW_SECONDS
-from .testbed import FOLLOWER, LEADER, LEARNER, Testbed
-
-Action = Callable[[Testbed], object]
+from .scenario import LEADER, MAJORITY, Cluster, Fault, Kind, Scenario, Via, Workload
 
 
-@dataclass(frozen=True)
-class Fault:
-    """A fault and the load that it runs under. Times are in seconds since the load began."""
-
-    name: str
-    title: str
-    seconds: float
-    """The duration of the load. It is an upper bound if ``is_rolling``."""
-    inject: Action | None = None
-    inject_at: float = 2.0
-    recover: Action | None = None
-    recover_at: float | None = None
-    """None: ``recover`` runs after the last request has finished."""
-    role: str = FOLLOWER
-    """The role of the faulted member. The pinned policies start out pinned to this member."""
-    has_requests: bool = True
-    """If False, the clients only hold a watch and a lease."""
-    is_rolling: bool = False
-    """Whether ``inject`` returns only when the fault is over, which ends the load."""
-    needs_client_proxies: bool = False
-    needs_peer_proxies: bool = False
-    prefill_mb: int = 0
-    prepare: Action | None = None
-    """A condition that exists before the clients connect."""
-    reads_serializably: bool = False
-    """Whether the clients send serializable gets, too."""
-    compares_members: bool = False
-    """Whether each worker also measures every member directly, as a reference for its latency."""
-
-    @property
-    def has_streams(self) -> bool:
-        """Whether the clients hold a watch and a lease. A learner serves neither."""
-        return self.role != LEARNER
-
-    def sustained(self) -> Fault:
-        """Return a variant that lasts until the last request has finished.
-
-        If the member recovered earlier, requests that were still waiting for it would succeed, and
-        the failure rate would depend on the ratio of the timeout to the fault's duration.
-        """
-        if self.recover is None:
-            return self
-        return replace(self, recover_at=None, seconds=self.inject_at + MIN_WINDOW_SECONDS)
+def _single(name: str, title: str, fault: Fault, **workload: Any) -> Scenario:
+    return Scenario(name, title, (fault,), workload=Workload(**workload))
 
 
-KILL_FOLLOWER: Final = Fault(
-    "kill-follower",
-    "Killed follower",
-    seconds=8.0,
-    inject=lambda testbed: testbed.faulted.kill(),
-    recover=lambda testbed: testbed.faulted.start(),
-    recover_at=5.0,
+def _idle(scenario: Scenario, *, fault_seconds: float, load_seconds: float) -> Scenario:
+    fault = replace(scenario.faults[0], at=1.5, duration=fault_seconds)
+    name, title = f"{scenario.name}-idle", f"{scenario.title}, watch only"
+    return _single(name, title, fault, duration=load_seconds, watch_only=True)
+
+
+# The scenarios of the claims. The member recovers during the load.
+
+HANG: Final = _single("hang", "Hung follower", Fault(Kind.PAUSE, duration=6.5), duration=11)
+PARTITION: Final = _single(
+    "partition", "Partitioned follower", Fault(Kind.PARTITION, duration=6.5), duration=11
 )
-KILL_LEADER: Final = replace(
-    KILL_FOLLOWER,
-    name="kill-leader",
-    title="Killed leader",
-    role=LEADER,
-    seconds=9.5,
-    recover_at=6.5,
+KILL_LEADER: Final = _single("kill-leader", "Killed leader", Fault(Kind.KILL, LEADER, duration=4.5))
+KILL_FOLLOWER: Final = _single("kill-follower", "Killed follower", Fault(Kind.KILL, duration=3))
+BLACK_HOLE: Final = _single(
+    "black-hole", "Black-holed follower", Fault(Kind.BLACK_HOLE, duration=6.5), duration=11
 )
-RESTART: Final = Fault("restart", "Restarted follower", seconds=9.0, inject=Testbed.crash_and_start)
-HANG: Final = Fault(
-    "hang",
-    "Hung follower",
-    seconds=11.0,
-    inject=lambda testbed: testbed.faulted.pause(),
-    recover=lambda testbed: testbed.faulted.resume(),
-    recover_at=8.5,
+RESTART: Final = _single("restart", "Restarted follower", Fault(Kind.RESTART), duration=9)
+LEARNER_LISTED: Final = Scenario(
+    "learner", "Learner endpoint", (), Cluster(learner=True), Workload(duration=4)
 )
-BLACK_HOLE: Final = replace(
-    HANG,
-    name="black-hole",
-    title="Black-holed follower",
-    inject=lambda testbed: testbed.proxies[testbed.faulted.name].stall(),
-    recover=lambda testbed: testbed.proxies[testbed.faulted.name].heal(),
-    needs_client_proxies=True,
+ROLLING_RESTART: Final = _single(
+    "rolling-restart", "Rolling restart", Fault(Kind.ROLLING_RESTART, at=1.5)
 )
-PARTITION: Final = replace(
-    HANG,
-    name="partition",
-    title="Partitioned follower",
-    inject=lambda testbed: testbed.cluster.isolate(testbed.faulted),
-    recover=lambda testbed: testbed.cluster.heal(),
-    needs_peer_proxies=True,
+ROLLING_RESTART_TLS: Final = Scenario(
+    "rolling-restart-tls",
+    "Rolling restart with TLS",
+    ROLLING_RESTART.faults,
+    Cluster(members=5, tls=True),
 )
-LEARNER_LISTED: Final = Fault(
-    "learner", "Learner endpoint", seconds=4.0, inject_at=0.0, recover_at=4.0, role=LEARNER
+ROLLING_DEFRAG: Final = Scenario(
+    "rolling-defrag", "Rolling defrag", (Fault(Kind.ROLLING_DEFRAG, at=1.5),), Cluster(data_mb=48)
 )
-ROLLING_RESTART: Final = Fault(
-    "rolling-restart",
-    "Rolling restart",
-    seconds=40.0,
-    inject=Testbed.restart_each,
-    inject_at=1.5,
-    is_rolling=True,
+IDLE_HANG: Final = _idle(HANG, fault_seconds=12, load_seconds=15)
+IDLE_BLACK_HOLE: Final = _idle(BLACK_HOLE, fault_seconds=12, load_seconds=15)
+IDLE_PARTITION: Final = _idle(PARTITION, fault_seconds=8, load_seconds=11.5)
+
+# Other scenarios
+
+PAUSE_LEADER: Final = _single("pause-leader", "Paused leader", Fault(Kind.PAUSE, LEADER))
+STALL: Final = _single("stall", "Stalling follower", Fault(Kind.STALL))
+STALE_PARTITION: Final = _single(
+    "partition-serializable",
+    "Partition, serializable reads",
+    Fault(Kind.PARTITION),
+    serializable_reads=True,
 )
-ROLLING_DEFRAG: Final = replace(
-    ROLLING_RESTART,
-    name="rolling-defrag",
-    title="Rolling defrag",
-    inject=Testbed.defragment_each,
-    prefill_mb=48,
-)
-PAUSE_LEADER: Final = replace(HANG, name="pause-leader", title="Paused leader", role=LEADER)
-STALL: Final = replace(
-    HANG,
-    name="stall",
-    title="Stalling follower",
-    inject=Testbed.start_stalling,
-    recover=Testbed.stop_stalling,
-)
-STALE_PARTITION: Final = replace(
-    PARTITION,
-    name="partition-serializable",
-    title="Partition, serializable reads",
-    reads_serializably=True,
-)
-ZONES: Final = Fault(
+ZONES: Final = Scenario(
     "zones",
     "Three zones, near leader",
-    seconds=20.0,
-    recover_at=20.0,
-    needs_client_proxies=True,
-    needs_peer_proxies=True,
-    prepare=lambda testbed: testbed.spread_over_zones(leader_is_near=True),
-    reads_serializably=True,
-    compares_members=True,
+    cluster=Cluster(zones=(0.0, 0.002, 0.03)),
+    workload=Workload(duration=20, serializable_reads=True, compare_members=True),
 )
-ZONES_FAR_LEADER: Final = replace(
-    ZONES,
-    name="zones-far-leader",
-    title="Three zones, far leader",
-    prepare=lambda testbed: testbed.spread_over_zones(leader_is_near=False),
+ZONES_FAR_LEADER: Final = Scenario(
+    "zones-far-leader",
+    "Three zones, far leader",
+    cluster=Cluster(zones=(0.03, 0.0, 0.002)),
+    workload=ZONES.workload,
 )
-
-
-def _idle(fault: Fault, *, recover_at: float, seconds: float) -> Fault:
-    return replace(
-        fault,
-        name=f"{fault.name}-idle",
-        title=f"{fault.title}, watch only",
-        has_requests=False,
-        inject_at=1.5,
-        recover_at=recover_at,
-        seconds=seconds,
-    )
-
-
-IDLE_HANG: Final = _idle(HANG, recover_at=13.5, seconds=15.0)
-IDLE_BLACK_HOLE: Final = _idle(BLACK_HOLE, recover_at=13.5, seconds=15.0)
-IDLE_PARTITION: Final = _idle(PARTITION, recover_at=9.5, seconds=11.5)
-IDLE_LAG: Final = replace(
-    IDLE_PARTITION,
-    name="lag-idle",
-    title="Lagging follower, watch only",
-    inject=Testbed.lag,
-    recover=lambda testbed: testbed.lag(0.0),
+IDLE_LAG: Final = _single(
+    "lag-idle",
+    "Lagging follower, watch only",
+    Fault(Kind.DELAY, at=1.5, latency=3),
+    watch_only=True,
+)
+HANG_LOAD_BALANCER: Final = Scenario(
+    "hang-load-balancer",
+    "Hung behind a load balancer",
+    (Fault(Kind.PAUSE),),
+    Cluster(via=Via.LOAD_BALANCER),
+)
+SLOW_DISK: Final = _single("slow-disk", "Slow follower disk", Fault(Kind.SLOW_DISK, latency=0.5))
+MOVE_LEADER: Final = _single("move-leader", "Leader transfer", Fault(Kind.MOVE_LEADER))
+QUORUM_LOSS: Final = _single(
+    "quorum-loss", "Quorum loss and recovery", Fault(Kind.KILL, MAJORITY, duration=4), duration=14
 )
 
 DEFAULT: Final = (HANG, PARTITION, KILL_LEADER)
@@ -180,6 +97,7 @@ WITH_CLAIMS: Final = (
     RESTART,
     LEARNER_LISTED,
     ROLLING_RESTART,
+    ROLLING_RESTART_TLS,
     ROLLING_DEFRAG,
     IDLE_HANG,
     IDLE_BLACK_HOLE,
@@ -193,5 +111,9 @@ FAULTS: Final = (
     ZONES,
     ZONES_FAR_LEADER,
     IDLE_LAG,
+    HANG_LOAD_BALANCER,
+    SLOW_DISK,
+    MOVE_LEADER,
+    QUORUM_LOSS,
 )
-BY_NAME: Final = {fault.name: fault for fault in FAULTS}
+BY_NAME: Final = {scenario.name: scenario for scenario in FAULTS}

@@ -18,7 +18,8 @@ from pathlib import Path
 from typing import Any
 
 READY, BEGIN, DONE, STOP, AUDIT = "ready", "begin", "done", "stop", "audit"
-VALUE = b"v" * 64
+TRACEBACK_FILE = "traceback"
+"""The file, next to the job's, in which a worker that fails saves its traceback."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,15 +31,22 @@ class Job:
     """The prefix of the keys that it writes."""
     seconds: float
     every_ms: float
-    """The interval between puts, and between gets. 0 means no requests."""
+    """The interval between puts. 0 means no puts."""
     recording: str = ""
     """The path that it saves its recording to."""
     settings: Mapping[str, Any] = field(default_factory=dict)
+    access: Mapping[str, Any] = field(default_factory=dict)
+    """The TLS settings and credentials for the cluster."""
+    members: Sequence[str] = ()
+    """The address of each member, even if ``endpoints`` is a DNS name or a load balancer."""
+    dns_name: str = ""
+    """The name that resolves to ``members``, if any."""
     import_path: Sequence[str] = ()
     """The parent's ``sys.path``, where a custom policy was found."""
     pin: str = ""
     """The endpoint that the client must pin, or open its streams on, if any."""
-    reads: bool = True
+    get_every_ms: float = 0.0
+    value_size: int = 64
     reads_serializably: bool = False
     compares_members: bool = False
     """Whether a second client sends the same requests to each member in turn."""

@@ -117,6 +117,11 @@ def _beyond_election_ms(outcome: Outcome) -> float | None:
     return gap_ms - outcome.election_seconds * 1000
 
 
+def _puts_beyond_transfers(outcome: Outcome) -> float:
+    transfers = max(len(outcome.recording.terms) - 1, 0)
+    return max(_failed(PUT)(outcome) - transfers, 0)
+
+
 def _disconnected_at(outcome: Outcome) -> float:
     """Return when the connection to the faulted member ended, or else when the fault began."""
     return next(
@@ -285,6 +290,9 @@ WORST_EVENT_DELAY: Final = Measure("worst event delay", "s", _worst_event_delay)
 FAILED: Final = Measure("failed requests", "", _failed(""))
 FAILED_PUTS: Final = Measure("failed puts", "", _failed(PUT))
 FAILED_GETS: Final = Measure("failed gets", "", _failed(GET))
+PUTS_BEYOND_TRANSFERS: Final = Measure(
+    "failed puts beyond one per leader change", "", _puts_beyond_transfers
+)
 DEGRADED: Final = Measure(
     "failed or slow requests", "%", lambda run: _share(run.calls(), _is_degraded)
 )

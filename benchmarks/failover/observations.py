@@ -19,6 +19,30 @@ END_SECONDS: Final = 0.5
 SLOW: Final = f"over {SLOW_SECONDS * 1000:.0f} ms"
 
 _ELECTION: Final = Measure("election time", "s", lambda run: run.election_seconds)
+_TIME: Final = Measure("time since the load began", "s", lambda _: None)
+
+
+def method(plan: Plan) -> str:
+    """Explain the comparison table."""
+    timeout = max(client.timeout_seconds for client in plan.clients)
+    workloads = [scenario.workload for scenario in plan.faults]
+    period = {0: "without a fault", 1: "while the fault lasts"}.get(
+        max(len(scenario.faults) for scenario in plan.faults), "from the first fault to the last"
+    )
+    notes = [
+        f"Measured {period}, at {workloads[0].rate:g} requests per second "
+        f"with a {timeout:g} s timeout. Latency includes failed requests. An outage is a "
+        f"period without a successful request. Slow means {SLOW}."
+    ]
+    if any(workload.serializable_reads for workload in workloads):
+        notes.append("Serializable gets, where a fault has them, are in addition to that rate.")
+    if any(workload.compare_members for workload in workloads):
+        notes.append("In zone runs, half of the requests go to the members directly.")
+    if plan.repeats > 1:
+        notes.append("The table shows medians, and the counts below are totals of all repeats.")
+    if any(client.is_configured for client in plan.clients):
+        notes.append("* marks the policy that your configuration selects.")
+    return " ".join(notes)
 
 
 def election(outcomes: Sequence[Outcome]) -> str:
@@ -36,7 +60,9 @@ def requests(outcomes: Sequence[Outcome]) -> str:
         errors = Counter(call.error for call, _ in failed).most_common()
         there = sum(call.member == run.faulted for call, run in failed)
         where = f" ({there} on the faulted member)"
-        if not any(call.member for call, _ in failed):  # never sent, or another project's client
+        faulted = {name for each in outcomes[0].injections for name in each.members}
+        # The member is unknown behind a load balancer, and for a request that was never sent.
+        if len(faulted) > 1 or not any(call.member in run.members for call, run in failed):
             where = ""
         elif there in (0, len(failed)):
             where = " on the faulted member" if there else " on other members"
@@ -44,6 +70,8 @@ def requests(outcomes: Sequence[Outcome]) -> str:
         when = f"in the first {max(last, 0.1):.1f} s"
         if any(call.due > run.window_end - END_SECONDS for call, run in failed):
             when = "until the end"
+        if len(outcomes[0].injections) > 1 or any(c.due > run.window_end for c, run in failed):
+            when = f"at {_TIME.range([call.due for call, _ in failed])}"
         counts = ", ".join(f"{count} {error}" for error, count in errors)
         parts = [f"{counts}{where} {when}"]
     if slow := sum(is_slow(call) for call, _ in exposed):
@@ -64,6 +92,17 @@ def overload(outcomes: Sequence[Outcome]) -> str:
     """Describe how late requests started, or return "" if the load generator kept up."""
     late = max((run.recording.latest_start for run in outcomes), default=0.0)
     return f"requests started up to {late:.1f} s late" if late > LATE_SECONDS else ""
+
+
+def skipped_operations(outcomes: Sequence[Outcome]) -> list[str]:
+    """List the operations of a timeline that were not executed."""
+    skipped: dict[tuple[str, str], set[str]] = {}
+    for each in (each for run in outcomes for each in run.injections if each.error):
+        skipped.setdefault((each.kind, each.error), set()).update(each.members)
+    return [
+        f"{kind} failed for {', '.join(sorted(members))}: {error}"
+        for (kind, error), members in skipped.items()
+    ]
 
 
 def audit_summary(outcomes: Sequence[Outcome]) -> str:
@@ -88,7 +127,7 @@ def problems(plan: Plan, results: Results) -> list[str]:
         names = ", ".join(dict.fromkeys(each.client for each in group))
         found.append(f"{titles[fault]}: could not measure {names}: {reason}")
     own = {client.name: client for client in plan.clients if not client.command}
-    for run in results.outcomes:
+    for run in (*results.outcomes, *(run for run, _ in results.invalid)):
         if run.client in own and (broken := violations(run.recording)):
             counts = ", ".join(f"{kind}: {count}" for kind, count in broken.items())
             if own[run.client].settings.get("retry") == "at_least_once":

@@ -6,12 +6,13 @@ import os
 import socket
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, MutableMapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 import structlog
 
+from ... import environment
 from ...client.aio.client import AsyncClient
 from ...client.channel.endpoint_view import ConnectivityState
 from ...client.platforms import HAS_DEV_FD
@@ -23,7 +24,8 @@ class Sockets:
     """Counts this process's TCP connections to each endpoint.
 
     Windows lists only the connections of the whole machine, which can take long enough to disturb
-    the load. There, each endpoint that the client reports as connected counts as one connection.
+    the load. There and in a simulation, each endpoint that the client reports as connected counts
+    as one connection.
     """
 
     def __init__(
@@ -41,17 +43,14 @@ class Sockets:
             self.samples.append(Sample(self._now(), counts))
 
     def _count(self) -> dict[str, int]:
-        ports = _peer_ports() if HAS_DEV_FD else _reported_ports(self._etcd)
-        return dict(Counter(self._ports[port] for port in ports if port in self._ports))
+        if HAS_DEV_FD and not environment.current().is_simulated:
+            return dict(Counter(self._ports[port] for port in _peer_ports() if port in self._ports))
+        views = self._etcd.endpoints.items()
+        return {url: 1 for url, view in views if view.state is ConnectivityState.READY}
 
 
 def _port_of(endpoint: str) -> int:
     return int(endpoint.rpartition(":")[2])
-
-
-def _reported_ports(etcd: AsyncClient) -> Iterator[int]:
-    views = etcd.endpoints.items()
-    return (_port_of(url) for url, view in views if view.state is ConnectivityState.READY)
 
 
 def _peer_ports() -> Iterator[int]:
@@ -85,13 +84,16 @@ class EndpointStates:
                 self.changes.append(EndpointState(self._now(), url, *seen))
 
 
+def client_event(at: float, name: str, fields: Mapping[str, object]) -> ClientEvent:
+    return ClientEvent(at, name, str(fields.get("endpoint") or fields.get("to") or ""))
+
+
 def collect_events() -> list[ClientEvent]:
     """Collect all events of the client in a list; their times are on the monotonic clock."""
     collected: list[ClientEvent] = []
 
     def keep(_logger: Any, _method: str, facts: MutableMapping[str, Any]) -> Any:
-        endpoint = str(facts.get("endpoint") or facts.get("to") or "")
-        collected.append(ClientEvent(time.monotonic(), str(facts["event"]), endpoint))
+        collected.append(client_event(time.monotonic(), str(facts["event"]), facts))
         raise structlog.DropEvent
 
     structlog.configure(processors=[keep])

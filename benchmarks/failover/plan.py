@@ -1,11 +1,11 @@
-"""The benchmark's plan: faults, clients, repeats and the estimated duration."""
+"""The benchmark's plan: scenarios, clients, repeats and the estimated duration."""
 
 from __future__ import annotations
 
 import shutil
 import subprocess
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -13,25 +13,37 @@ from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
 from . import clients as presets
 from . import faults as catalog
+from . import schema
 from .clients import ClientSpec
-from .faults import Fault
-from .testbed import LEARNER
+from .random_faults import DEFAULT_BASE, MAX_SCHEDULES, RANDOM, SCHEDULES, random_schedule
+from .scenario import Kind, Scenario
+from .scenario_file import format_scenario, read_scenario
 
 EVERY_MS: Final = 40.0
-"""At this interval, five clients leave half of two cores to the cluster."""
+"""The interval between a client's puts in the default workload."""
 MAX_CLIENTS: Final = 16
 MAX_REPEATS: Final = 100
+MAX_CLIENT_REQUESTS: Final = 500_000
+"""The limit for one client in one run, whose audit reads all keys with one request."""
+MAX_REQUESTS: Final = 5_000_000
+"""The limit for a whole plan, because every request is kept in memory."""
+MAX_WRITTEN_MB: Final = 1024
+"""The limit for one run, which is half of etcd's default quota."""
 SETUP_SECONDS: Final = 4.0
 """Roughly how long it takes to start a cluster and its clients, and to audit them."""
-ROLLING_SECONDS: Final = 9.0
+SIMULATED_REQUEST_SECONDS: Final = 0.0005
+"""Roughly the real time that a simulated request takes, per member."""
+SIMULATED_SETUP_REQUESTS: Final = 500
+"""The requests that take about as long as a simulation's setup and heartbeats."""
 BUNDLED: Final = "the bundled server"
 
 
 @dataclass(frozen=True)
 class Plan:
-    """A set of faults to run a set of clients under."""
+    """A set of scenarios to run a set of clients under."""
 
-    faults: Sequence[Fault]
+    faults: Sequence[Scenario]
+    """The scenarios. The options and the results call each of them a fault."""
     clients: Sequence[ClientSpec]
     repeats: int = 1
     checks_claims: bool = False
@@ -40,20 +52,55 @@ class Plan:
     server: str = BUNDLED
     config: str = ""
     """The file that the clients' settings came from, if any."""
-    every_ms: float = EVERY_MS
-    """The interval between one client's puts, and between its gets."""
+    seed: int | None = None
+    """The seed of the first repeat's simulations, or None for live runs."""
+    is_random: bool = False
+    """Whether the scenarios are generated schedules, which are reported together."""
+    is_external: bool = False
+    """Whether the cluster is the user's, so that there is no scenario and no audit."""
+    balancers: Sequence[str] = ()
+    """The policies that the user named, if any."""
 
     @property
-    def runs(self) -> list[tuple[int, Fault]]:
-        """Each repeat with each fault, in an order that finishes whole repeats first."""
-        return [(repeat, fault) for repeat in range(self.repeats) for fault in self.faults]
+    def judged(self) -> Sequence[str]:
+        """The clients that thresholds apply to. The first one determines the worst schedule."""
+        configured = [client.name for client in self.clients if client.is_configured]
+        return configured or self.balancers or [presets.HEALTH_AWARE.name]
 
-    def seconds_for(self, fault: Fault) -> float:
-        """Estimate the duration of one run."""
-        seconds = SETUP_SECONDS + (ROLLING_SECONDS if fault.is_rolling else fault.seconds)
-        if fault.recover is not None and fault.recover_at is None:  # the last request may time out
+    @property
+    def is_simulated(self) -> bool:
+        return self.seed is not None
+
+    @property
+    def every_ms(self) -> float:
+        """The interval between one client's puts."""
+        workload = self.faults[0].workload
+        return workload.interval_ms(workload.write_ratio)
+
+    @property
+    def runs(self) -> list[tuple[int, Scenario]]:
+        """Each repeat with each scenario, in an order that finishes whole repeats first."""
+        return [(repeat, each) for repeat in range(self.repeats) for each in self.faults]
+
+    def describe_clusters(self) -> str:
+        """Describe each distinct cluster. A simulated one has no TLS."""
+        clusters = (each.cluster for each in self.faults)
+        actual = (replace(each, tls=False) if self.is_simulated else each for each in clusters)
+        return ", or ".join(dict.fromkeys(map(str, actual)))
+
+    def as_scenario_file(self) -> str:
+        """Return the first scenario as TOML."""
+        return format_scenario(self.faults[0])
+
+    def seconds_for(self, scenario: Scenario) -> float:
+        """Estimate the real time that one run takes."""
+        if self.is_simulated:
+            requests = _requests(scenario) * len(self.clients) + SIMULATED_SETUP_REQUESTS
+            return requests * scenario.cluster.members * SIMULATED_REQUEST_SECONDS
+        seconds = SETUP_SECONDS + scenario.load_seconds()
+        if any(fault.is_sustained for fault in scenario.faults):  # the last request may time out
             seconds += max(client.timeout_seconds for client in self.clients)
-        if fault.role == LEARNER or fault.prefill_mb:
+        if scenario.cluster.learner or scenario.cluster.data_mb:
             seconds += SETUP_SECONDS
         return seconds
 
@@ -67,45 +114,124 @@ def make_plan(
     repeats: int = 1,
     claims: bool = False,
     every_ms: float = EVERY_MS,
+    scenario: PathLike | None = None,
+    options: Mapping[str, object] | None = None,
+    simulate: bool = False,
+    seed: int | None = None,
+    schedules: int | None = None,
 ) -> Plan:
     """Check the command-line options and turn them into a plan.
 
+    ``options`` has the values of ``schema.OPTIONS``, with None for those that were not given.
+
     Raises:
-        ConfigError: An option, the configuration file or a policy is invalid.
+        ConfigError: An option, a file or a policy is invalid, or the plan exceeds a limit.
     """
     if not 1 <= repeats <= MAX_REPEATS:
         raise ConfigError("--repeats", f"must be between 1 and {MAX_REPEATS}; got {repeats}")
     if not every_ms >= 1:
         raise ConfigError("--every-ms", f"must be at least 1; got {every_ms:g}")
-    if claims and config is not None:
-        problem = "cannot be combined with --claims, whose expectations assume fixed settings"
-        raise ConfigError("--config", problem)
-    if claims and (custom := [name for name in balancers if name not in presets.BY_NAME]):
-        raise ConfigError("--claims", f"there are no claims about {custom[0]!r}; remove --claims")
+    values = {key: value for key, value in (options or {}).items() if value is not None}
+    if claims:
+        others = {"config": config, "scenario": scenario, "simulate": simulate or None}
+        _check_claims(balancers, {**others, **values})
+    is_random = RANDOM in faults
+    for flag, is_invalid, problem in (
+        ("--seed", seed is not None and not simulate, "requires --simulate"),
+        ("--fault random", is_random and not simulate, "requires --simulate"),
+        ("--fault random", is_random and len({*faults}) > 1, "must be the only fault"),
+        ("--repeats", is_random and repeats > 1, "use --schedules with --fault random"),
+        ("--schedules", schedules is not None and not is_random, "requires --fault random"),
+        ("--etcd", simulate and etcd is not None, "only the bundled server can be simulated"),
+        ("--fault", scenario and faults and not is_random, "add faults to the scenario file"),
+    ):
+        if is_invalid:
+            raise ConfigError(flag, problem)
+    if every_ms != EVERY_MS:
+        values.setdefault("rate", 2000 / every_ms)
+    scenarios = _built_in(faults, claims=claims) if scenario is None else [read_scenario(scenario)]
+    scenarios = [schema.with_options(each, values) for each in scenarios]
+    if is_random:
+        count = SCHEDULES if schedules is None else schedules
+        schema.integer(1, MAX_SCHEDULES).check("--schedules", count)
+        scenarios = [random_schedule(scenarios[0], seed or 0, n + 1) for n in range(count)]
     binary = None if etcd is None else _find_binary(etcd)
-    return Plan(
-        faults=_faults(faults, claims=claims),
-        clients=_clients(list(dict.fromkeys(balancers)), config, claims=claims),
+    balancers = list(dict.fromkeys(balancers))
+    plan = Plan(
+        faults=scenarios,
+        clients=_clients(balancers, config, claims=claims),
         repeats=repeats,
         checks_claims=claims,
         binary=binary,
         server=BUNDLED if binary is None else _server_name(binary),
         config="" if config is None else str(config),
-        every_ms=every_ms,
+        seed=(seed or 0) if simulate else None,
+        is_random=is_random,
+        balancers=balancers,
     )
+    for each in scenarios:
+        schema.check_consistency(each)
+        _check_mode(plan, each)
+    _check_size(plan)
+    return plan
 
 
-def _faults(names: Sequence[str], *, claims: bool) -> list[Fault]:
+def _check_claims(balancers: Sequence[str], others: Mapping[str, object]) -> None:
+    for key, value in others.items():
+        if value is not None:
+            problem = "cannot be combined with --claims, whose expectations assume fixed settings"
+            raise ConfigError(schema.flag(key), problem)
+    if custom := [name for name in balancers if name not in presets.BY_NAME]:
+        raise ConfigError("--claims", f"there are no claims about {custom[0]!r}; remove --claims")
+
+
+def _check_mode(plan: Plan, scenario: Scenario) -> None:
+    """Reject what only live runs, or only the bundled server, can do."""
+    if plan.binary is not None and scenario.has(Kind.SLOW_DISK):
+        raise ConfigError(Kind.SLOW_DISK, "needs the bundled server; remove --etcd")
+    if plan.is_simulated and scenario.has(Kind.ROLLING_DEFRAG):
+        problem = "cannot be simulated, because it takes no virtual time; remove --simulate"
+        raise ConfigError(Kind.ROLLING_DEFRAG, problem)
+    if plan.is_simulated and any(c.settings.get("transport") == "grpcio" for c in plan.clients):
+        raise ConfigError("transport", "grpcio cannot be simulated; remove it or --simulate")
+    if plan.is_random and not scenario.has_requests:
+        raise ConfigError("--fault random", "compares requests; remove workload.watch_only")
+
+
+def _requests(scenario: Scenario) -> float:
+    """Estimate the number of one client's requests."""
+    return scenario.workload.rate * scenario.load_seconds()
+
+
+def _check_size(plan: Plan) -> None:
+    requests, clients = [_requests(each) for each in plan.faults], len(plan.clients)
+    written = max(
+        _requests(each) * each.workload.write_ratio * each.workload.value_size
+        for each in plan.faults
+    )
+    for amount, limit, unit, factor in (
+        (max(requests), MAX_CLIENT_REQUESTS, "requests per client and run", "the duration"),
+        (sum(requests) * clients * plan.repeats, MAX_REQUESTS, "requests", "the number of runs"),
+        (written * clients / 2**20, MAX_WRITTEN_MB, "MiB of writes per run", "the value size"),
+    ):
+        if amount > limit:
+            problem = f"{amount:,.0f} {unit} exceed the limit of {limit:,}"
+            raise ConfigError("workload", f"{problem}; lower the rate or {factor}")
+
+
+def _built_in(names: Sequence[str], *, claims: bool) -> list[Scenario]:
+    known = {**catalog.BY_NAME, RANDOM: DEFAULT_BASE}
     for name in names:
-        if name not in catalog.BY_NAME:
-            known = catalog.BY_NAME
-            raise ConfigError("--fault", f"must be one of {', '.join(known)}; got {name!r}")
-        if claims and catalog.BY_NAME[name] not in catalog.WITH_CLAIMS:
+        schema.choice(known).check("--fault", name)
+        if claims and known[name] not in catalog.WITH_CLAIMS:
             raise ConfigError("--fault", f"there are no claims about {name}; remove --claims")
-    chosen = [catalog.BY_NAME[name] for name in dict.fromkeys(names)]
+    chosen = [known[name] for name in dict.fromkeys(names)]
     if claims:
         return chosen or list(catalog.WITH_CLAIMS)
-    return [fault.sustained() for fault in chosen or catalog.DEFAULT]
+    return [
+        each.sustained() if each in catalog.WITH_CLAIMS else each
+        for each in chosen or catalog.DEFAULT
+    ]
 
 
 def _clients(names: Sequence[str], config: PathLike | None, *, claims: bool) -> list[ClientSpec]:

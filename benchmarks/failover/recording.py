@@ -112,6 +112,10 @@ class Recording:
     """The requests that went to each member in turn."""
     latest_start: float = 0.0
     """The longest delay in starting a request. It is high if the worker was short of CPU."""
+    late_starts: int = 0
+    """The requests that counted as slow before they had even started."""
+    terms: Mapping[int, Sequence[float]] = field(default_factory=dict)
+    """For each Raft term, when its first response arrived and when its last request began."""
 
     def save(self, path: Path) -> None:
         path.write_text(json.dumps(asdict(self)))
@@ -135,6 +139,8 @@ class Recording:
             backward_reads=fields["backward_reads"],
             reference_calls=[Call(**call) for call in fields["reference_calls"]],
             latest_start=fields["latest_start"],
+            late_starts=fields["late_starts"],
+            terms={int(term): times for term, times in fields["terms"].items()},
         )
 
     def renamed(self, name: Callable[[str], str]) -> Recording:

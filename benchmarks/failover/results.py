@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from math import inf
 from typing import Final
 
 from ...loadgen.stats import Call
@@ -15,6 +16,20 @@ MIN_WINDOW_SECONDS: Final = 6.0
 """Without a minimum, one failed request in a brief restart would be a high failure rate."""
 
 
+@dataclass(slots=True)
+class Injection:
+    """A fault as it happened. A rolling operation has one for each member."""
+
+    kind: str
+    members: Sequence[str]
+    began: float
+    ended: float = inf
+    risks_leader: bool = False
+    """Whether it affected the leader or the quorum, together with the other active faults."""
+    error: str = ""
+    """Why an operation was not executed."""
+
+
 @dataclass(frozen=True, slots=True)
 class Outcome:
     """One client's recording of one run. Times are in seconds since the load began."""
@@ -24,17 +39,18 @@ class Outcome:
     repeat: int
     injected_at: float
     recovered_at: float
-    """When the fault was removed, or the end of the load if it outlasted the load."""
+    """When the last fault was removed, or the end of the load if it outlasted the load."""
     seconds: float
     """The duration of the load."""
     faulted: str
-    """The name of the faulted member."""
+    """The name of the first faulted member."""
     members: Sequence[str]
     recording: Recording
     election_seconds: float | None = None
     """How long it took to elect a new leader, if the faulted member was the leader."""
     watched_puts: Sequence[Call] = ()
     """The puts of another client that a watch-only client watched."""
+    injections: Sequence[Injection] = ()
 
     def calls(self, kind: str = "") -> list[Call]:
         """Return the requests of one kind, or all of them."""
@@ -53,9 +69,10 @@ class Outcome:
 
     @property
     def exposed(self) -> list[Call]:
-        """The requests that were in flight when the fault began, or due within the window."""
+        """The requests that were in flight or due within the window, and any that failed later."""
         end = self.window_end
-        return [call for call in self.calls() if call.ended > self.injected_at and call.due < end]
+        calls = (call for call in self.calls() if call.ended > self.injected_at)
+        return [call for call in calls if call.due < end or call.error]
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +83,7 @@ class Missing:
     client: str
     repeat: int
     reason: str
+    traceback: str = ""
 
 
 @dataclass
@@ -74,6 +92,8 @@ class Results:
 
     outcomes: list[Outcome] = field(default_factory=list)
     missing: list[Missing] = field(default_factory=list)
+    invalid: list[tuple[Outcome, str]] = field(default_factory=list)
+    """The outcomes of overloaded runs, with the reason. Only their audit counts."""
 
     def of(self, fault: str, client: str) -> list[Outcome]:
         return [each for each in self.outcomes if (each.fault, each.client) == (fault, client)]
@@ -81,3 +101,4 @@ class Results:
     def add(self, other: Results) -> None:
         self.outcomes += other.outcomes
         self.missing += other.missing
+        self.invalid += other.invalid

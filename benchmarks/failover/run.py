@@ -1,243 +1,216 @@
-"""One run: a new cluster, several clients under the same load, and one fault.
+"""One run: a new cluster, several clients under the same load, and a timeline of faults.
 
-All clients experience the same fault at the same time, each in its own process, so any difference
-in their results comes from the clients.
+All clients experience the same faults at the same time, so any difference in their results comes
+from the clients.
 """
 
 from __future__ import annotations
 
+import asyncio
+import re
 import sys
-import tempfile
-import time
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass, replace
-from pathlib import Path
+from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
-from ...loadgen.stats import Call
-from ...server_stub.local import FaultProxy, LocalCluster
+from ... import environment
+from ...loadgen.stats import SLOW_SECONDS, Call
 from .clients import ROUND_ROBIN, ClientSpec
-from .faults import Fault
+from .injector import Injector, select_members
 from .job import Job
+from .recording import stored_keys
 from .results import Missing, Outcome, Results
-from .testbed import LEADER, LEARNER, Testbed
-from .worker_process import WorkerFailed, WorkerProcess
+from .scenario import (
+    BASELINE_SECONDS,
+    MAX_ROLLING_STEP_SECONDS,
+    RECOVERY_SECONDS,
+    Fault,
+    Kind,
+    Scenario,
+    Via,
+)
+from .testbed import DNS_NAME, KEY_PREFIX, Testbed, Worker
+from .validity import Leadership
+from .worker import first_error
+from .worker_process import WorkerFailed
 
-KEY_PREFIX: Final = "benchmark/failover/"
 WRITER_PREFIX: Final = f"{KEY_PREFIX}writer/"
-WRITER_EVERY_MS: Final = 20.0
-LEASE_TTL_SECONDS: Final = 5
 START_DELAY_SECONDS: Final = 0.3
 """From BEGIN to the first request, so that all workers start together."""
-AFTER_ROLLING_SECONDS: Final = 1.5
-"""The duration of the load after a rolling fault has ended."""
-ELECTION_SECONDS: Final = 4.0
+_ADDRESS: Final = re.compile(r"(?:\d+\.){3}\d+:\d+")
 
 
-def run_fault(
-    fault: Fault,
-    clients: Sequence[ClientSpec],
-    *,
-    binary: Path | None,
-    repeat: int,
-    every_ms: float,
+def not_measured(
+    scenario: Scenario, clients: Sequence[ClientSpec], repeat: int, reason: str
 ) -> Results:
-    """Run one fault on a new cluster, and stop every process before returning.
-
-    A failure of the cluster or of a worker is not raised but returned in ``Results.missing``.
-    """
-    try:
-        with (
-            tempfile.TemporaryDirectory(
-                prefix="failover-", ignore_cleanup_errors=True
-            ) as directory,
-            _testbed(fault, binary) as testbed,
-        ):
-            return _Run(fault, testbed, repeat, every_ms).measure(clients, Path(directory))
-    except Exception as error:
-        return not_measured(fault, clients, repeat, _reason(error))
-
-
-def not_measured(fault: Fault, clients: Sequence[ClientSpec], repeat: int, reason: str) -> Results:
     """Return the results of a run that measured none of its clients."""
-    return Results(missing=[Missing(fault.name, each.name, repeat, reason) for each in clients])
+    return Results(missing=[Missing(scenario.name, each.name, repeat, reason) for each in clients])
 
 
-def _reason(error: Exception) -> str:
-    """Describe an error in one line. A member's error ends with its log; keep the last line."""
-    first, *log = str(error).strip().splitlines() or [type(error).__name__]
-    return f"{first} {log[-1]}" if log else first
+def failed_run(
+    scenario: Scenario, clients: Sequence[ClientSpec], repeat: int, error: Exception
+) -> Results:
+    """Report an error in one line. A member's error ends with its log; keep the last line."""
+    cause = first_error(error)
+    first, *log = str(cause).strip().splitlines() or [type(cause).__name__]
+    return not_measured(scenario, clients, repeat, f"{first} {log[-1]}" if log else first)
 
 
-@contextmanager
-def _testbed(fault: Fault, binary: Path | None) -> Iterator[Testbed]:
-    with ExitStack() as stack:
-        cluster = stack.enter_context(
-            LocalCluster(
-                processes=True,
-                binary=binary,
-                partitions=fault.needs_peer_proxies,
-                environment={"PYTHONSAFEPATH": "1"},  # no imports from the working directory
-            )
-        )
-        if fault.role == LEARNER:
-            cluster.add_learner()
-        testbed = Testbed(cluster, cluster[0])
-        if fault.needs_client_proxies:
-            testbed.proxies = {
-                member.name: stack.enter_context(FaultProxy(member.endpoint)) for member in cluster
-            }
-        # A member's first metrics request imports modules. On a slow machine that can cause an
-        # election, which must be over before the faulted member is chosen by its role.
-        testbed.names()
-        testbed.wait_until_healthy()
-        if fault.prefill_mb:
-            testbed.fill(fault.prefill_mb)
-        testbed.faulted = testbed.member_with(fault.role)
-        if fault.prepare is not None:
-            fault.prepare(testbed)
-        stack.callback(testbed.stop_stalling)
-        yield testbed
+class Run:
+    """The measurement of one scenario on a live or simulated testbed."""
 
+    def __init__(self, testbed: Testbed, repeat: int) -> None:
+        self.leadership = Leadership()
+        self._testbed, self._scenario, self._repeat = testbed, testbed.scenario, repeat
+        self._members = list(testbed.members)
+        """The first one is the first to fail. Clients that use a single member start on it."""
+        self._seconds = self._scenario.load_seconds(MAX_ROLLING_STEP_SECONDS)
+        """The duration of the load. It is an upper bound until rolling operations have ended."""
+        self._names = {testbed.load_balancer: "load balancer", "": ""}
+        for name, member_id in testbed.ids.items():
+            self._names |= {testbed.endpoint(name): name, f"{member_id:x}": name}
 
-@dataclass(frozen=True)
-class _Timeline:
-    """The actual times of a run's events, in seconds since the load began."""
-
-    injected_at: float
-    recovered_at: float
-    seconds: float
-    election_seconds: float | None
-
-
-class _Run:
-    def __init__(self, fault: Fault, testbed: Testbed, repeat: int, every_ms: float) -> None:
-        self._fault = fault
-        self._testbed = testbed
-        self._repeat = repeat
-        self._every_ms = every_ms
-        self._names = testbed.names()
-
-    def measure(self, clients: Sequence[ClientSpec], directory: Path) -> Results:
-        with ExitStack() as stack:
-
-            def start(client: ClientSpec, job: Job) -> WorkerProcess:
-                own = Path(tempfile.mkdtemp(dir=directory))
-                return stack.enter_context(closing(WorkerProcess(client, job, own)))
-
-            workers = [
-                start(each, self._job(each, number, len(clients)))
-                for number, each in enumerate(clients)
-            ]
-            writers = [] if self._fault.has_requests else [start(ROUND_ROBIN, self._writer_job())]
-            timeline = self._inject_under_load([*workers, *writers])
-            puts: list[Call] = []
-            for writer in writers:
-                writer.audit()
-                puts += writer.recording().calls
-            for worker in workers:
-                worker.audit()
-            results = Results()
-            for worker in workers:
-                try:
-                    results.outcomes.append(self._outcome(worker, timeline, puts))
-                except WorkerFailed as error:
-                    results.add(
-                        not_measured(self._fault, [worker.client], self._repeat, str(error))
-                    )
-            return results
-
-    def _inject_under_load(self, workers: Sequence[WorkerProcess]) -> _Timeline:
-        fault, testbed = self._fault, self._testbed
+    async def measure(self, clients: Sequence[ClientSpec]) -> Results:
+        testbed = self._testbed
+        await self._prepare()
+        workers = [
+            testbed.start_worker(each, self._job(each, number, len(clients)))
+            for number, each in enumerate(clients)
+        ]
+        writers = []
+        if not self._scenario.has_requests:
+            writers.append(testbed.start_worker(ROUND_ROBIN, self._writer_job()))
+        injector = await self._inject_under_load([*workers, *writers])
+        await testbed.wait_until_healthy()
+        for worker in (*workers, *writers):
+            worker.audit()
+        puts = [call for each in writers for call in (await testbed.call(each.recording)).calls]
+        results = Results()
         for worker in workers:
-            worker.wait_until_ready()
-        began = time.monotonic() + START_DELAY_SECONDS
+            try:
+                results.outcomes.append(await self._outcome(worker, injector, puts))
+            except WorkerFailed as error:
+                run = self._scenario.name, worker.client.name, self._repeat
+                results.missing.append(Missing(*run, str(error), error.traceback))
+        return results
+
+    async def _prepare(self) -> None:
+        testbed, scenario = self._testbed, self._scenario
+        await testbed.provision()
+        self.leadership.expected = leader = await testbed.wait_until_healthy()
+        testbed.spread_over_zones(leader)
+        fault = min(scenario.faults, key=lambda each: each.at, default=Fault(Kind.PAUSE))
+        first = select_members(fault, testbed.voters, leader)[0]
+        if scenario.cluster.learner and not scenario.faults:
+            first = self._members[-1]
+        self._members.sort(key=lambda name: name != first)
+        if testbed.load_balancer:  # otherwise, chance would decide which clients meet the fault
+            testbed.set_backends([first])
+
+    async def _inject_under_load(self, workers: Sequence[Worker]) -> Injector:
+        testbed, scenario = self._testbed, self._scenario
+        for worker in workers:
+            await testbed.call(worker.wait_until_ready)
+        if testbed.load_balancer:
+            testbed.set_backends(self._members)
+        self.leadership.at_start = await testbed.leader([self.leadership.expected])
+        began = environment.monotonic() + START_DELAY_SECONDS
         for worker in workers:
             worker.begin(began)
-
-        def sleep_until(seconds: float) -> float:
-            time.sleep(max(0.0, began + seconds - time.monotonic()))
-            return time.monotonic() - began
-
-        injected_at = sleep_until(fault.inject_at)
-        if fault.inject is not None:
-            fault.inject(testbed)
-        recovered_at, seconds, election = time.monotonic() - began, fault.seconds, None
-        if fault.role == LEADER:
-            election = testbed.time_election(began + injected_at, ELECTION_SECONDS)
-        if fault.is_rolling:
-            seconds = min(seconds, sleep_until(recovered_at + AFTER_ROLLING_SECONDS))
+        injector = Injector(testbed, self.leadership.expected, began)
+        async with asyncio.TaskGroup() as tasks:
+            faults = [(each, tasks.create_task(injector.inject(each))) for each in scenario.faults]
+            rolling = [task for fault, task in faults if fault.kind.is_rolling]
+            if rolling and scenario.workload.duration is None:
+                await asyncio.wait(rolling)
+                await asyncio.sleep(max(RECOVERY_SECONDS, scenario.load_seconds(0) - injector.now))
+                self._seconds = min(self._seconds, injector.now)
+                for worker in workers:
+                    worker.stop()
             for worker in workers:
-                worker.stop()
-        if fault.recover_at is not None:
-            recovered_at = sleep_until(fault.recover_at)
-            if fault.recover is not None:
-                fault.recover(testbed)
-        for worker in workers:
-            worker.wait_until_done()
-        if fault.recover_at is None and fault.recover is not None:
-            recovered_at = seconds
-            fault.recover(testbed)
-        testbed.wait_until_healthy()
-        return _Timeline(injected_at, recovered_at, seconds, election)
+                await testbed.call(worker.wait_until_done)
+            self.leadership.at_end = await injector.find_leader()
+            self.leadership.ended = injector.now
+            injector.load_finished.set()
+        return injector
 
-    def _outcome(self, worker: WorkerProcess, timeline: _Timeline, puts: Sequence[Call]) -> Outcome:
-        recording = worker.recording()
+    async def _outcome(self, worker: Worker, injector: Injector, puts: Sequence[Call]) -> Outcome:
+        recording = await self._testbed.call(worker.recording)
         if worker.client.command:  # other projects' workers do not read their keys back
-            recording = replace(recording, stored=self._testbed.stored(worker.job.prefix))
-        outcome = Outcome(
-            fault=self._fault.name,
+            async with self._testbed.admin() as etcd:
+                keys = await etcd.range(worker.job.prefix, prefix=True, keys_only=True)
+            recording = replace(recording, stored=stored_keys(worker.job.prefix, keys))
+        injections, seconds = injector.injections, self._seconds
+        # Without a fault, the whole load counts, except for the time to learn the zones' latencies.
+        warm_up = min(BASELINE_SECONDS, seconds / 2) if self._scenario.cluster.zones else 0.0
+        injected_at = injections[0].began if injections else warm_up
+        baseline = [call for call in recording.calls if call.due < injected_at - SLOW_SECONDS]
+        if injections and baseline and all(call.error for call in baseline):
+            raise WorkerFailed(f"every request failed even before the fault ({baseline[0].error})")
+        return Outcome(
+            fault=self._scenario.name,
             client=worker.client.name,
             repeat=self._repeat,
-            injected_at=timeline.injected_at,
-            recovered_at=timeline.recovered_at,
-            seconds=timeline.seconds,
-            faulted=self._testbed.faulted.name,
-            members=[member.name for member in self._testbed.cluster],
-            recording=recording.renamed(lambda alias: self._names.get(alias, alias)),
-            election_seconds=timeline.election_seconds,
+            injected_at=injected_at,
+            recovered_at=min(seconds, max((each.ended for each in injections), default=seconds)),
+            seconds=seconds,
+            faulted=self._members[0],
+            members=list(self._testbed.members),
+            recording=recording.renamed(self._member_name),
+            election_seconds=injector.election_seconds,
             watched_puts=puts,
+            injections=injections,
         )
-        baseline = [call for call in recording.calls if call.due < timeline.injected_at]
-        if self._fault.inject is not None and baseline and all(call.error for call in baseline):
-            raise WorkerFailed(f"every request failed even before the fault ({baseline[0].error})")
-        return outcome
+
+    def _member_name(self, alias: str) -> str:
+        """Translate a member ID or a URL that appears in a recording."""
+        address = _ADDRESS.search(alias)
+        return self._names.get(address[0] if address else alias, alias)
+
+    def _base_job(self, prefix: str, client: ClientSpec) -> Job:
+        members = [self._testbed.endpoint(name) for name in self._members]
+        return Job(
+            members,
+            prefix,
+            self._seconds,
+            every_ms=0.0,
+            members=members,
+            value_size=self._scenario.workload.value_size,
+            settings=client.settings,
+            access=self._testbed.access,
+            import_path=sys.path,
+        )
 
     def _job(self, client: ClientSpec, number: int, clients: int) -> Job:
-        fault, endpoints = self._fault, self._testbed.endpoints
-        prefix = f"{KEY_PREFIX}{number}/"
-        # With a reference client, the two together send the usual rate
-        every_ms = self._every_ms * (2 if fault.compares_members else 1)
-        job = Job(
-            endpoints,
-            prefix,
-            fault.seconds,
-            every_ms if fault.has_requests else 0.0,
-            settings=client.settings,
-            import_path=sys.path,
-            pin=endpoints[0] if client.pins or not fault.has_requests else "",
-            reads=client.reads,
-            reads_serializably=fault.reads_serializably,
-            compares_members=fault.compares_members,
-            phase=number / clients if fault.compares_members else 0.0,
-        )
-        if not fault.has_streams or client.command:
+        scenario, workload = self._scenario, self._scenario.workload
+        job = self._base_job(f"{KEY_PREFIX}{number}/", client)
+        if scenario.cluster.via is Via.DNS:
+            job = replace(job, endpoints=[f"{DNS_NAME}:2379"], dns_name=DNS_NAME)
+        elif scenario.cluster.via is Via.LOAD_BALANCER:
+            job = replace(job, endpoints=[self._testbed.load_balancer])
+        elif client.pins or not scenario.has_requests:
+            job = replace(job, pin=job.members[0])
+        if scenario.has_requests:
+            share = 0.5 if workload.compare_members else 1.0  # the reference client sends the rest
+            job = replace(
+                job,
+                every_ms=workload.interval_ms(share * workload.write_ratio),
+                get_every_ms=workload.interval_ms(share * (1 - workload.write_ratio)),
+                reads_serializably=workload.serializable_reads,
+                compares_members=workload.compare_members,
+                phase=number / clients if workload.compare_members else 0.0,
+            )
+        if not scenario.has_streams or client.command:
             return job
         return replace(
             job,
-            watch_prefix=prefix if fault.has_requests else WRITER_PREFIX,
+            watch_prefix=job.prefix if scenario.has_requests else WRITER_PREFIX,
             require_leader=client.require_leader,
-            lease_ttl=LEASE_TTL_SECONDS,
+            lease_ttl=workload.lease_ttl,
         )
 
     def _writer_job(self) -> Job:
         """Return the job that writes, through healthy members, what watch-only clients watch."""
-        return Job(
-            self._testbed.endpoints[1:],
-            WRITER_PREFIX,
-            self._fault.seconds,
-            WRITER_EVERY_MS,
-            settings=ROUND_ROBIN.settings,
-            reads=False,
-        )
+        job = self._base_job(WRITER_PREFIX, ROUND_ROBIN)
+        endpoints = job.members[1:] or job.members
+        return replace(job, endpoints=endpoints, every_ms=self._scenario.workload.interval_ms(1))

@@ -1,175 +1,169 @@
-"""The cluster of one run, and the proxies between it and the clients."""
+"""The cluster of one run, as an interface that live and simulated runs implement.
+
+Members are identified by name.
+"""
 
 from __future__ import annotations
 
-import re
-import threading
-import time
-from collections.abc import Mapping
-from contextlib import suppress
-from dataclasses import dataclass, field
-from itertools import combinations
-from typing import Final
-from urllib.request import ProxyHandler, build_opener
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from itertools import cycle
+from typing import Any, Final, Protocol, TypeAlias, TypeVar
 
+from ...client.aio.client import AsyncClient
 from ...client.config import Config
-from ...client.sync.client import Client
-from ...server_stub.local import AnyMember, FaultProxy, LocalCluster
-from .recording import Stored, stored_keys
+from .clients import ClientSpec
+from .job import Job
+from .recording import Recording
+from .scenario import Scenario
 
-FOLLOWER, LEADER, LEARNER = "follower", "leader", "learner"
+T = TypeVar("T")
+Slow: TypeAlias = T | Awaitable[T]
+"""The result of a call that blocks in a live run, and is a coroutine in a simulation."""
+Heal: TypeAlias = Callable[[], None]
+
+KEY_PREFIX: Final = "benchmark/failover/"
+DNS_NAME: Final = "etcd.test"
+ROOT, USER, PASSWORD = "root", "benchmark", "benchmark"
 HEALTHY_SECONDS: Final = 30.0
-POLL_SECONDS: Final = 0.05
-BETWEEN_MEMBERS_SECONDS: Final = 0.7
+POLL_SECONDS: Final = 0.025
 REQUEST_SECONDS: Final = 60.0
 """The timeout of the testbed's own requests, which include defragmentation."""
 FILL_VALUE: Final = b"f" * (512 * 1024)
-STALL_SECONDS: Final = 0.15
-STALL_EVERY_SECONDS: Final = 1.0
-LAG_SECONDS: Final = 3.0
-ZONE_ROUND_TRIPS: Final = (0.0, 0.002, 0.03)
-"""The extra round trip from the clients to each zone, in seconds."""
 
 
-@dataclass
-class Testbed:
-    """A cluster and its faulted member."""
-
-    cluster: LocalCluster
-    faulted: AnyMember
-    proxies: Mapping[str, FaultProxy] = field(default_factory=dict)
-    """The proxy in front of each member, by name, if the fault needs proxies."""
-    _stalling: threading.Thread | None = field(default=None, init=False)
-    _stop_stalling: threading.Event = field(default_factory=threading.Event, init=False)
-
-    def endpoint(self, member: AnyMember) -> str:
-        """Return the endpoint at which clients reach a member."""
-        proxy = self.proxies.get(member.name)
-        return proxy.endpoint if proxy else member.endpoint
+class Member(Protocol):
+    """The common methods of local and simulated members."""
 
     @property
-    def endpoints(self) -> list[str]:
-        """All endpoints. The faulted member is first, so clients that use only one start on it."""
-        members = sorted(self.cluster, key=lambda member: member is not self.faulted)
-        return [self.endpoint(member) for member in members]
+    def endpoint(self) -> str: ...
+    def launch(self) -> None: ...
+    def kill(self) -> None: ...
+    def stop(self) -> Slow[int]: ...
+    def pause(self) -> None: ...
+    def resume(self) -> None: ...
 
-    def names(self) -> dict[str, str]:
-        """Map the member ids and endpoints that appear in recordings to member names."""
-        names: dict[str, str] = {}
-        for member in self.cluster:
-            for endpoint in (member.endpoint, self.endpoint(member)):
-                names |= {endpoint: member.name, f"http://{endpoint}": member.name}
-            names[_status(member).member_id] = member.name
-        return names
 
-    def wait_until_healthy(self) -> None:
-        """Wait until all members follow one leader. Raises TimeoutError."""
-        deadline = time.monotonic() + HEALTHY_SECONDS
-        while True:
-            statuses = self.cluster.statuses(timeout_seconds=1.0)
-            leaders = {status.leader_id for status in statuses.values()}
-            if len(statuses) == len(self.cluster) and len(leaders) == 1 and 0 not in leaders:
-                return
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"the cluster was not healthy after {HEALTHY_SECONDS:g} s")
-            time.sleep(POLL_SECONDS)
+class Worker(Protocol):
+    """A client under test. The methods are the steps of the protocol in ``job.py``."""
 
-    def member_with(self, role: str) -> AnyMember:
-        """Return a member with this role. The learner is the member that was added last."""
-        if role == LEARNER:
-            return self.cluster[-1]
-        leader = self.cluster.wait_for_leader()
-        return leader if role == LEADER else next(m for m in self.cluster if m is not leader)
+    client: ClientSpec
+    job: Job
 
-    def time_election(self, since: float, timeout_seconds: float) -> float | None:
-        """Return the seconds from ``since`` until another member leads, or None on timeout."""
-        while time.monotonic() - since < timeout_seconds:
-            for member in self.cluster:
-                with suppress(OSError):
-                    if member is not self.faulted and _status(member, 0.5).is_leader:
-                        return time.monotonic() - since
-            time.sleep(POLL_SECONDS / 2)
-        return None
+    def wait_until_ready(self) -> Slow[None]: ...
+    def begin(self, at: float) -> None: ...
+    def stop(self) -> None: ...
+    def wait_until_done(self) -> Slow[None]: ...
+    def audit(self) -> None: ...
+    def recording(self) -> Slow[Recording]: ...
 
-    def crash_and_start(self) -> None:
-        self.faulted.kill()
-        self.faulted.start()
 
-    def start_stalling(self) -> None:
-        """Pause the faulted member briefly and repeatedly, until :meth:`stop_stalling`."""
+class Testbed(ABC):
+    """A running cluster, the route to it, and the means to inject faults."""
 
-        def stall() -> None:
-            while not self._stop_stalling.is_set():
-                self.faulted.pause()
-                time.sleep(STALL_SECONDS)
-                self.faulted.resume()
-                self._stop_stalling.wait(STALL_EVERY_SECONDS - STALL_SECONDS)
+    load_balancer: str = ""
+    """The load balancer's endpoint, if the scenario has one."""
 
-        self._stalling = threading.Thread(target=stall, name="stall", daemon=True)
-        self._stalling.start()
+    def __init__(
+        self,
+        scenario: Scenario,
+        members: Mapping[str, Member],
+        ids: Mapping[str, int],
+        tls: Mapping[str, Any],
+    ) -> None:
+        self.scenario = scenario
+        self.members = members
+        self.ids = ids
+        self.voters = list(members)[: scenario.cluster.members]
+        self.access = dict(tls)
+        """The TLS settings and credentials of the clients."""
+        self._zones: dict[str, tuple[int, float]] = {}
 
-    def stop_stalling(self) -> None:
-        self._stop_stalling.set()
-        if self._stalling is not None:
-            self._stalling.join()
-
-    def lag(self, seconds: float = LAG_SECONDS) -> None:
-        """Delay the traffic between the faulted member and its peers."""
-        for member in self.cluster:
-            if member is not self.faulted:
-                self.cluster.delay(self.faulted, member, seconds)
-
-    def spread_over_zones(self, *, leader_is_near: bool) -> None:
-        """Put each member into its own zone, with the leader in the nearest or the farthest."""
-        leader = self.cluster.wait_for_leader()
-        members = sorted(self.cluster, key=lambda each: (each is leader) != leader_is_near)
-        zones = list(zip(members, ZONE_ROUND_TRIPS, strict=True))
-        for member, round_trip in zones:
-            self.proxies[member.name].delay(round_trip / 2)
-        for (near, _), (far, round_trip) in combinations(zones, 2):
-            self.cluster.delay(near, far, round_trip / 2)
-
-    def restart_each(self) -> None:
-        for member in self.cluster:
-            member.restart()
-            self.wait_until_healthy()
-            time.sleep(BETWEEN_MEMBERS_SECONDS)
-
-    def defragment_each(self) -> None:
-        with self._client() as client:
-            for member in self.cluster:
-                client.maintenance.defragment(member.endpoint, timeout=REQUEST_SECONDS)
-                time.sleep(BETWEEN_MEMBERS_SECONDS)
-
-    def fill(self, megabytes: int) -> None:
-        """Write this much data, each key twice, so that defragmentation has work to do."""
-        with self._client() as client:
-            for number in range(megabytes * 2):
-                client.put(f"filling/{number % megabytes}", FILL_VALUE, retry="at_least_once")
-
-    def stored(self, prefix: str) -> dict[int, Stored]:
-        """Return the keys that a worker wrote."""
-        with self._client() as client:
-            return stored_keys(prefix, client.range(prefix, prefix=True, keys_only=True))
-
-    def _client(self) -> Client:
+    def admin(self) -> AsyncClient:
+        """Return a client with root access, which bypasses the route and its faults."""
+        settings = self.access | ({"username": ROOT} if "username" in self.access else {})
         # A Config object keeps out ETCD_PINWHEEL_* variables, which are for the user's cluster.
-        return Client(self.cluster.endpoints, config=Config(timeout=REQUEST_SECONDS))
+        config = Config(timeout=REQUEST_SECONDS, **settings)
+        return AsyncClient([each.endpoint for each in self.members.values()], config=config)
 
+    async def provision(self) -> None:
+        """Write the initial data, and enable authentication."""
+        cluster = self.scenario.cluster
+        async with self.admin() as etcd:
+            for number in range(cluster.data_mb * 2):  # each key twice, as work for defragmentation
+                key = f"filling/{number % cluster.data_mb}"
+                await etcd.put(key, FILL_VALUE, retry="at_least_once")
+            if cluster.auth:
+                for name in (ROOT, USER):
+                    await etcd.auth.add_user(name, PASSWORD)
+                    await etcd.auth.add_role(name)
+                    await etcd.auth.grant_role(name, name)
+                await etcd.auth.grant_permission(USER, KEY_PREFIX, prefix=True)
+                await etcd.auth.enable()
+                self.access |= {"username": USER, "password": PASSWORD}
 
-@dataclass(frozen=True, slots=True)
-class _Status:
-    member_id: str
-    is_leader: bool
+    def spread_over_zones(self, leader: str) -> None:
+        """Assign the members to the scenario's zones in turn, starting with the leader."""
+        members = sorted(self.members, key=lambda name: name != leader)
+        self._zones = dict(zip(members, cycle(enumerate(self.scenario.cluster.zones))))
+        for name, (_, round_trip) in self._zones.items():
+            self.delay_clients(name, round_trip / 2)
+            for other in self.peers(name):
+                self.delay_peers(name, other, self.zone_delay(name, other))
 
+    def zone_delay(self, one: str, other: str) -> float:
+        """Return the one-way delay between two members, which is that of the farther zone."""
+        if self._zones.get(one) == self._zones.get(other):
+            return 0.0
+        return max(self._zones[one][1], self._zones[other][1]) / 2
 
-def _status(member: AnyMember, timeout_seconds: float = REQUEST_SECONDS) -> _Status:
-    """Read a member's id and role from its metrics, independently of the client under test."""
-    opener = build_opener(ProxyHandler({}))  # ignores http_proxy
-    with opener.open(f"http://{member.endpoint}/metrics", timeout=timeout_seconds) as response:
-        metrics = response.read().decode()
-    member_id = re.search(r'^etcd_server_id\{server_id="(\w+)"\} 1', metrics, re.MULTILINE)
-    is_leader = re.search(r"^etcd_server_is_leader (\d)", metrics, re.MULTILINE)
-    if member_id is None or is_leader is None:
-        raise RuntimeError(f"{member.endpoint} does not report its id and role in /metrics")
-    return _Status(member_id[1], is_leader[1] == "1")
+    def peers(self, member: str) -> list[str]:
+        return [name for name in self.members if name != member]
+
+    def endpoint(self, member: str) -> str:
+        """Return the address at which clients reach a member."""
+        return self.members[member].endpoint
+
+    @abstractmethod
+    async def call(self, function: Callable[[], Slow[T]]) -> T:
+        """Call a slow method of a member or a worker without blocking the event loop."""
+
+    @abstractmethod
+    def start_worker(self, client: ClientSpec, job: Job) -> Worker:
+        """Start a client, which runs at most until the testbed is closed."""
+
+    @abstractmethod
+    def set_backends(self, members: Sequence[str]) -> None:
+        """Choose the members that get the load balancer's new connections."""
+
+    @abstractmethod
+    async def leader(self, among: Collection[str]) -> str | None:
+        """Return the leader if it is one of these members."""
+
+    @abstractmethod
+    def is_ready(self, member: str) -> bool:
+        """Return whether a member has begun to serve clients since its last start."""
+
+    @abstractmethod
+    async def wait_until_healthy(self) -> str:
+        """Wait until all members serve clients, and return the leader."""
+
+    @abstractmethod
+    def isolate(self, member: str) -> Heal:
+        """Partition a member from its peers."""
+
+    @abstractmethod
+    def black_hole(self, member: str) -> Heal:
+        """Partition a member from the clients."""
+
+    @abstractmethod
+    def delay_peers(self, one: str, other: str, seconds: float) -> None:
+        """Set the one-way delay between two members."""
+
+    @abstractmethod
+    def delay_clients(self, member: str, seconds: float) -> None:
+        """Set the one-way delay between a member and the clients."""
+
+    @abstractmethod
+    def slow_disk(self, member: str, seconds: float) -> None:
+        """Set the time that is added to each fsync of a member's write-ahead log."""

@@ -9,10 +9,10 @@ from matplotlib.axes import Axes
 
 from ..reporting import plots
 from ..reporting.plots import BLUE, FAULT, ORANGE, RED
-from .faults import Fault
 from .measures import DEGRADED
 from .plan import Plan
 from .results import Outcome, Results
+from .scenario import Scenario
 
 
 def draw_timelines(plan: Plan, results: Results, directory: Path) -> None:
@@ -22,7 +22,7 @@ def draw_timelines(plan: Plan, results: Results, directory: Path) -> None:
             _draw_run(fault, outcomes, directory / f"{fault.name}.png")
 
 
-def typical_run(results: Results, fault: Fault) -> list[Outcome]:
+def typical_run(results: Results, fault: Scenario) -> list[Outcome]:
     """Return the outcomes of the complete repeat with the median share of degraded requests."""
     repeats: dict[int, list[Outcome]] = {}
     for outcome in results.outcomes:
@@ -36,7 +36,7 @@ def typical_run(results: Results, fault: Fault) -> list[Outcome]:
     return complete[(len(complete) - 1) // 2]
 
 
-def _draw_run(fault: Fault, outcomes: Sequence[Outcome], path: Path) -> None:
+def _draw_run(fault: Scenario, outcomes: Sequence[Outcome], path: Path) -> None:
     height = 130 * len(outcomes) + 60
     figure, rows = plots.grid(len(outcomes), 1, height, width=1100, sharex=True, sharey=True)
     for outcome, (panel,) in zip(outcomes, rows, strict=True):

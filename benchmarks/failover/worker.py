@@ -1,4 +1,4 @@
-"""A worker process: one client with open-loop puts and gets, a watch and a lease.
+"""A worker: one client with open-loop puts and gets, a watch and a lease.
 
 Every put writes its own key once, so the key's version shows afterward whether the put was lost
 or duplicated. Every get reads the newest acknowledged key, which detects stale reads. ``job.py``
@@ -8,12 +8,10 @@ describes the protocol with the parent.
 from __future__ import annotations
 
 import asyncio
-import os
-import sys
-import threading
-import traceback
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
-from pathlib import Path
+from traceback import format_exception
 from typing import Final
 
 from ... import environment
@@ -24,8 +22,8 @@ from ...client.config import Config
 from ...client.errors import EtcdError
 from ...client.results import Header
 from ...loadgen.open_loop import OpenLoop
-from .job import AUDIT, BEGIN, DONE, READY, STOP, VALUE, Job
-from .observe import EndpointStates, Sockets, collect_events
+from .job import DONE, READY, Job
+from .observe import EndpointStates, Sockets
 from .recording import (
     GET,
     PUT,
@@ -55,77 +53,93 @@ class Load:
     """The requests and streams of one client, and what they have recorded so far."""
 
     def __init__(self, etcd: AsyncClient, job: Job, *, is_reference: bool = False) -> None:
-        self.loops = self._loops(job, is_reference) if job.every_ms else []
+        self.loops = self._loops(job, is_reference)
         self.watched: list[WatchEvent] = []
         self.watch_error = ""
         self.lease = LeaseRecord()
         self.stale_reads = 0
         self.backward_reads: list[float] = []
+        self.terms: dict[int, tuple[float, float]] = {}
         self.began = environment.monotonic()
         self._etcd = etcd
         self._job = job
+        self._value = b"v" * job.value_size
         self._acknowledged = -1
         """The number of the newest acknowledged put."""
         self._revision = 0
         """The highest revision that a response has had."""
 
     def _loops(self, job: Job, is_reference: bool) -> list[OpenLoop]:
-        """Return a loop for each kind of request, evenly spaced within the interval."""
-        requests = {PUT: self._put}
-        if job.reads:
-            requests[GET] = self._get
-        if job.reads_serializably:
-            requests[SERIALIZABLE_GET] = self._get_serializably
-        every_seconds, offset = job.every_ms / 1000, (job.phase + is_reference) / 2
+        """Return a loop for each kind of request, evenly spaced within the shortest interval."""
+        serializable_ms = job.reads_serializably * DRIFT * (job.get_every_ms or job.every_ms)
+        kinds = (
+            (PUT, self._put, job.every_ms),
+            (GET, self._get, job.get_every_ms),
+            (SERIALIZABLE_GET, self._get_serializably, serializable_ms),
+        )
+        requests = [(kind, call, every_ms) for kind, call, every_ms in kinds if every_ms]
+        shortest_ms = min(filter(None, (job.every_ms, job.get_every_ms)), default=0.0)
+        offset = (job.phase + is_reference) / 2
         return [
             OpenLoop(
                 call,
-                every_seconds=every_seconds * (DRIFT if kind == SERIALIZABLE_GET else 1),
-                first_seconds=every_seconds * (index + offset) / len(requests),
+                every_seconds=every_ms / 1000,
+                first_seconds=shortest_ms / 1000 * (index + offset) / len(requests),
                 kind=kind,
                 failures=EtcdError,
             )
-            for index, (kind, call) in enumerate(requests.items())
+            for index, (kind, call, every_ms) in enumerate(requests)
         ]
 
     def now(self) -> float:
         return environment.monotonic() - self.began
 
     def _key(self, number: int) -> str:
-        return f"{self._job.prefix}{number:08}"
+        """Return the key of a put. -1 stands for a key that is neither watched nor audited."""
+        prefix = self._job.prefix
+        return f"{prefix}{number:08}" if number >= 0 else f"{prefix.rstrip('/')}-initial"
 
     async def _put(self, number: int) -> str:
-        result = await self._etcd.put(self._key(number), VALUE)
+        began = self.now()
+        result = await self._etcd.put(self._key(number), self._value)
         self._acknowledged = max(self._acknowledged, number)
+        self._record_term(result.header, began)
         return self._served(result.header)
 
     async def _get(self, number: int) -> str:
-        newest = self._acknowledged
-        result = await self._etcd.range(self._key(max(newest, 0)))
+        newest, began = self._acknowledged, self.now()
+        result = await self._etcd.range(self._key(newest))
         self.stale_reads += newest >= 0 and not result.kvs
+        self._record_term(result.header, began)
         return self._served(result.header)
 
     async def _get_serializably(self, number: int) -> str:
         seen, began = self._revision, self.now()
-        result = await self._etcd.range(self._key(max(self._acknowledged, 0)), serializable=True)
+        result = await self._etcd.range(self._key(self._acknowledged), serializable=True)
         if result.header.revision < seen:
             self.backward_reads.append(began)
         return self._served(result.header)
+
+    def _record_term(self, header: Header, began: float) -> None:
+        first, last = self.terms.get(header.raft_term, (self.now(), began))
+        self.terms[header.raft_term] = first, max(last, began)
 
     def _served(self, header: Header) -> str:
         """Record a response's revision, and return the member that sent it."""
         self._revision = max(self._revision, header.revision)
         return f"{header.member_id:x}"
 
-    async def warm_up(self) -> list[asyncio.Task[None]]:
+    async def warm_up(self, group: asyncio.TaskGroup) -> list[asyncio.Task[None]]:
         """Connect to all endpoints and open the streams, on the pinned endpoint if there is one."""
-        tasks = await self.open_streams() if self._job.pin else []
+        if self._job.get_every_ms and not self._job.every_ms:  # so that gets return a value
+            await self._etcd.put(self._key(-1), self._value, timeout=OPEN_SECONDS)
+        tasks = await self.open_streams(group) if self._job.pin else []
         if self._job.pin:
             self._etcd.set_endpoints(self._job.endpoints)
         await asyncio.sleep(WARM_UP_SECONDS)
-        return tasks or await self.open_streams()
+        return tasks or await self.open_streams(group)
 
-    async def open_streams(self) -> list[asyncio.Task[None]]:
+    async def open_streams(self, group: asyncio.TaskGroup) -> list[asyncio.Task[None]]:
         """Open the watch and the lease, and return the tasks that record them until cancelled."""
         job, tasks = self._job, []
         if job.watch_prefix:
@@ -136,12 +150,12 @@ class Load:
                 timeout=OPEN_SECONDS,
             )
             await watch.open()
-            tasks.append(asyncio.create_task(self._record_events(watch)))
+            tasks.append(group.create_task(self._record_events(watch)))
         if job.lease_ttl:
             grant = await self._etcd.leases.grant(job.lease_ttl, timeout=OPEN_SECONDS)
             lease = await self._etcd.leases.keep_alive(grant.id).open()
             self.lease = LeaseRecord(lease.ttl)
-            tasks.append(asyncio.create_task(self._record_loss(lease)))
+            tasks.append(group.create_task(self._record_loss(lease)))
         return tasks
 
     async def _record_events(self, watch: AsyncWatch) -> None:
@@ -165,59 +179,45 @@ class Load:
             await asyncio.sleep(0.05)
 
 
-class Parent:
-    """The parent process, at the other end of stdin and stdout."""
+class Control:
+    """The worker's side of the protocol in ``job.py``."""
 
-    def __init__(self) -> None:
-        self._loop = asyncio.get_running_loop()
-        self.begins_at: asyncio.Future[float] = self._loop.create_future()
+    def __init__(self, send: Callable[[str], None]) -> None:
+        self.send = send
+        self.begins_at = asyncio.Future[float]()
         self.stopped = asyncio.Event()
         self.may_audit = asyncio.Event()
-        # A custom policy that prints must not corrupt the protocol.
-        self._stdout, sys.stdout = sys.stdout, sys.stderr
-        # On Windows, a pending read of standard input blocks the loading of extension modules.
-        commands = os.dup(sys.stdin.fileno())
-        with open(os.devnull, "rb") as empty:
-            os.dup2(empty.fileno(), sys.stdin.fileno())
-        threading.Thread(target=self._listen, args=[commands], daemon=True).start()
-
-    def send(self, word: str) -> None:
-        print(word, file=self._stdout, flush=True)
-
-    def _listen(self, descriptor: int) -> None:
-        with open(descriptor, "rb", buffering=0) as commands:
-            for line in commands:
-                word, _, when = line.decode().strip().partition(" ")
-                self._loop.call_soon_threadsafe(self._receive, word, when)
-        os._exit(1)  # the parent was killed
-
-    def _receive(self, word: str, when: str) -> None:
-        if word == BEGIN:
-            self.begins_at.set_result(float(when))
-        elif word == STOP:
-            self.stopped.set()
-        elif word == AUDIT:
-            self.may_audit.set()
 
 
-async def connect(job: Job) -> AsyncClient:
-    """Return a connected client. To make it pin an endpoint, it gets only that one for now."""
-    etcd = AsyncClient(job.pin or job.endpoints, config=Config(**job.settings))
-    await etcd.get(job.prefix, serializable=True, timeout=CONNECT_SECONDS)
-    return etcd
+@asynccontextmanager
+async def connected(job: Job) -> AsyncIterator[AsyncClient]:
+    """Yield a connected client. To make it pin an endpoint, it gets only that one for now."""
+    config = Config(**job.settings, **job.access)
+    async with AsyncClient(job.pin or job.endpoints, config=config) as etcd:
+        try:
+            await etcd.get(job.prefix, serializable=True, timeout=CONNECT_SECONDS)
+            yield etcd
+        except EtcdError:
+            if _balancer_error(etcd) is None:
+                raise
+        if error := _balancer_error(etcd):
+            raise error
 
 
-async def connect_reference(job: Job) -> tuple[AsyncClient, Load]:
-    """Return a client that sends the same requests to each member in turn, and its load."""
-    prefix = f"{job.prefix.rstrip('/')}-reference/"
-    job = replace(job, prefix=prefix, pin="", settings={"balancer": "round_robin"})
-    etcd = await connect(job)
-    return etcd, Load(etcd, job, is_reference=True)
+def _balancer_error(etcd: AsyncClient) -> Exception | None:
+    """Return an exception that the balancer raised for an event, which the client only logs."""
+    return etcd._core.caller.channel.balancer_error
+
+
+def _reference_job(job: Job) -> Job:
+    """Return the job of a client that sends the same requests to each member in turn."""
+    prefix, settings = f"{job.prefix.rstrip('/')}-reference/", {"balancer": "round_robin"}
+    return replace(job, endpoints=job.members, prefix=prefix, pin="", settings=settings)
 
 
 async def read_back(job: Job, prefix: str) -> dict[int, Stored]:
     """Read the keys under a prefix with a new client, independently of the one under test."""
-    async with AsyncClient(job.endpoints, config=Config(timeout=AUDIT_SECONDS)) as etcd:
+    async with AsyncClient(job.members, config=Config(timeout=AUDIT_SECONDS, **job.access)) as etcd:
         return stored_keys(prefix, await etcd.range(prefix, prefix=True, keys_only=True))
 
 
@@ -228,37 +228,30 @@ async def sample(sockets: Sockets, states: EndpointStates) -> None:
         await asyncio.sleep(SAMPLE_SECONDS)
 
 
-async def work(job: Job) -> None:
-    parent = Parent()
-    events = collect_events()
-    etcd = await connect(job)
-    load = Load(etcd, job)
-    direct, reference = await connect_reference(job) if job.compares_members else (None, None)
-    reference_loops = reference.loops if reference else []
-    tasks = await load.warm_up()
-    parent.send(READY)
-    load.began = await parent.begins_at
-    sockets, states = Sockets(etcd, job.endpoints, load.now), EndpointStates(etcd, load.now)
-    sampling = asyncio.create_task(sample(sockets, states))
-    await asyncio.sleep(load.began - environment.monotonic())
-    if load.loops:
-        await asyncio.gather(
-            *(
-                each.run(load.began, job.seconds, parent.stopped)
-                for each in [*load.loops, *reference_loops]
-            )
-        )
-    else:
-        await asyncio.sleep(job.seconds)
-    parent.send(DONE)
-    await parent.may_audit.wait()
-    sampling.cancel()
-    stored = await read_back(job, job.watch_prefix or job.prefix)
-    if job.watch_prefix:
-        await load.catch_up(stored)
-    for task in tasks:
-        task.cancel()
-    Recording(
+async def work(job: Job, control: Control) -> Recording:
+    """Execute a job, and return everything but the client's log events."""
+    async with AsyncExitStack() as stack:
+        etcd = await stack.enter_async_context(connected(job))
+        load, reference_loops = Load(etcd, job), []
+        if job.compares_members:
+            direct = await stack.enter_async_context(connected(_reference_job(job)))
+            reference_loops = Load(direct, _reference_job(job), is_reference=True).loops
+        group = await stack.enter_async_context(asyncio.TaskGroup())
+        for task in await load.warm_up(group):
+            stack.callback(task.cancel)
+        control.send(READY)
+        load.began = await asyncio.shield(control.begins_at)
+        sockets = Sockets(etcd, [*job.endpoints, *job.members], load.now)
+        states = EndpointStates(etcd, load.now)
+        sampling = group.create_task(sample(sockets, states))
+        await _send_requests([*load.loops, *reference_loops], load.began, job, control.stopped)
+        control.send(DONE)
+        await control.may_audit.wait()
+        sampling.cancel()
+        stored = await read_back(job, job.watch_prefix or job.prefix)
+        if job.watch_prefix:
+            await load.catch_up(stored)
+    return Recording(
         calls=[call for loop in load.loops for call in loop.calls],
         began=load.began,
         stored=stored,
@@ -266,33 +259,37 @@ async def work(job: Job) -> None:
         watch_error=load.watch_error,
         lease=load.lease,
         sockets=sockets.samples,
-        client_events=[replace(each, at=each.at - load.began) for each in events],
         endpoint_states=states.changes,
         stale_reads=load.stale_reads,
         backward_reads=load.backward_reads,
         reference_calls=[call for loop in reference_loops for call in loop.calls],
         latest_start=max((loop.late_seconds for loop in load.loops), default=0.0),
-    ).save(Path(job.recording))
-    for client in filter(None, (etcd, direct)):
-        await client.close()
+        late_starts=sum(loop.late_starts for loop in load.loops),
+        terms=load.terms,
+    )
 
 
-def main() -> None:
-    job = Job.load(Path(sys.argv[1]))
-    sys.path += [entry for entry in job.import_path if entry not in sys.path]
-    try:
-        asyncio.run(work(job))
-    except Exception as errors:
-        # The parent reports the last line of stderr, so end with the cause itself.
-        error: BaseException = errors
-        while isinstance(error, BaseExceptionGroup):
-            error = error.exceptions[0]
-        traceback.print_exception(error)
-        print(
-            f"{type(error).__name__}: {' '.join(str(error).split())}", file=sys.stderr, flush=True
-        )
-        os._exit(1)
+async def _send_requests(
+    loops: Sequence[OpenLoop], began: float, job: Job, stopped: asyncio.Event
+) -> None:
+    """Return when the load has ended and the last request has finished."""
+    async with asyncio.TaskGroup() as running:
+        for loop in loops:
+            running.create_task(loop.run(began, job.seconds, stopped))
+        with suppress(TimeoutError):
+            async with asyncio.timeout_at(began + job.seconds):
+                await stopped.wait()
 
 
-if __name__ == "__main__":
-    main()
+def first_error(error: BaseException) -> BaseException:
+    """Unwrap the exception groups of nested task groups."""
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    return error
+
+
+def describe_failure(error: Exception) -> tuple[str, str]:
+    """Return a one-line summary of a worker's error, and its traceback if it is a bug."""
+    cause = first_error(error)
+    summary = f"{type(cause).__name__}: {' '.join(str(cause).split())}"
+    return summary, "" if isinstance(cause, EtcdError) else "".join(format_exception(cause))

@@ -12,7 +12,7 @@ from typing import Final
 
 from ...server_stub import system
 from .clients import ClientSpec
-from .job import AUDIT, BEGIN, DONE, READY, STOP, Job
+from .job import AUDIT, BEGIN, DONE, READY, STOP, TRACEBACK_FILE, Job
 from .recording import Recording
 
 START_SECONDS: Final = 60.0
@@ -20,11 +20,15 @@ GRACE_SECONDS: Final = 25.0
 """A worker that overruns its load and the last request's timeout by this much is killed."""
 AUDIT_SECONDS: Final = 60.0
 # -P keeps the working directory off sys.path, where a file could shadow a library.
-_COMMAND: Final = (sys.executable, "-P", "-m", f"{__package__}.worker")
+_COMMAND: Final = (sys.executable, "-P", "-m", f"{__package__}.worker_main")
 
 
 class WorkerFailed(Exception):
     """A client could not be measured."""
+
+    def __init__(self, reason: str, traceback: str = "") -> None:
+        super().__init__(reason)
+        self.traceback = traceback
 
 
 class WorkerProcess:
@@ -76,7 +80,8 @@ class WorkerProcess:
         except subprocess.TimeoutExpired:
             self._fail("hung during the audit")
         if self._failure:
-            raise WorkerFailed(self._failure)
+            path = self._stderr.with_name(TRACEBACK_FILE)
+            raise WorkerFailed(self._failure, path.read_text("utf-8") if path.exists() else "")
         return Recording.load(Path(self.job.recording))
 
     def close(self) -> None:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
 
+from ...client.errors import ConfigError
+from ...escaping import escape_message
 from ...extras import install
 from ..exits import BadArguments, Failure
-from ..flags import FILE, LocalVerb, Verbs, typed_connection_flags
+from ..flags import FILE, LocalVerb, Verbs, completing, is_set_to_false, typed_connection_flags
 from ..local_policy import allow_local_import
 from ..signals import interrupt_on_shutdown
 
@@ -54,15 +57,50 @@ def bench() -> None:
 @click.option(
     "--claims", is_flag=True, help="Test the documented claims about each policy. Takes minutes."
 )
-def failover(
-    faults: tuple[str, ...],
-    balancers: tuple[str, ...],
-    config: str | None,
-    etcd: str | None,
-    repeats: int,
-    output: Path | None,
-    claims: bool,
-) -> int:
+@click.option("--members", type=int, metavar="COUNT", help="Cluster size, up to 9.  [default: 3]")
+@click.option("--tls", is_flag=True, help="Connect the clients over TLS.")
+@click.option("--auth", is_flag=True, help="Enable authentication with a password.")
+@click.option(
+    "--via",
+    metavar="ROUTE",
+    shell_complete=completing("direct", "dns", "load-balancer"),
+    help="Route to the members: direct, dns or load-balancer.  [default: direct]",
+)
+@click.option(
+    "--rate",
+    type=float,
+    metavar="RATE",
+    help="Requests per second for each policy, up to 5000.  [default: 50]",
+)
+@click.option(
+    "--duration",
+    metavar="DURATION",
+    help="Duration of each run's load, up to 1h.  [default: as long as the faults need]",
+)
+@click.option(
+    "--write-ratio", type=float, metavar="SHARE", help="Share of puts, 0 to 1.  [default: 0.5]"
+)
+@click.option(
+    "--value-size", type=int, metavar="BYTES", help="Size of a value, up to 1 MiB.  [default: 64]"
+)
+@click.option(
+    "--scenario",
+    type=FILE,
+    metavar="FILE",
+    help="TOML file with a cluster, a workload, faults and thresholds. Options override it.",
+)
+@click.option(
+    "--print-scenario", is_flag=True, help="Print the first fault as a scenario file, and exit."
+)
+@click.option("--simulate", is_flag=True, help="Run in virtual time, with reproducible results.")
+@click.option("--seed", type=int, metavar="SEED", help="Seed for --simulate.  [default: 0]")
+@click.option(
+    "--schedules",
+    type=int,
+    metavar="COUNT",
+    help="Schedules that --fault random generates, up to 1000.  [default: 20]",
+)
+def failover(config: str | None, output: Path | None, print_scenario: bool, **options: Any) -> int:
     """Compare the balancing policies while a member fails.
 
     Prints failed requests, p99 latency and the longest outage for each policy and fault, and writes
@@ -70,14 +108,15 @@ def failover(
     clusters. To measure your own cluster, use 'pinwheel failover'.
 
     The exit code is 1 if a run could not be measured, or if the audit found a lost or duplicated
-    write.
+    write. It is 3 if a scenario's threshold was exceeded.
 
     \b
     Faults:
       hang, partition, kill-leader, kill-follower, black-hole, restart,
-      learner, rolling-restart, rolling-defrag, hang-idle, black-hole-idle,
-      partition-idle, pause-leader, stall, partition-serializable, zones,
-      zones-far-leader, lag-idle
+      learner, rolling-restart, rolling-restart-tls, rolling-defrag,
+      hang-idle, black-hole-idle, partition-idle, pause-leader, stall,
+      partition-serializable, zones, zones-far-leader, lag-idle,
+      hang-load-balancer, slow-disk, move-leader, quorum-loss, random
     """
     context = click.get_current_context()
     typed = typed_connection_flags(context)
@@ -88,16 +127,26 @@ def failover(
         from ...benchmarks.failover.benchmark import Benchmark
         from ...benchmarks.failover.clients import selected_policy
         from ...benchmarks.failover.plan import make_plan
+        from ...benchmarks.failover.schema import OPTIONS
         from ...server_stub import process  # noqa: F401 - fails here, not in each member
     except ModuleNotFoundError as missing:
         package = (missing.name or "").partition(".")[0]
         raise Failure(f"the benchmark requires {package}: {install('bench')}") from missing
     if config is None and "config" in typed:  # before the command, as in other commands
         config = context.ensure_object(dict)["config"]
-    for name in (*balancers, config and selected_policy(config)):
+    for name in (*options["balancers"], config and selected_policy(config)):
         allow_local_import(name)
-    plan = make_plan(
-        faults=faults, balancers=balancers, config=config, etcd=etcd, repeats=repeats, claims=claims
-    )
+    overrides = {key: options.pop(key) for key in OPTIONS}
+    for key in ("tls", "auth"):  # only an explicit --tls=false overrides the scenario
+        overrides[key] = False if is_set_to_false(key) else overrides[key] or None
+    try:
+        plan = make_plan(config=config, options=overrides, **options)
+    except ConfigError as error:
+        for traceback in getattr(error, "__notes__", ()):
+            click.echo(escape_message(traceback), err=True)
+        raise
+    if print_scenario:
+        click.echo(plan.as_scenario_file(), nl=False)
+        return 0
     with interrupt_on_shutdown():
         return Benchmark(plan, output).run()

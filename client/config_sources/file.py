@@ -37,7 +37,7 @@ def read_file(path: PathLike) -> Source:
     is_url = _URL.search(name) or (_CREDENTIALS.match(name) and not os.path.exists(name))
     if is_url:  # not echoed: it may have a password
         raise ConfigError("config", "must be the path of a TOML file; pass a URL as endpoints")
-    document = _load(name)
+    document = load_toml(name)
     title, settings = _client_table(name, document)
     check_names(name, settings, allowed=_KEYS, hint=_TABLE)
     disabled = {key: None for key in OPTIONAL_DURATIONS if is_off(settings.get(key))}
@@ -98,7 +98,8 @@ def _is_policy(name: Any) -> bool:
     return isinstance(name, str) and (name in BUILT_IN or _IMPORT_PATH.fullmatch(name) is not None)
 
 
-def _load(name: str) -> dict[str, Any]:
+def load_toml(name: str) -> dict[str, Any]:
+    """Parse a TOML file as editors save it. Raises ConfigError."""
     text = ""
     try:
         text = decode_text(Path(os.path.expanduser(name)).read_bytes())

@@ -1,1 +1,1 @@
-"""Other projects' clients in the failover benchmark: ``python -m benchmarks.failover --peers``."""
+"""Other projects' clients in the failover benchmark: ``python -m benchmarks failover --peers``."""

@@ -27,6 +27,7 @@ type job struct {
 	Recording string
 	Seconds   float64
 	EveryMs   float64 `json:"every_ms"`
+	ValueSize int     `json:"value_size"`
 }
 
 type call struct {
@@ -62,7 +63,7 @@ func main() {
 	put := func(key string) error {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
-		_, err := etcd.Put(ctx, j.Prefix+key, strings.Repeat("v", 64))
+		_, err := etcd.Put(ctx, j.Prefix+key, strings.Repeat("v", j.ValueSize))
 		return err
 	}
 	check(put("warm"))

@@ -13,6 +13,7 @@ from benchmarks.support import third_party_clients
 from benchmarks.support.real_etcd import BUILT
 from benchmarks.support.report import ROOT
 from benchmarks.support.third_party_clients import Peer, PeerUnavailable
+from etcd_pinwheel import ConfigError
 from etcd_pinwheel.benchmarks.failover.clients import (
     EXACTLY_ONCE,
     HEALTH_AWARE,
@@ -20,6 +21,8 @@ from etcd_pinwheel.benchmarks.failover.clients import (
     ClientSpec,
 )
 from etcd_pinwheel.benchmarks.failover.plan import Plan
+from etcd_pinwheel.benchmarks.failover.scenario import Via
+from etcd_pinwheel.benchmarks.failover.schema import with_options
 
 PEERS: Final = (
     third_party_clients.ETCD3AIO,
@@ -33,20 +36,23 @@ OWN: Final = (HEALTH_AWARE, EXACTLY_ONCE, ROUND_ROBIN)
 
 def comparison_plan(plan: Plan, *, with_peers: bool) -> Plan:
     """Return the plan with a load of puts only, and optionally with the other clients."""
-    own = [client for client in OWN if client in plan.clients or client is EXACTLY_ONCE]
-    clients = [replace(client, reads=False) for client in own]
+    clients = [client for client in OWN if client in plan.clients or client is EXACTLY_ONCE]
     if with_peers:
+        clusters = [each.cluster for each in plan.faults]
+        if plan.is_simulated or any(c.tls or c.auth or c.via is Via.DNS for c in clusters):
+            raise ConfigError("--peers", "does not support --simulate, --tls, --auth or --via dns")
         clients.append(_client(GO_CLIENT, _go_command))
         clients += [_client(peer.requirements[0], partial(_python_command, peer)) for peer in PEERS]
-    return replace(plan, clients=clients, every_ms=plan.every_ms / 2)
+    scenarios = [with_options(each, {"write_ratio": 1}) for each in plan.faults]
+    return replace(plan, clients=clients, faults=scenarios)
 
 
 def _client(name: str, command: Callable[[], list[str]]) -> ClientSpec:
     try:
-        return ClientSpec(name, command=command(), reads=False)
+        return ClientSpec(name, command=command())
     except PeerUnavailable as error:
         # The run reports it like any other client that fails to start.
-        return ClientSpec(name, command=["sh", "-c", 'echo "$0" >&2', str(error)], reads=False)
+        return ClientSpec(name, command=["sh", "-c", 'echo "$0" >&2', str(error)])
 
 
 def _python_command(peer: Peer) -> list[str]:

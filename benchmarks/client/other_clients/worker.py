@@ -17,7 +17,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-from etcd_pinwheel.benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, VALUE, Job
+from etcd_pinwheel.benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, Job
 from etcd_pinwheel.benchmarks.failover.recording import PUT, Recording
 from etcd_pinwheel.loadgen.open_loop import OpenLoop
 
@@ -31,7 +31,7 @@ Put = Callable[[str], Awaitable[object]]
 
 
 @asynccontextmanager
-async def python_etcd3(endpoints: list[str]) -> AsyncIterator[Put]:
+async def python_etcd3(endpoints: list[str], value: bytes) -> AsyncIterator[Put]:
     from pyetcd.client import Endpoint, MultiEndpointEtcd3Client  # type: ignore[import-not-found]
 
     split = [endpoint.rpartition(":") for endpoint in endpoints]
@@ -40,36 +40,36 @@ async def python_etcd3(endpoints: list[str]) -> AsyncIterator[Put]:
     etcd._current_endpoint_label = known[0].netloc  # otherwise it picks one at random
     loop = asyncio.get_running_loop()
     with ThreadPoolExecutor(THREADS) as pool:
-        yield lambda key: loop.run_in_executor(pool, etcd.put, key, VALUE)
+        yield lambda key: loop.run_in_executor(pool, etcd.put, key, value)
     etcd.close()
 
 
 @asynccontextmanager
-async def etcd3aio(endpoints: list[str]) -> AsyncIterator[Put]:
+async def etcd3aio(endpoints: list[str], value: bytes) -> AsyncIterator[Put]:
     from etcd3aio import Etcd3Client
 
     async with Etcd3Client(endpoints) as etcd:
         kv: Any = etcd.kv
-        yield lambda key: kv.put(key.encode(), VALUE, timeout=TIMEOUT_SECONDS)
+        yield lambda key: kv.put(key.encode(), value, timeout=TIMEOUT_SECONDS)
 
 
 @asynccontextmanager
-async def etcd_client_py(endpoints: list[str]) -> AsyncIterator[Put]:
+async def etcd_client_py(endpoints: list[str], value: bytes) -> AsyncIterator[Put]:
     from etcd_client import Client, ConnectOptions  # type: ignore[import-not-found]
 
     options = ConnectOptions().with_timeout(TIMEOUT_SECONDS)
     client = Client([f"http://{endpoint}" for endpoint in endpoints], options)
     async with client.connect() as etcd:
-        yield lambda key: asyncio.wait_for(etcd.put(key.encode(), VALUE), TIMEOUT_SECONDS)
+        yield lambda key: asyncio.wait_for(etcd.put(key.encode(), value), TIMEOUT_SECONDS)
 
 
 @asynccontextmanager
-async def aetcd(endpoints: list[str]) -> AsyncIterator[Put]:
+async def aetcd(endpoints: list[str], value: bytes) -> AsyncIterator[Put]:
     import aetcd  # type: ignore[import-not-found]
 
     host, _, port = endpoints[0].rpartition(":")  # aetcd accepts only one endpoint
     async with aetcd.Client(host, int(port), timeout=TIMEOUT_SECONDS) as etcd:
-        yield lambda key: etcd.put(key.encode(), VALUE)
+        yield lambda key: etcd.put(key.encode(), value)
 
 
 CLIENTS = {
@@ -86,7 +86,7 @@ async def main(client: str, job: Job) -> None:
     async def received() -> list[str]:
         return (await loop.run_in_executor(None, sys.stdin.readline)).split()
 
-    async with CLIENTS[client](list(job.endpoints)) as put:
+    async with CLIENTS[client](list(job.endpoints), b"v" * job.value_size) as put:
 
         async def call(number: int) -> str:
             await asyncio.wait_for(put(f"{job.prefix}{number:08}"), MAX_CALL_SECONDS)

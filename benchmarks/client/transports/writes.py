@@ -14,9 +14,10 @@ from etcd_pinwheel import ConnectionLost, OutcomeUnknown
 from etcd_pinwheel.benchmarks.failover import faults
 from etcd_pinwheel.benchmarks.failover.audit import audit_writes
 from etcd_pinwheel.benchmarks.failover.clients import HEALTH_AWARE, ROUND_ROBIN, ClientSpec
-from etcd_pinwheel.benchmarks.failover.faults import Fault
+from etcd_pinwheel.benchmarks.failover.live import run_live
 from etcd_pinwheel.benchmarks.failover.results import Results
-from etcd_pinwheel.benchmarks.failover.run import run_fault
+from etcd_pinwheel.benchmarks.failover.scenario import Scenario
+from etcd_pinwheel.benchmarks.failover.schema import with_options
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 FAULTS: Final = (
@@ -48,11 +49,12 @@ def measure(repeats: int, progress: Callable[[str], object]) -> Results:
     for repeat in range(repeats):
         for label, fault in FAULTS:
             progress(f"{label} ({repeat + 1} of {repeats})")
-            results.add(run_fault(fault, clients(), binary=None, repeat=repeat, every_ms=EVERY_MS))
+            scenario = with_options(fault, {"rate": 2000 / EVERY_MS})
+            results.add(run_live(scenario, clients(), binary=None, repeat=repeat))
     return results
 
 
-def counts(results: Results, fault: Fault, client: ClientSpec) -> dict[str, int]:
+def counts(results: Results, fault: Scenario, client: ClientSpec) -> dict[str, int]:
     """Count the puts with an unknown outcome in all runs, by error type."""
     found: Counter[str] = Counter()
     for outcome in results.of(fault.name, client.name):
@@ -83,7 +85,7 @@ def violations(results: Results) -> int:
 def table(unknown: Mapping[str, Mapping[str, int]], violated: int, repeats: int) -> Table:
     """Tabulate the result of ``unknown_outcomes``."""
 
-    def cell(fault: Fault, client: ClientSpec) -> str:
+    def cell(fault: Scenario, client: ClientSpec) -> str:
         found = unknown.get(f"{fault.name}: {client.name}")
         if found is None:
             return "-"

@@ -1,5 +1,6 @@
 """The failover benchmark's plan, report and progress, with made-up runs instead of clusters."""
 
+import html
 import io
 import json
 import re
@@ -30,6 +31,7 @@ from etcd_pinwheel.benchmarks.failover.recording import LeaseRecord, Stored, Wat
 from etcd_pinwheel.benchmarks.failover.results import Results
 from etcd_pinwheel.benchmarks.failover.run import not_measured
 from etcd_pinwheel.benchmarks.failover.timelines import typical_run
+from etcd_pinwheel.benchmarks.failover.validity import Leadership, without_invalid
 from etcd_pinwheel.benchmarks.failover.worker_process import WorkerFailed, WorkerProcess
 from etcd_pinwheel.cli.program import run as pinwheel
 from etcd_pinwheel.cli.tools.bench import failover as failover_command
@@ -41,7 +43,7 @@ ONE_RUN = ("--fault=hang", "--balancer=round_robin")
 
 def a_third_fails(fault, clients, *, repeat, **recorded):
     calls = steady(60, 20) if fault.has_requests else []
-    recorded = {name: recorded[name] for name in recorded.keys() - {"binary", "every_ms"}}
+    recorded = {name: recorded[name] for name in recorded.keys() - {"binary"}}
     return Results(
         [
             outcome(calls, fault=fault.name, client=c.name, repeat=repeat, **recorded)
@@ -56,7 +58,7 @@ def fake_runs(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
 
     def use(run_fault):
-        monkeypatch.setattr("etcd_pinwheel.benchmarks.failover.benchmark.run_fault", run_fault)
+        monkeypatch.setattr("etcd_pinwheel.benchmarks.failover.benchmark.run_live", run_fault)
 
     use(a_third_fails)
     return use
@@ -92,15 +94,14 @@ def test_the_default_compares_four_policies_under_three_faults():
 
 
 def test_a_compared_fault_outlasts_the_load_and_a_claims_fault_does_not():
-    assert all(fault.recover and fault.recover_at is None for fault in make_plan().faults)
-    for fault in make_plan(claims=True).faults:
-        assert fault.recover is None or fault.inject_at < fault.recover_at <= fault.seconds
+    assert all(each.faults[0].is_sustained for each in make_plan().faults)
+    assert not any(f.is_sustained for each in make_plan(claims=True).faults for f in each.faults)
 
 
 def test_the_help_lists_the_faults():
     """The list is a copy, because ``--help`` must work without the ``bench`` extra."""
     listed = failover_command.help.partition("Faults:")[2]
-    assert listed.replace(",", " ").split() == [fault.name for fault in faults.FAULTS]
+    assert listed.replace(",", " ").split() == [*faults.BY_NAME, "random"]
 
 
 @pytest.mark.parametrize("preset", PRESETS, ids=lambda preset: preset.name)
@@ -139,6 +140,22 @@ def test_every_policy_gets_the_users_settings_but_not_their_cluster(tmp_path, mo
         (["--config=slow.toml"], "timeout: must be at most 300 s"),
         (["--config=slow.toml", "--claims"], "cannot be combined with --claims"),
         (["--balancer=mine:policy", "--claims"], "no claims about 'mine:policy'"),
+        (["--members=10"], "--members: must be an integer from 1 to 9; got 10"),
+        (["--members=1"], "target: must be one of leader, majority, all, m1 in a cluster of 1"),
+        (["--rate=nan"], "--rate: must be a number from 1 to 5,000"),
+        (["--duration=2h"], "--duration: must be from 1 to 3,600 seconds"),
+        (["--duration=2"], "at: must be less than the workload's duration of 2 s"),
+        (["--write-ratio=50"], "--write-ratio: must be a number from 0 to 1"),
+        (["--via=proxy"], "--via: must be one of direct, dns, load-balancer"),
+        (["--rate=5000", "--duration=1h"], "per client and run exceed the limit of 500,000"),
+        (["--rate=5000", "--repeats=100"], "requests exceed the limit of 5,000,000"),
+        (["--rate=500", "--value-size=1000000"], "MiB of writes per run exceed the limit"),
+        (["--tls", "--claims"], "--tls: cannot be combined with --claims"),
+        (["--seed=1"], "--seed: requires --simulate"),
+        (["--fault=random"], "--fault random: requires --simulate"),
+        (["--simulate", "--fault=random", "--schedules=0"], "--schedules: must be an integer"),
+        (["--simulate", "--fault=rolling-defrag"], "rolling-defrag: cannot be simulated"),
+        (["--scenario=absent.toml"], "absent.toml: cannot be read"),
         (["--endpoints=a:1"], "--endpoints does not apply"),
     ],
 )
@@ -148,6 +165,28 @@ def test_a_wrong_option_is_rejected_before_anything_starts(bench, monkeypatch, o
     code, output = bench(*options)
     assert (code, output.startswith("Error: "), message in output) == (128, True, True), output
     assert not Path("results").exists()
+
+
+@pytest.mark.real_etcd
+def test_a_slow_disk_is_rejected_on_etcd():
+    with pytest.raises(ConfigError, match="slow-disk: needs the bundled server"):
+        plan_of("--etcd", "--fault", "slow-disk")
+
+
+def test_a_printed_scenario_has_the_options_and_options_override_a_file(bench):
+    Path("mine.toml").write_text(bench("--print-scenario", "--tls", "--auth", "--members=5")[1])
+    code, output = bench("--scenario=mine.toml", "--print-scenario", "--tls=false", "--via=dns")
+    assert code == 0
+    assert 'members = 5\ntls = false\nauth = true\nvia = "dns"\n' in output
+
+
+def test_a_title_is_plain_text_in_the_table_and_the_chart(bench):
+    title = r"[b]<script> $\x$ 故障 and a tail that is too long for the first column"
+    Path("mine.toml").write_text(f"title = '{title}'", "utf-8")
+    code, output = bench("--scenario=mine.toml", "--output=out")
+    assert (code, max(map(len, output.splitlines())) <= 80) == (0, True)
+    assert re.search(r"^\[b\]<script>.* pinned_multi +33%", output, re.M)
+    assert html.escape(title) in Path("out/failover.svg").read_text("utf-8")
 
 
 def test_an_unwritable_output_is_rejected_before_anything_starts(bench):
@@ -214,6 +253,42 @@ def test_nothing_measured_is_an_error_not_an_empty_table(bench, fake_runs):
     assert "Error: Hung follower: could not measure round_robin: no [2J" in output
     assert "Policy" not in output
     assert "Audit" not in output
+
+
+def overloaded_runs(count, **recorded):
+    """Return a stand-in for live runs, of which the first few have a starved load generator."""
+    delays = iter([2.5] * count)
+
+    def run(fault, clients, repeat, **_):
+        facts = {"latest_start": delay, **recorded} if (delay := next(delays, 0)) else {}
+        results = a_third_fails(fault, clients, repeat=repeat, **facts)
+        return without_invalid(results, fault, Leadership("m2", "m2", "m2"))
+
+    return run
+
+
+def test_an_invalid_run_is_repeated_once(bench, fake_runs):
+    fake_runs(overloaded_runs(1))
+    code, output = bench(*ONE_RUN, "--output=out")
+    raw = json.loads(Path("out/results.json").read_text())
+    assert (code, len(raw["runs"]), len(raw["invalid"]), raw["missing"]) == (0, 1, 1, [])
+    assert "Repeating the run, because the load generator was starved" in output
+
+
+def test_a_run_that_stays_invalid_has_no_numbers_in_the_report_the_chart_or_json(bench, fake_runs):
+    fake_runs(overloaded_runs(2))
+    code, output = bench(*ONE_RUN, "--output=out")
+    assert (code, "33%" in output, "--simulate" in output) == (1, False, True)
+    assert "could not measure round_robin: the load generator was starved" in unwrapped(output)
+    assert json.loads(Path("out/results.json").read_text())["comparison"] == []
+    chart = Path("out/failover.svg").read_text()
+    assert ("not measured" in chart, "% failed" in chart) == (True, False)
+
+
+def test_repeating_an_invalid_run_does_not_hide_its_failed_audit(bench, fake_runs):
+    fake_runs(overloaded_runs(1, stored={}))
+    code, output = bench(*ONE_RUN)
+    assert (code, "lost writes: 40" in unwrapped(output)) == (1, True)
 
 
 DELIVERED = [WatchEvent(3.0, number, number + 2) for number in range(20, 60)]
@@ -386,7 +461,7 @@ def test_results_are_written_into_the_page_and_the_readme(tmp_path):
     readme = Path(shutil.copy(pages.ROOT / "README.md", tmp_path))
     on_etcd = replace(make_plan(faults=["hang"]), binary=Path("etcd"), server="etcd 9.9")
     for plan, line in (
-        (on_etcd, "| Hung follower | `pinned_multi` | 33% | 3.0 s | 2.1 s |"),
+        (on_etcd, "| `pinned_multi` | 3.0 s / 2.1 s |"),
         (comparison_plan(on_etcd, with_peers=False), "| etcd-pinwheel, `exactly_once` | 33% |"),
         (make_plan(faults=["hang"], claims=True), "expected at least 90%, observed 33%"),
     ):

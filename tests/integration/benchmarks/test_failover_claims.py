@@ -89,7 +89,9 @@ def test_the_fourteen_claims_cover_every_client_and_fault():
         (13, measures.BEYOND_ELECTION, ROUND_ROBIN, 100, 1500),
         (13, measures.FAILED_PUTS, EXACTLY_ONCE, 0, 1),
         (13, measures.STALE_READS, PINNED_SINGLE, 0, 1),
-        (14, measures.FAILED, HEALTH_AWARE, 0, 1),
+        (14, measures.FAILED_GETS, HEALTH_AWARE, 0, 1),
+        (14, measures.PUTS_BEYOND_TRANSFERS, HEALTH_AWARE, 0, 1),
+        (14, measures.FAILED_PUTS, EXACTLY_ONCE, 0, 1),
     ],
 )
 def test_what_claims_expect(number, measure, client, good, bad):
@@ -119,3 +121,9 @@ def test_an_explanation_describes_the_runs_that_missed_the_expectation():
         "the faulted member."
     )
     assert "requests started up to 0.7 s late" in finding(9, latest_start=0.7).explanation()
+
+
+def test_rolling_maintenance_may_cost_one_put_per_leader_change():
+    two_terms = {2: (0.0, 3.0), 3: (3.1, 8.0)}
+    runs = [outcome(steady(60, failed), terms=two_terms) for failed in (0, 1, 2)]
+    assert measures.PUTS_BEYOND_TRANSFERS.values(runs) == [0, 0, 1]

@@ -5,12 +5,14 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import psutil
 import pytest
 
+from tests.support.benchmarks.failover_runs import documented_scenario
 from tests.support.real_etcds import ETCD
 from tests.support.waiting import eventually
 
@@ -82,6 +84,7 @@ def test_a_custom_policy_runs_next_to_a_built_in_one_and_a_broken_one(tmp_path):
     assert process.returncode == 1
     assert "could not measure mine:buggy" in output
     assert "ZeroDivisionError: a bug in the policy" in output
+    assert 'mine.py", line 13, in pick' in output
     raw = json.loads((tmp_path / "out" / "results.json").read_text())
     assert [run["policy"] for run in raw["runs"]] == ["mine:chatty", "pinned_multi"]
     for run in raw["runs"]:
@@ -126,3 +129,48 @@ def test_a_server_that_does_not_start_is_an_error(tmp_path):
         output = " ".join(process.communicate()[0].split())
     assert process.returncode == 1
     assert output.count("could not measure") == output.count("disk full") == 3
+
+
+def finished_runs(place, *options):
+    with bench(place, "--rate=20", *options) as process:
+        output = process.communicate()[0]
+    assert process.returncode == 0, output
+    return json.loads((place / "out" / "results.json").read_text())["runs"]
+
+
+@pytest.mark.timing
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("server", [(), (f"--etcd={ETCD}",)], ids=["bundled", "etcd"])
+def test_the_manuals_scenario_runs_with_authentication(tmp_path, server):
+    path = documented_scenario("upgrade.toml", tmp_path)
+    options = (f"--scenario={path}", "--auth", "--balancer=health_aware", *server)
+    (run,) = finished_runs(tmp_path, *options)
+    partition, *restarts = run["faults"]
+    assert [each["members"] for each in restarts] == [[f"m{n}"] for n in range(1, 6)]
+    assert partition["began"] < restarts[0]["began"] < restarts[-1]["ended"] < partition["ended"]
+    assert list(run["answered"]["before"]) == partition["members"]
+    assert len(run["answered"]["during"]) > 1
+
+
+@pytest.mark.timing
+@pytest.mark.timeout(400)
+def test_a_slow_disk_a_transfer_and_a_lost_quorum_take_effect_behind_a_dns_name(tmp_path):
+    faults = ("--fault=slow-disk", "--fault=move-leader", "--fault=quorum-loss")
+    options = ("--via=dns", "--tls", "--balancer=round_robin")
+    disk, transfer, quorum = finished_runs(tmp_path, *faults, *options)
+    assert disk["operations"]["put"]["latency"]["during"]["p50_ms"] >= 500
+    assert [each["error"] for each in transfer["faults"]] == [""]
+    assert quorum["operations"]["get"]["failed"] > 0
+    assert quorum["answered"]["after"]
+
+
+@pytest.mark.timing
+def test_a_stalled_client_process_invalidates_its_run(tmp_path):
+    with bench(tmp_path, "--fault=hang", "--balancer=round_robin") as process:
+        children = children_during_a_hang(process)
+        (worker,) = (each for each in children if "worker_main" in " ".join(each.cmdline()))
+        worker.suspend()
+        time.sleep(1.5)
+        worker.resume()
+        output = process.communicate()[0]
+    assert "Repeating the run, because the load generator was starved" in output

@@ -1,8 +1,11 @@
-"""Made-up runs of the failover benchmark."""
+"""Made-up runs of the failover benchmark, and the scenarios of its manual."""
+
+import re
 
 from etcd_pinwheel.benchmarks.failover.recording import GET, PUT, Recording, Stored
 from etcd_pinwheel.benchmarks.failover.results import Outcome
 from etcd_pinwheel.loadgen.stats import Call
+from tests.support.paths import ROOT
 
 
 def put(number, due, seconds=0.002, error="", member="m1"):
@@ -48,3 +51,10 @@ def steady(count, bad=0):
         put(n, 2.0 + n * step, 3.0, "TimedOut") if n < bad else put(n, 2.0 + n * step, member="m2")
         for n in range(count)
     ]
+
+
+def documented_scenario(name, directory):
+    """Save one of the manual's scenario files, and return its path."""
+    page = (ROOT / "docs/getting-started/scenarios.md").read_text("utf-8")
+    (directory / name).write_text(re.search(rf"```toml\n(# {name}\n.*?)```", page, re.S)[1])
+    return directory / name

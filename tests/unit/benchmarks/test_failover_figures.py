@@ -27,7 +27,9 @@ from tests.support.benchmarks.failover_runs import get, outcome, put, steady
 
 def test_the_comparison_counts_requests_in_flight_when_the_fault_begins() -> None:
     calls = [put(0, 1.0), put(1, 1.999, 3.0, "TimedOut"), put(2, 5.0), put(3, 9.0, error="x")]
-    assert measures.FAILURE_RATE.of(outcome(calls)) == 50
+    assert measures.FAILURE_RATE.of(outcome([*calls[:-1], put(3, 9.0)])) == 50
+    with_late_failure = measures.FAILURE_RATE.of(outcome(calls))
+    assert with_late_failure == pytest.approx(200 / 3), "a threshold must see a slow recovery"
 
 
 def test_one_failure_in_a_brief_fault_is_not_a_high_rate() -> None:

@@ -1,0 +1,161 @@
+"""The execution of a scenario's timeline, which is the same for live and simulated runs."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from math import inf
+from typing import Final
+
+from ... import environment
+from ...client.errors import EtcdError
+from .member_faults import MemberFaults
+from .results import Injection
+from .scenario import ALL, FOLLOWER, LEADER, MAJORITY, MINORITY, Fault, Kind
+from .testbed import POLL_SECONDS, Testbed
+
+STALL_SECONDS: Final = 0.15
+STALL_EVERY_SECONDS: Final = 1.0
+BETWEEN_MEMBERS_SECONDS: Final = 0.7
+REJOIN_SECONDS: Final = 15.0
+"""The longest time that a restart waits for its member, which cannot rejoin without a quorum."""
+ELECTION_SECONDS: Final = 4.0
+TRANSFER_SECONDS: Final = 5.0
+_REMOVES_MEMBER: Final = (Kind.KILL, Kind.STOP, Kind.PAUSE, Kind.PARTITION)
+
+
+def select_members(
+    fault: Fault, voters: Sequence[str], leader: str, faulted: Collection[str] = ()
+) -> list[str]:
+    """Resolve a fault's target. Followers without another fault are preferred."""
+    followers = sorted((name for name in voters if name != leader), key=lambda n: n in faulted)
+    by_role = {
+        LEADER: [leader],
+        FOLLOWER: followers[:1] or [leader],
+        MINORITY: followers[: len(followers) // 2],
+        MAJORITY: [leader, *followers[: len(voters) // 2]],
+        ALL: list(voters),
+    }
+    return by_role.get(fault.target, [fault.target])
+
+
+class Injector:
+    """Injects and repairs the faults of one run. Times are in seconds since ``began``."""
+
+    def __init__(self, testbed: Testbed, leader: str, began: float) -> None:
+        self.injections: list[Injection] = []
+        self.election_seconds: float | None = None
+        """The time from the first loss of the leader until another member led."""
+        self.load_finished = asyncio.Event()
+        """Set this to end the remaining faults."""
+        self._testbed, self._leader, self._began = testbed, leader, began
+        self._faults = MemberFaults(testbed)
+        self._selecting = asyncio.Lock()
+
+    @property
+    def now(self) -> float:
+        return environment.monotonic() - self._began
+
+    async def find_leader(self) -> str | None:
+        """Return the current leader. Members that a fault has removed do not count."""
+        voters = filter(self._faults.can_vote, self._testbed.voters)
+        leader = await self._testbed.leader(sorted(voters, key=lambda name: name != self._leader))
+        self._leader = leader or self._leader
+        return leader
+
+    async def inject(self, fault: Fault) -> None:
+        """Wait until a fault is due, inject it, and return when it has ended."""
+        await asyncio.sleep(fault.at - self.now)
+        if fault.kind.is_rolling:
+            await self._roll(fault)
+            return
+        async with self._selecting:
+            if self.injections:  # only a fault should change the leader
+                await self.find_leader()
+            members = select_members(fault, self._testbed.voters, self._leader, self._faulted())
+            injection = self._record(fault, members)
+        async with asyncio.TaskGroup() as tasks:
+            acting = [tasks.create_task(self._act(fault, name, injection)) for name in members]
+            if fault.kind in _REMOVES_MEMBER and members == [self._leader]:
+                tasks.create_task(self._time_election(injection))
+            await asyncio.wait(acting)
+            injection.ended = self.now
+
+    def _faulted(self) -> set[str]:
+        return {name for each in self.injections if each.ended == inf for name in each.members}
+
+    def _record(self, fault: Fault, members: Sequence[str]) -> Injection:
+        faulted = {*members, *self._faulted()}
+        risks_leader = self._leader in faulted or 2 * len(faulted) >= len(self._testbed.voters)
+        self.injections.append(Injection(fault.kind, members, self.now, risks_leader=risks_leader))
+        return self.injections[-1]
+
+    async def _roll(self, fault: Fault) -> None:
+        for name in self._testbed.voters:
+            injection = self._record(fault, [name])
+            if self.load_finished.is_set():
+                injection.error = "the load ended first; raise or omit the workload's duration"
+            else:
+                await self._act(fault, name, injection)
+            injection.ended = self.now
+            await self._wait(BETWEEN_MEMBERS_SECONDS)
+
+    async def _act(self, fault: Fault, member: str, injection: Injection) -> None:
+        ends_at = injection.began + (fault.duration or inf)
+        match fault.kind:
+            case Kind.RESTART:
+                await self._restart(member, Fault(Kind.KILL))
+            case Kind.ROLLING_RESTART:
+                await self._restart(member, Fault(Kind.STOP))
+            case Kind.MOVE_LEADER | Kind.ROLLING_DEFRAG:
+                injection.error = await self._administer(fault.kind, member)
+            case Kind.STALL:
+                while self.now < ends_at and not self.load_finished.is_set():
+                    await self._hold(member, Fault(Kind.PAUSE), self.now + STALL_SECONDS)
+                    await self._wait(STALL_EVERY_SECONDS - STALL_SECONDS)
+            case _:
+                await self._hold(member, fault, ends_at)
+
+    async def _hold(self, member: str, fault: Fault, until: float) -> None:
+        await self._faults.add(member, fault)
+        await self._wait(until - self.now)
+        await self._faults.remove(member, fault)
+
+    async def _wait(self, seconds: float) -> None:
+        """Sleep, but no longer than the load lasts."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(None if seconds == inf else seconds):
+                await self.load_finished.wait()
+
+    async def _restart(self, member: str, shutdown: Fault) -> None:
+        await self._hold(member, shutdown, self.now)
+        deadline = self.now + REJOIN_SECONDS
+        while self.now < deadline and self._faults.can_vote(member):
+            if self._testbed.is_ready(member):
+                return
+            await asyncio.sleep(POLL_SECONDS)
+
+    async def _administer(self, kind: Kind, member: str) -> str:
+        """Send an operator's request. Return why it failed, which another fault can cause."""
+        testbed = self._testbed
+        try:
+            async with testbed.admin() as etcd:
+                if kind is Kind.MOVE_LEADER:
+                    leader = testbed.members[self._leader].endpoint
+                    await etcd.maintenance.move_leader(
+                        testbed.ids[member], endpoint=leader, timeout=TRANSFER_SECONDS
+                    )
+                elif self._faults.can_vote(member):
+                    await etcd.maintenance.defragment(testbed.members[member].endpoint)
+                else:
+                    return "the member had another fault"
+        except EtcdError as error:
+            return str(error).splitlines()[0]
+        return ""
+
+    async def _time_election(self, injection: Injection) -> None:
+        while self.election_seconds is None and self.now < injection.began + ELECTION_SECONDS:
+            await asyncio.sleep(POLL_SECONDS)
+            if await self.find_leader() not in (None, *injection.members):
+                self.election_seconds = self.now - injection.began

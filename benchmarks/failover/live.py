@@ -1,0 +1,173 @@
+"""Runs in real time. Each member and each client is a process."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import ssl
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Collection, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import ExitStack, closing
+from functools import partial
+from http.client import HTTPException
+from pathlib import Path
+from typing import Final, TypeVar, cast
+from urllib.request import HTTPSHandler, ProxyHandler, build_opener
+
+from ...server_stub.local import FaultProxy, LocalCluster, LocalMember
+from ...server_stub.local.load_balancer import LoadBalancer
+from ...server_stub.local.loop_thread import LoopThread
+from . import slow_disk_server
+from .clients import ClientSpec
+from .job import Job
+from .results import Results
+from .run import Run, failed_run
+from .scenario import Kind, Scenario, Via
+from .testbed import HEALTHY_SECONDS, PASSWORD, POLL_SECONDS, ROOT, Heal, Slow, Testbed
+from .validity import without_invalid
+from .worker_process import WorkerProcess
+
+T = TypeVar("T")
+
+METRICS_SECONDS: Final = 2.0
+_MAX_THREADS: Final = 64
+_IS_LEADER: Final = re.compile(rb"^etcd_server_is_leader 1", re.MULTILINE)
+
+
+def run_live(
+    scenario: Scenario, clients: Sequence[ClientSpec], *, binary: Path | None, repeat: int
+) -> Results:
+    """Run a scenario on a new cluster, and stop every process before returning.
+
+    A failure of the cluster or of a worker is not raised but returned in ``Results.missing``.
+    """
+    try:
+        with ExitStack() as stack, closing(LoopThread("failover")) as loop:
+            run = Run(LiveTestbed(scenario, binary, stack), repeat)
+            measuring = loop.spawn(run.measure(clients))
+            while not measuring.done():
+                wait([measuring], 0.2)  # on Windows, Ctrl-C does not interrupt a wait
+            return without_invalid(measuring.result(), scenario, run.leadership)
+    except Exception as error:
+        return failed_run(scenario, clients, repeat, error)
+
+
+class LiveTestbed(Testbed):
+    """A local cluster with the proxies that a scenario needs. Closing ``stack`` stops them."""
+
+    def __init__(self, scenario: Scenario, binary: Path | None, stack: ExitStack) -> None:
+        self._stack = stack
+        # The threads are joined last, because they wait for the processes.
+        self._threads = stack.enter_context(ThreadPoolExecutor(_MAX_THREADS))
+        directory = tempfile.TemporaryDirectory(prefix="failover-", ignore_cleanup_errors=True)
+        self._directory = Path(stack.enter_context(directory))
+        self._cluster = cluster = self._start_cluster(scenario, binary)
+        self._members = {member.name: member for member in cluster}
+        ids = {member.name: member.status(HEALTHY_SECONDS).member_id for member in cluster}
+        # The certificate does not list the DNS name.
+        tls = (
+            {**cluster.client_settings, "server_name": "localhost"} if scenario.cluster.tls else {}
+        )
+        super().__init__(scenario, self._members, ids, tls)
+        self._proxies = {
+            member.name: stack.enter_context(FaultProxy(member.endpoint))
+            for member in cluster
+            if scenario.cluster.zones or scenario.has(Kind.BLACK_HOLE)
+        }
+        if scenario.cluster.via is Via.LOAD_BALANCER:
+            self._balancer = stack.enter_context(closing(LoadBalancer()))
+            self.load_balancer = self._balancer.endpoint
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        if ca := cluster.client_settings.get("ca"):
+            context.load_verify_locations(ca)
+        # The empty ProxyHandler ignores http_proxy.
+        self._http = build_opener(ProxyHandler({}), HTTPSHandler(context=context))
+        # A member's first metrics request imports modules. On a slow machine that can cause an
+        # election, which must be over before members are chosen by their roles.
+        wait([self._threads.submit(self._is_leader, name, HEALTHY_SECONDS) for name in ids])
+
+    def _start_cluster(self, scenario: Scenario, binary: Path | None) -> LocalCluster:
+        cluster = LocalCluster(
+            size=scenario.cluster.members,
+            tls=scenario.cluster.tls,
+            processes=True,
+            binary=binary,
+            partitions=bool(scenario.cluster.zones) or scenario.has(Kind.PARTITION, Kind.DELAY),
+            environment={"PYTHONSAFEPATH": "1"},  # no imports from the working directory
+        )
+        self._stack.callback(cluster.close)
+        if scenario.has(Kind.SLOW_DISK):
+            for member in cluster:
+                assert isinstance(member, LocalMember)
+                self.slow_disk(member.name, 0.0)
+                path = str(self._directory / member.name)
+                member.command = [sys.executable, "-m", slow_disk_server.__name__, path]
+        cluster.start().log_in(ROOT, PASSWORD)
+        if scenario.cluster.learner:
+            cluster.add_learner()
+        return cluster
+
+    def endpoint(self, member: str) -> str:
+        return (self._proxies.get(member) or self.members[member]).endpoint
+
+    async def call(self, function: Callable[[], Slow[T]]) -> T:
+        return cast("T", await asyncio.wrap_future(self._threads.submit(function)))
+
+    def start_worker(self, client: ClientSpec, job: Job) -> WorkerProcess:
+        directory = Path(tempfile.mkdtemp(dir=self._directory))
+        return self._stack.enter_context(closing(WorkerProcess(client, job, directory)))
+
+    def set_backends(self, members: Sequence[str]) -> None:
+        self._balancer.backends = [self.endpoint(name) for name in members]
+
+    async def leader(self, among: Collection[str]) -> str | None:
+        for name in among:
+            if self.is_ready(name) and await self.call(partial(self._is_leader, name)):
+                return name
+        return None
+
+    def _is_leader(self, member: str, timeout_seconds: float = METRICS_SECONDS) -> bool:
+        """Read a member's role from its metrics. A status request could need a quorum to log in."""
+        url = f"{self._members[member].client_url}/metrics"
+        try:
+            with self._http.open(url, timeout=timeout_seconds) as response:
+                return _IS_LEADER.search(response.read()) is not None
+        except (OSError, HTTPException):
+            return False
+
+    def is_ready(self, member: str) -> bool:
+        return self._members[member].is_alive and self._members[member].is_ready_in(0)
+
+    async def wait_until_healthy(self) -> str:
+        deadline = time.monotonic() + HEALTHY_SECONDS
+        while time.monotonic() < deadline:
+            for member in self._cluster:
+                if not member.is_alive:
+                    raise member.given_up("exited")
+            if all(map(self.is_ready, self.members)):
+                statuses = await self.call(self._cluster.statuses)
+                votes = [status.leader_id for status in statuses.values()]
+                for name, member_id in self.ids.items():
+                    if votes.count(member_id) == len(self.members):
+                        return name
+            await asyncio.sleep(2 * POLL_SECONDS)
+        raise TimeoutError(f"the cluster was not healthy after {HEALTHY_SECONDS:g} s")
+
+    def isolate(self, member: str) -> Heal:
+        return self._cluster.isolate(self._members[member])
+
+    def black_hole(self, member: str) -> Heal:
+        self._proxies[member].stall()
+        return self._proxies[member].heal
+
+    def delay_peers(self, one: str, other: str, seconds: float) -> None:
+        self._cluster.delay(self._members[one], self._members[other], seconds)
+
+    def delay_clients(self, member: str, seconds: float) -> None:
+        self._proxies[member].delay(seconds)
+
+    def slow_disk(self, member: str, seconds: float) -> None:
+        (self._directory / member).write_text(str(seconds))

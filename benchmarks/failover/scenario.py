@@ -1,0 +1,177 @@
+"""A scenario as data: a cluster, a workload, a timeline of faults and thresholds.
+
+The field names are the keys of a scenario file. Times are in seconds since the load began.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from typing import Final
+
+from .results import MIN_WINDOW_SECONDS
+
+BASELINE_SECONDS: Final = 2.0
+"""The default time before the first fault."""
+RECOVERY_SECONDS: Final = 3.0
+"""The default duration of the load after the last fault has ended."""
+ROLLING_STEP_SECONDS: Final = 4.0
+"""Roughly how long a rolling operation takes per member."""
+MAX_ROLLING_STEP_SECONDS: Final = 40.0
+
+LEADER, FOLLOWER, MINORITY, MAJORITY, ALL = "leader", "follower", "minority", "majority", "all"
+ROLES: Final = (LEADER, FOLLOWER, MINORITY, MAJORITY, ALL)
+
+
+class Via(StrEnum):
+    """The route from the clients to the members."""
+
+    DIRECT = "direct"
+    DNS = "dns"
+    LOAD_BALANCER = "load-balancer"
+
+
+class Kind(StrEnum):
+    """The kinds of fault, for both live and simulated runs."""
+
+    KILL = "kill"
+    STOP = "stop"
+    PAUSE = "pause"
+    STALL = "stall"
+    PARTITION = "partition"
+    BLACK_HOLE = "black-hole"
+    DELAY = "delay"
+    SLOW_DISK = "slow-disk"
+    RESTART = "restart"
+    MOVE_LEADER = "move-leader"
+    ROLLING_RESTART = "rolling-restart"
+    ROLLING_DEFRAG = "rolling-defrag"
+
+    @property
+    def is_rolling(self) -> bool:
+        """Whether the fault visits every member in turn, so that it has no target."""
+        return self in (Kind.ROLLING_RESTART, Kind.ROLLING_DEFRAG)
+
+    @property
+    def is_operation(self) -> bool:
+        """Whether the fault ends by itself, so that it has no duration."""
+        return self.is_rolling or self in (Kind.RESTART, Kind.MOVE_LEADER)
+
+    @property
+    def has_latency(self) -> bool:
+        return self in (Kind.DELAY, Kind.SLOW_DISK)
+
+
+@dataclass(frozen=True)
+class Fault:
+    """One entry of a timeline."""
+
+    kind: Kind
+    target: str = FOLLOWER
+    """One of ``ROLES``, which is resolved when the fault begins, or a member's name."""
+    at: float = BASELINE_SECONDS
+    duration: float | None = None
+    """None: until the last request has finished, unless the fault is an operation."""
+    latency: float = 0.0
+    """The time that is added to each peer message or fsync."""
+
+    @property
+    def is_sustained(self) -> bool:
+        return self.duration is None and not self.kind.is_operation
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """The members, and the way that clients reach them."""
+
+    members: int = 3
+    tls: bool = False
+    auth: bool = False
+    via: Via = Via.DIRECT
+    learner: bool = False
+    """Whether an additional member is a learner, and is listed among the endpoints."""
+    data_mb: int = 0
+    zones: tuple[float, ...] = ()
+    """The round trip from the clients to each zone. The leader is in the first one."""
+
+    def __str__(self) -> str:
+        features = " and ".join(["TLS"] * self.tls + ["authentication"] * self.auth)
+        route = {Via.DNS: " behind a DNS name", Via.LOAD_BALANCER: " behind a load balancer"}
+        size = f"{self.members} member{'s' * (self.members > 1)}"
+        return f"{size}{features and f' with {features}'}{route.get(self.via, '')}"
+
+
+@dataclass(frozen=True)
+class Workload:
+    """The load of each client."""
+
+    rate: float = 50.0
+    """Requests per second. At the default, five clients leave half of two cores to the cluster."""
+    duration: float | None = None
+    """None: as long as the faults require."""
+    write_ratio: float = 0.5
+    value_size: int = 64
+    lease_ttl: int = 5
+    serializable_reads: bool = False
+    """Whether the clients send serializable gets in addition to ``rate``."""
+    watch_only: bool = False
+    """Whether the clients only hold a watch and a lease, while another client writes."""
+    compare_members: bool = False
+    """Whether half of the requests go to each member in turn, as a reference for the latency."""
+
+    def interval_ms(self, share: float) -> float:
+        """Return the interval of requests that have a share of the rate, or 0 if there are none."""
+        return 1000 / (self.rate * share) if share else 0.0
+
+
+@dataclass(frozen=True)
+class Thresholds:
+    """The highest acceptable results. None means no limit."""
+
+    failed_percent: float | None = None
+    longest_outage: float | None = None
+    lost_leases: int | None = None
+
+
+@dataclass(frozen=True)
+class Scenario:
+    """The description of a run."""
+
+    name: str
+    title: str
+    faults: tuple[Fault, ...] = ()
+    cluster: Cluster = Cluster()
+    workload: Workload = Workload()
+    thresholds: Thresholds = Thresholds()
+
+    @property
+    def has_requests(self) -> bool:
+        return not self.workload.watch_only
+
+    @property
+    def has_streams(self) -> bool:
+        """Whether the clients hold a watch and a lease. A learner serves neither."""
+        return not self.cluster.learner
+
+    def has(self, *kinds: Kind) -> bool:
+        return any(fault.kind in kinds for fault in self.faults)
+
+    def load_seconds(self, rolling_step_seconds: float = ROLLING_STEP_SECONDS) -> float:
+        """Return the duration of the load, given the time per member of rolling operations."""
+        ends = [] if self.faults else [BASELINE_SECONDS + MIN_WINDOW_SECONDS]
+        for fault in self.faults:
+            rolling = fault.kind.is_rolling * rolling_step_seconds * self.cluster.members
+            seconds = (fault.duration or rolling) + RECOVERY_SECONDS
+            ends.append(fault.at + max(seconds, MIN_WINDOW_SECONDS))
+        return self.workload.duration or max(ends)
+
+    def sustained(self) -> Scenario:
+        """Return a variant whose faults last until the last request has finished.
+
+        If a member recovered earlier, requests that were still waiting for it would succeed, and
+        the failure rate would depend on the ratio of the timeout to the fault's duration.
+        """
+        if not any(fault.duration for fault in self.faults):
+            return self
+        faults = tuple(replace(fault, duration=None) for fault in self.faults)
+        return replace(self, faults=faults, workload=replace(self.workload, duration=None))

@@ -1,0 +1,177 @@
+"""Runs in virtual time. The members and the clients are hosts of one simulation."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import random
+import warnings
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from typing import Final, TypeVar, cast
+
+from ... import InsecurePasswordWarning, environment
+from ...server_stub.race import completes
+from ...server_stub.simulation.cluster import SimulatedCluster
+from ...server_stub.simulation.host import SimulatedHost
+from ...server_stub.simulation.runner import simulate
+from ...server_stub.simulation.timeline import Timeline
+from .clients import ClientSpec
+from .job import DONE, READY, Job
+from .observe import client_event
+from .recording import Recording
+from .results import Results
+from .run import Run, failed_run
+from .scenario import Scenario, Via
+from .schema import MAX_SECONDS
+from .testbed import HEALTHY_SECONDS, Heal, Slow, Testbed
+from .worker import Control, describe_failure, work
+from .worker_process import WorkerFailed
+
+T = TypeVar("T")
+
+DEADLINE_SECONDS: Final = 2.0 * MAX_SECONDS
+
+
+def run_simulated(
+    scenario: Scenario, clients: Sequence[ClientSpec], *, seed: int, repeat: int
+) -> Results:
+    """Simulate a scenario. The same arguments give the same results.
+
+    A failure of the cluster or of a worker is not raised but returned in ``Results.missing``.
+    """
+
+    async def measure(cluster: SimulatedCluster) -> Results:
+        if scenario.cluster.learner:
+            await cluster.add_learner()
+        return await Run(SimulatedTestbed(scenario, cluster), repeat).measure(clients)
+
+    size = scenario.cluster.members
+    try:
+        with _quiet_and_seeded(seed):
+            return simulate(measure, seed=seed, size=size, deadline_seconds=DEADLINE_SECONDS)
+    except Exception as error:
+        return failed_run(scenario, clients, repeat, error)
+
+
+@contextmanager
+def _quiet_and_seeded(seed: int) -> Iterator[None]:
+    """Keep the members' logs out of the report, and seed ``random`` for custom policies."""
+    with ExitStack() as stack, warnings.catch_warnings():
+        warnings.simplefilter("ignore", InsecurePasswordWarning)
+        stack.callback(logging.disable, logging.root.manager.disable)
+        logging.disable()
+        stack.callback(random.setstate, random.getstate())
+        random.seed(seed)
+        yield
+
+
+class SimulatedTestbed(Testbed):
+    """A simulated cluster, with a host for each client."""
+
+    def __init__(self, scenario: Scenario, cluster: SimulatedCluster) -> None:
+        self._cluster = cluster
+        self._members = {member.name: member for member in cluster}
+        self._client_delays: dict[str, float] = {}
+        super().__init__(scenario, self._members, {each.name: each.id for each in cluster}, tls={})
+        if scenario.cluster.via is Via.LOAD_BALANCER:
+            self._balancer = cluster.load_balancer()
+            self.load_balancer = self._balancer.endpoint
+
+    @property
+    def _callers(self) -> list[SimulatedHost]:
+        """The hosts of the clients and of the load balancer."""
+        return [host for host in self._cluster.hosts if host is not self._cluster.app]
+
+    async def call(self, function: Callable[[], Slow[T]]) -> T:
+        return await cast("Awaitable[T]", function())
+
+    def start_worker(self, client: ClientSpec, job: Job) -> SimulatedWorker:
+        host = self._cluster.add_host(f"client{len(self._cluster.hosts)}")
+        for member, seconds in self._client_delays.items():
+            self._cluster.delay(host, self._members[member], seconds)
+        if job.dns_name:
+            members = sorted(self._cluster, key=lambda each: job.members.index(each.endpoint))
+            self._cluster.dns_name(job.dns_name, members, shuffle=False)
+        return SimulatedWorker(client, job, host, self._cluster.timeline)
+
+    def set_backends(self, members: Sequence[str]) -> None:
+        self._balancer.backends = [self._members[name] for name in members]
+
+    async def leader(self, among: Collection[str]) -> str | None:
+        leader = self._cluster.leader()
+        return leader.name if leader and leader.name in among else None
+
+    def is_ready(self, member: str) -> bool:
+        return self._members[member].is_ready
+
+    async def wait_until_healthy(self) -> str:
+        for member in self._cluster:
+            await member.wait_until_ready(HEALTHY_SECONDS)
+        return (await self._cluster.wait_for_leader(HEALTHY_SECONDS)).name
+
+    def isolate(self, member: str) -> Heal:
+        return self._cluster.isolate(self._members[member])
+
+    def black_hole(self, member: str) -> Heal:
+        cuts = ExitStack()
+        for host in self._callers:
+            cuts.callback(self._cluster.cut(host, self._members[member], two_way=True))
+        return cuts.close
+
+    def delay_peers(self, one: str, other: str, seconds: float) -> None:
+        self._cluster.delay(self._members[one], self._members[other], seconds)
+
+    def delay_clients(self, member: str, seconds: float) -> None:
+        self._client_delays[member] = seconds
+        for host in self._callers:
+            self._cluster.delay(host, self._members[member], seconds)
+
+    def slow_disk(self, member: str, seconds: float) -> None:
+        self._members[member].slow_disk(seconds)
+
+
+class SimulatedWorker:
+    """A worker that is a task. As with a process, only :meth:`recording` raises."""
+
+    def __init__(
+        self, client: ClientSpec, job: Job, host: SimulatedHost, timeline: Timeline
+    ) -> None:
+        self.client, self.job = client, job
+        self._host, self._timeline = host, timeline
+        self._sent = {word: asyncio.Event() for word in (READY, DONE)}
+        self._control = Control(lambda word: self._sent[word].set())
+        self._task = host.create_task(work(job, self._control))
+
+    async def wait_until_ready(self) -> None:
+        await self._expect(READY)
+
+    def begin(self, at: float) -> None:
+        self._control.begins_at.set_result(at)
+
+    def stop(self) -> None:
+        self._control.stopped.set()
+
+    async def wait_until_done(self) -> None:
+        await self._expect(DONE)
+
+    async def _expect(self, word: str) -> None:
+        await completes(self._sent[word].wait(), before=asyncio.wait([self._task]))
+
+    def audit(self) -> None:
+        self._control.may_audit.set()
+
+    async def recording(self) -> Recording:
+        try:
+            recording = await self._task
+        except Exception as error:
+            summary, traceback = describe_failure(error)
+            raise WorkerFailed(f"the client raised {summary}", traceback) from None
+        began = recording.began - environment.monotonic() + self._timeline.seconds
+        events = [
+            client_event(each.seconds - began, each.name, each.fields)
+            for each in self._timeline
+            if each.host == self._host.name
+        ]
+        return replace(recording, client_events=events)

@@ -1,0 +1,43 @@
+"""The comparison of results with a scenario's thresholds."""
+
+from __future__ import annotations
+
+from dataclasses import asdict, dataclass
+
+from .measures import FAILURE_RATE, LEASES_LOST, OUTAGE
+from .plan import Plan
+from .results import Results
+
+
+@dataclass(frozen=True)
+class ThresholdCheck:
+    """One policy's result for one threshold. The field names are part of the JSON output."""
+
+    policy: str
+    threshold: str
+    limit: float
+    observed: float
+    passed: bool
+
+    def __str__(self) -> str:
+        verdict = "is within" if self.passed else "exceeds"
+        return f"{self.policy}: {self.threshold} {self.observed:.4g} {verdict} {self.limit:g}"
+
+
+def threshold_checks(plan: Plan, results: Results) -> list[ThresholdCheck]:
+    """Judge each policy by its worst run, and by the leases that it lost in all runs."""
+    limits = asdict(plan.faults[0].thresholds)  # a plan has at most one scenario file
+    checks = []
+    for policy in plan.judged:
+        runs = [run for run in results.outcomes if run.client == policy]
+        observed = {
+            "failed_percent": max(FAILURE_RATE.values(runs), default=0.0),
+            "longest_outage": max(OUTAGE.values(runs), default=0.0) / 1000,
+            "lost_leases": sum(LEASES_LOST.values(runs)),
+        }
+        checks += [
+            ThresholdCheck(policy, key, limit, observed[key], passed=observed[key] <= limit)
+            for key, limit in limits.items()
+            if runs and limit is not None
+        ]
+    return checks

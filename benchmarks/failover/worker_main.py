@@ -1,0 +1,93 @@
+"""The program of a worker process, whose argument is the path of its job."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import sys
+import threading
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from .job import AUDIT, BEGIN, STOP, TRACEBACK_FILE, Job
+from .observe import collect_events
+from .worker import Control, describe_failure, work
+
+
+class Parent(Control):
+    """The parent process, at the other end of stdin and stdout."""
+
+    def __init__(self) -> None:
+        super().__init__(self._print)
+        self._loop = asyncio.get_running_loop()
+        # A custom policy that prints must not corrupt the protocol.
+        self._stdout, sys.stdout = sys.stdout, sys.stderr
+        # On Windows, a pending read of standard input blocks the loading of extension modules.
+        commands = os.dup(sys.stdin.fileno())
+        with open(os.devnull, "rb") as empty:
+            os.dup2(empty.fileno(), sys.stdin.fileno())
+        threading.Thread(target=self._listen, args=[commands], daemon=True).start()
+
+    def _print(self, word: str) -> None:
+        print(word, file=self._stdout, flush=True)
+
+    def _listen(self, descriptor: int) -> None:
+        with open(descriptor, "rb", buffering=0) as commands:
+            for line in commands:
+                word, _, when = line.decode().strip().partition(" ")
+                self._loop.call_soon_threadsafe(self._receive, word, when)
+        os._exit(1)  # the parent was killed
+
+    def _receive(self, word: str, when: str) -> None:
+        if word == BEGIN:
+            self.begins_at.set_result(float(when))
+        elif word == STOP:
+            self.stopped.set()
+        elif word == AUDIT:
+            self.may_audit.set()
+
+
+def dns_record(name: str, endpoints: Sequence[str]) -> AbstractContextManager[object]:
+    """Make a name resolve to these endpoints, in this process only.
+
+    The records differ in their ports, because macOS has only one loopback address.
+    """
+    real = socket.getaddrinfo
+
+    def getaddrinfo(host: Any, port: Any, *args: Any, **options: Any) -> list[Any]:
+        if host != name or options.get("flags", 0) & socket.AI_NUMERICHOST:
+            return real(host, port, *args, **options)
+        addresses = (endpoint.split(":") for endpoint in endpoints)
+        return [found for ip, own in addresses for found in real(ip, own, *args, **options)]
+
+    return mock.patch.object(socket, "getaddrinfo", getaddrinfo)
+
+
+async def record(job: Job) -> None:
+    logged = collect_events()
+    recording = await work(job, Parent())
+    events = [replace(each, at=each.at - recording.began) for each in logged]
+    replace(recording, client_events=events).save(Path(job.recording))
+
+
+def main() -> None:
+    path = Path(sys.argv[1])
+    job = Job.load(path)
+    sys.path += [entry for entry in job.import_path if entry not in sys.path]
+    try:
+        with dns_record(job.dns_name, job.members):
+            asyncio.run(record(job))
+    except Exception as error:
+        summary, traceback = describe_failure(error)
+        path.with_name(TRACEBACK_FILE).write_text(traceback, "utf-8", errors="backslashreplace")
+        print(summary, file=sys.stderr, flush=True)  # the parent reports the last line
+        os._exit(1)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,117 @@
+"""``pinwheel bench failover --simulate``: seeds, thresholds, random faults and custom policies."""
+
+import json
+import os
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from etcd_pinwheel.cli.program import run as pinwheel
+from tests.support.benchmarks.failover_runs import documented_scenario
+
+pytestmark = pytest.mark.usefixtures("default_transport")
+
+POLICIES = """
+from dataclasses import replace
+from etcd_pinwheel.balancers import Disconnected, RoundRobin
+from etcd_pinwheel.client.balancing import BUILT_IN
+
+def bug():
+    return [][0]
+
+class InPick(RoundRobin):
+    def pick(self, *arguments):
+        bug()
+
+class InUpdate(RoundRobin):
+    def update(self, event, now):
+        return bug() if isinstance(event, Disconnected) else super().update(event, now)
+
+works = BUILT_IN["round_robin"]
+in_pick = replace(works, balancer=lambda random, _: InPick(random))
+in_update = replace(works, balancer=lambda random, _: InUpdate(random))
+in_constructor = replace(works, balancer=lambda *_: bug())
+"""
+
+
+@pytest.fixture
+def bench(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    Path("bench_policies.py").write_text(POLICIES)
+
+    def run(*options):
+        code = pinwheel(["bench", "failover", "--simulate", "--output=out", *options], "pinwheel")
+        return code, "".join(capsys.readouterr())
+
+    yield run
+    sys.modules.pop("bench_policies", None)
+
+
+def saved():
+    return json.loads(Path("out/results.json").read_text())
+
+
+def test_results_are_labeled_and_depend_only_on_the_seed(bench, tmp_path):
+    path = documented_scenario("upgrade.toml", tmp_path)
+    options = (f"--scenario={path}", "--auth", "--rate=10", "--balancer=health_aware")
+    code, output = bench(*options, "--seed=7")
+    first, chart = saved(), Path("out/failover.svg").read_text("utf-8")
+    assert (code, first["simulated"], first["seed"]) == (0, True, 7)
+    assert "Simulated, seed 7" in output
+    assert "TLS cannot be simulated" in output
+    assert ("(simulated, seed 7)" in chart, "with TLS" in chart) == (True, False)
+    assert ">rolling-restart<" in chart
+
+    bench(*options, "--seed=8")
+    assert saved()["runs"][0]["calls"] != first["runs"][0]["calls"]
+    command = [sys.executable, "-m", "etcd_pinwheel.cli", "bench", "failover", "--simulate"]
+    variables = {**os.environ, "PYTHONHASHSEED": "1"}
+    subprocess.run([*command, *options, "--seed=7", "--output=out"], check=True, env=variables)
+    assert saved()["runs"][0]["calls"] == first["runs"][0]["calls"]
+
+
+@pytest.mark.parametrize(("policy", "exit_code"), [("health_aware", 0), ("round_robin", 3)])
+def test_thresholds_judge_the_configured_policy(bench, tmp_path, policy, exit_code):
+    Path("etcd.toml").write_text(f'balancer = "{policy}"')
+    path = documented_scenario("ci.toml", tmp_path)
+    both = ("--balancer=health_aware", "--balancer=round_robin")
+    assert bench(f"--scenario={path}", "--config=etcd.toml", "--rate=20", *both)[0] == exit_code
+    assert {check["policy"] for check in saved()["thresholds"]} == {policy}
+
+
+@pytest.mark.parametrize("key", ["failed_percent", "longest_outage", "lost_leases"])
+def test_each_threshold_sets_the_exit_code(bench, key):
+    Path("s.toml").write_text(f'thresholds.{key} = 0\n[[fault]]\nkind = "pause"')
+    code, output = bench("--scenario=s.toml", "--rate=4", "--balancer=pinned_multi")
+    observed = {"failed_percent": 100, "longest_outage": 6, "lost_leases": 1}[key]
+    assert (code, f"pinned_multi: {key} {observed} exceeds 0" in output) == (3, True)
+
+
+def test_the_worst_random_schedule_is_saved_and_replays_exactly(bench):
+    policies = ("--balancer=bench_policies:works", "--balancer=health_aware")
+    code, output = bench("--fault=random", "--schedules=4", "--seed=3", "--rate=5", *policies)
+    assert (code, max(map(len, output.splitlines())) <= 80) == (0, True)
+    rows = saved()["comparison"]
+    worst = max(rows[::2], key=lambda row: row["failed_percent"])
+    assert (len(rows), worst["failed_percent"] > [0]) == (8, True)
+    calls = [run["calls"] for run in saved()["runs"] if run["fault"] == worst["fault"]]
+
+    comment = Path("out/worst.toml").read_text().splitlines()[0]
+    assert bench(*shlex.split(comment.removeprefix("# pinwheel bench failover")))[0] == 0
+    assert [run["calls"] for run in saved()["runs"]] == calls
+
+
+@pytest.mark.parametrize(
+    ("policy", "exit_code"), [("in_pick", 1), ("in_update", 1), ("in_constructor", 128)]
+)
+def test_an_exception_in_a_policy_shows_its_traceback(bench, policy, exit_code):
+    policies = (f"--balancer=bench_policies:{policy}", "--balancer=health_aware")
+    code, output = bench("--fault=kill-follower", "--rate=4", *policies)
+    assert (code, output.count('bench_policies.py", line 7, in bug')) == (exit_code, 1)
+    if code == 1:
+        assert [run["policy"] for run in saved()["runs"]] == ["health_aware"]
+        assert "in bug" in saved()["missing"][0]["traceback"]
