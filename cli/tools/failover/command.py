@@ -6,14 +6,16 @@ import asyncio
 import signal
 import sys
 from dataclasses import asdict
+from pathlib import Path
 from shutil import get_terminal_size
 from textwrap import fill
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 from uuid import uuid4
 
 import click
 
 from ....client.errors import CallError, PermissionDenied
+from ....extras import install
 from ....loadgen.stats import Figures, figures
 from ...exits import BadArguments, Failure, error_message, exit_code_for
 from ...flags import DURATION, Verb
@@ -23,6 +25,9 @@ from ...session import Session, with_session
 from ...signals import Terminated, handling
 from ..screen import COLUMNS, truncate, wants_json
 from .load import READ, Load, Plan, Results
+
+if TYPE_CHECKING:
+    from .files import ResultFiles
 
 PREFIX: Final = "__pinwheel/failover/"
 MAX_SECONDS: Final = 3600.0
@@ -59,9 +64,20 @@ MAX_LATE_SECONDS: Final = 0.1
 @click.option(
     "--writes", is_flag=True, help=f"Also write temporary keys under {PREFIX} at that rate."
 )
+@click.option(
+    "--output",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="Also write the benchmark's chart and JSON results to this directory.",
+)
 @with_session
 def failover(
-    session: Session, balancers: tuple[str, ...], seconds: float, rate: float, writes: bool
+    session: Session,
+    balancers: tuple[str, ...],
+    seconds: float,
+    rate: float,
+    writes: bool,
+    output: Path | None,
 ) -> None:
     """Measure client failover while you inject a fault.
 
@@ -80,6 +96,7 @@ def failover(
     key = f"{PREFIX}{uuid4().hex[:8]}/"
     plan = Plan(tuple(dict.fromkeys(balancers)), seconds, rate, key, writes)
     configs = {name: session.config_with_balancer(name) for name in plan.balancers}
+    files = None if output is None else _result_files(output, plan)
     try:
         results = asyncio.run(_measure(Load(configs, plan), plan))
     except PermissionDenied as error:
@@ -95,6 +112,18 @@ def failover(
         session.out.json(_to_json(results))
     else:
         _print_report(session, results)
+    if files is not None:
+        for title, path in files.save(results).items():
+            click.echo(one_line(f"{title + ':':<13}{path}"), err=True)
+
+
+def _result_files(directory: Path, plan: Plan) -> ResultFiles:
+    try:
+        from .files import ResultFiles
+    except ModuleNotFoundError as missing:
+        package = (missing.name or "").partition(".")[0]
+        raise Failure(f"--output requires {package}: {install('bench')}") from missing
+    return ResultFiles(directory, plan)
 
 
 async def _measure(load: Load, plan: Plan) -> Results:

@@ -64,6 +64,8 @@ class Results:
     seconds: float = 0.0
     late_seconds: float = 0.0
     """The longest delay in starting a request. It is high if this machine was overloaded."""
+    late_starts: dict[str, int] = field(default_factory=dict)
+    """The requests that counted as slow before they had even started, by balancer."""
 
 
 class Load:
@@ -99,6 +101,8 @@ class Load:
             await self._until_stopped(asyncio.create_task(self._send_requests(loops)))
             self.results.seconds = self.now
             self.results.late_seconds = max(each.late_seconds for each in chain(*loops.values()))
+            for name, own in loops.items():
+                self.results.late_starts[name] = sum(each.late_starts for each in own)
         return self.results
 
     async def _until_stopped(self, calls: asyncio.Task[None]) -> None:
