@@ -1,4 +1,4 @@
-"""Runs in real time. Each member and each client is a process."""
+"""The testbed for real time. Each member and each client is a process."""
 
 from __future__ import annotations
 
@@ -157,7 +157,9 @@ class LiveTestbed(Testbed):
         raise TimeoutError(f"the cluster was not healthy after {HEALTHY_SECONDS:g} s")
 
     def isolate(self, member: str) -> Heal:
-        return self._cluster.isolate(self._members[member])
+        isolation = self._stack.enter_context(ExitStack())
+        isolation.enter_context(self._cluster.isolated(self._members[member]))
+        return isolation.close
 
     def black_hole(self, member: str) -> Heal:
         self._proxies[member].stall()

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import permutations
 from pathlib import Path
 from types import EllipsisType
@@ -358,7 +358,7 @@ class LocalCluster(Startable):
 
     # Network faults between members, which require partitions=True
 
-    def partition(self, *groups: Collection[AnyMember], resets: bool = False) -> Callable[[], None]:
+    def partition(self, *groups: Collection[AnyMember], resets: bool = False) -> None:
         """Block all traffic between groups of members. Earlier faults stay in effect.
 
         By default, the traffic is held back until ``heal``, as TCP does during packet loss.
@@ -367,48 +367,57 @@ class LocalCluster(Startable):
             *groups: The groups to separate. Unlisted members form one more group.
             resets: Reset open and new connections instead of holding back their traffic.
 
-        Returns:
-            A function that heals only this fault.
-
         Raises:
             LocalMemberError: The cluster was created without ``partitions=True``.
         """
         named = {member.name for group in groups for member in group}
         rest = {member.name for member in self.members} - named
         names = [*({member.name for member in group} for group in groups), rest]
-        return self._cut(
+        self._cut(
             [(a, b) for one, other in permutations(names, 2) for a in one for b in other], resets
         )
 
-    def isolate(self, member: AnyMember, *, resets: bool = False) -> Callable[[], None]:
+    def isolate(self, member: AnyMember, *, resets: bool = False) -> None:
         """Partition one member from all the others.
 
         Args:
             member: The member to isolate.
             resets: Reset open and new connections instead of holding back their traffic.
 
-        Returns:
-            A function that heals only this fault.
+        Raises:
+            LocalMemberError: The cluster was created without ``partitions=True``.
+        """
+        self.partition([member], resets=resets)
+
+    @contextmanager
+    def isolated(self, member: AnyMember) -> Iterator[None]:
+        """Isolate a member during a ``with`` block, whose end leaves other faults in effect.
+
+        Args:
+            member: The member to isolate.
 
         Raises:
             LocalMemberError: The cluster was created without ``partitions=True``.
         """
-        return self.partition([member], resets=resets)
+        self._fetch_ids()
+        links = permutations([each.name for each in self.members], 2)
+        heal = self._links.cut([link for link in links if member.name in link])
+        try:
+            yield
+        finally:
+            heal()
 
-    def cut(self, sender: AnyMember, receiver: AnyMember) -> Callable[[], None]:
+    def cut(self, sender: AnyMember, receiver: AnyMember) -> None:
         """Block the traffic between two members in one direction only.
 
         Args:
             sender: The member whose traffic is held back.
             receiver: The member that stops receiving it.
 
-        Returns:
-            A function that heals only this fault.
-
         Raises:
             LocalMemberError: The cluster was created without ``partitions=True``.
         """
-        return self._cut([(sender.name, receiver.name)], False)
+        self._cut([(sender.name, receiver.name)], False)
 
     def delay(self, one: AnyMember, other: AnyMember, seconds: float) -> None:
         """Add latency between two members in both directions. ``heal`` does not remove it.
@@ -449,9 +458,9 @@ class LocalCluster(Startable):
         """
         return self._links.bytes_sent(sender.name, receiver.name)
 
-    def _cut(self, links: Collection[Link], resets: bool) -> Callable[[], None]:
+    def _cut(self, links: Collection[Link], resets: bool) -> None:
         self._fetch_ids()
-        return self._links.cut(links, resets=resets)
+        self._links.cut(links, resets=resets)
 
     @property
     def _links(self) -> Network:

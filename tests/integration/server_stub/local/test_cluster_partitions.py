@@ -110,8 +110,8 @@ def test_members_with_tls_can_be_partitioned(etcd_binary: Path) -> None:
 
 def test_healing_one_partition_leaves_the_other_in_place(start: Start) -> None:
     cluster = start(partitions=True)
-    heal_first, _ = cluster.isolate(cluster[0]), cluster.isolate(cluster[1])
-    heal_first()
+    with cluster.isolated(cluster[0]):
+        cluster.isolate(cluster[1])
     eventually(lambda: put(cluster[0], b"k"), 60, ignoring=CallFailed)
     with pytest.raises(CallFailed):
         put(cluster[1], b"lost", timeout_seconds=CUT_OFF_SECONDS)
