@@ -27,7 +27,7 @@ from .progress import Progress, rough_time
 from .random_report import save_schedule, totals_table, worst_schedule
 from .results import Results
 from .run import not_measured
-from .scenario import Scenario
+from .scenario import Kind, Scenario
 from .simulated import run_simulated
 from .thresholds import threshold_checks
 from .timelines import draw_timelines
@@ -119,6 +119,10 @@ class Benchmark:
         )
         if plan.is_simulated and any(scenario.cluster.tls for scenario in plan.faults):
             self._print("TLS cannot be simulated, so the connections are in plaintext.")
+        if plan.is_simulated and any(
+            s.has(Kind.RESTART, Kind.ROLLING_RESTART) for s in plan.faults
+        ):
+            self._print("Simulated members start instantly, so a live restart can cost more.")
         if plan.config:
             self._print(
                 f"Every policy uses the settings in {plan.config}, except for its endpoints, "
@@ -132,9 +136,12 @@ class Benchmark:
         for repeat, scenario in plan.runs:
             with progress.run(scenario.title):
                 results = self._run(scenario, repeat, deadline)
-                if results.invalid:  # a laptop's brief stall should not cost the result
-                    self.results.invalid += results.invalid
-                    self._print(f"Repeating the run, because {results.invalid[0][1]}.")
+                # A laptop's brief stall should not cost the result. Any other error is final.
+                if results.invalid and len(results.invalid) == len(results.missing):
+                    _, reason = results.invalid[0]
+                    discarded = [(run, reason) for run in results.outcomes]
+                    self.results.invalid += results.invalid + discarded
+                    self._print(f"Repeating the run, because {reason}.")
                     results = self._run(scenario, repeat, deadline)
                 self.results.add(results)
 
@@ -177,15 +184,16 @@ class Benchmark:
         """Print the reasons for exit code 1, and return whether there are any."""
         missing = self.results.missing
         tracebacks = {run.client: run.traceback for run in reversed(missing) if run.traceback}
-        for traceback in tracebacks.values():
-            self._console.print(f"\n{escape_message(traceback)}", soft_wrap=True)
+        for client, traceback in tracebacks.items():
+            self._print(f"\n{client} raised an exception:", style="bold")
+            self._console.print(escape_message(traceback), soft_wrap=True)
         problems = observations.problems(self.plan, self.results)
         for problem in problems:
             self._print(f"Error: {problem}", indent="  ", style="red")
         if {run.reason for run in missing} & {reason for _, reason in self.results.invalid}:
             self._print(
-                "This machine could not keep up. Close other programs, lower --rate, run fewer "
-                "policies with --balancer, or use --simulate."
+                "The usual cause is an overloaded machine. Close other programs, lower --rate, "
+                "run fewer policies with --balancer, or use --simulate."
             )
         return bool(problems)
 

@@ -81,7 +81,7 @@ def as_json(
             for run in results.missing
         ],
         "invalid": [
-            {"fault": run.fault, "policy": run.client, "repeat": run.repeat, "reason": reason}
+            {"reason": reason, **_outcome(run, is_audited=not plan.is_external)}
             for run, reason in results.invalid
         ],
         "thresholds": [asdict(check) for check in threshold_checks(plan, results)],

@@ -10,7 +10,7 @@ from typing import Final
 
 from ... import environment
 from ...client.errors import EtcdError
-from .member_faults import MemberFaults
+from .member_faults import REMOVES_VOTER, MemberFaults
 from .results import Injection
 from .scenario import ALL, FOLLOWER, LEADER, MAJORITY, MINORITY, Fault, Kind
 from .testbed import POLL_SECONDS, Testbed
@@ -22,7 +22,6 @@ REJOIN_SECONDS: Final = 15.0
 """The longest time that a restart waits for its member, which cannot rejoin without a quorum."""
 ELECTION_SECONDS: Final = 4.0
 TRANSFER_SECONDS: Final = 5.0
-_REMOVES_MEMBER: Final = (Kind.KILL, Kind.STOP, Kind.PAUSE, Kind.PARTITION)
 
 
 def select_members(
@@ -70,6 +69,8 @@ class Injector:
         if fault.kind.is_rolling:
             await self._roll(fault)
             return
+        if self.injections and (fault.target == LEADER or fault.kind is Kind.MOVE_LEADER):
+            await self._wait_for_leader(fault.at + ELECTION_SECONDS)
         async with self._selecting:
             if self.injections:  # only a fault should change the leader
                 await self.find_leader()
@@ -77,22 +78,34 @@ class Injector:
             injection = self._record(fault, members)
         async with asyncio.TaskGroup() as tasks:
             acting = [tasks.create_task(self._act(fault, name, injection)) for name in members]
-            if fault.kind in _REMOVES_MEMBER and members == [self._leader]:
+            if fault.kind in REMOVES_VOTER and members == [self._leader]:
                 tasks.create_task(self._time_election(injection))
             await asyncio.wait(acting)
             injection.ended = self.now
+
+    async def _wait_for_leader(self, until: float) -> None:
+        while self.now < until and not self.load_finished.is_set() and not await self.find_leader():
+            await self._wait(POLL_SECONDS)
 
     def _faulted(self) -> set[str]:
         return {name for each in self.injections if each.ended == inf for name in each.members}
 
     def _record(self, fault: Fault, members: Sequence[str]) -> Injection:
         faulted = {*members, *self._faulted()}
-        risks_leader = self._leader in faulted or 2 * len(faulted) >= len(self._testbed.voters)
-        self.injections.append(Injection(fault.kind, members, self.now, risks_leader=risks_leader))
-        return self.injections[-1]
+        injection = Injection(
+            fault.kind,
+            members,
+            self.now,
+            risks_leader=self._leader in faulted,
+            risks_quorum=2 * len(faulted) >= len(self._testbed.voters),
+        )
+        self.injections.append(injection)
+        return injection
 
     async def _roll(self, fault: Fault) -> None:
         for name in self._testbed.voters:
+            if self._faults.is_down(name):  # an operator would skip it too
+                continue
             injection = self._record(fault, [name])
             if self.load_finished.is_set():
                 injection.error = "the load ended first; raise or omit the workload's duration"
@@ -139,6 +152,8 @@ class Injector:
     async def _administer(self, kind: Kind, member: str) -> str:
         """Send an operator's request. Return why it failed, which another fault can cause."""
         testbed = self._testbed
+        if not self._faults.can_vote(member):
+            return "the member was down or partitioned"
         try:
             async with testbed.admin() as etcd:
                 if kind is Kind.MOVE_LEADER:
@@ -146,12 +161,10 @@ class Injector:
                     await etcd.maintenance.move_leader(
                         testbed.ids[member], endpoint=leader, timeout=TRANSFER_SECONDS
                     )
-                elif self._faults.can_vote(member):
-                    await etcd.maintenance.defragment(testbed.members[member].endpoint)
                 else:
-                    return "the member had another fault"
+                    await etcd.maintenance.defragment(testbed.members[member].endpoint)
         except EtcdError as error:
-            return str(error).splitlines()[0]
+            return f"the request failed with {type(error).__name__}"
         return ""
 
     async def _time_election(self, injection: Injection) -> None:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import statistics
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
+from math import inf
 from typing import Final
 
 from ...loadgen.stats import SLOW_SECONDS, Call, figures, longest_gap, percentile_ms
@@ -103,6 +105,17 @@ def _outage_ms(outcome: Outcome) -> float:
     start, end = outcome.injected_at, outcome.seconds
     successes = (call.ended for call in outcome.calls() if not call.error)
     return 1000 * longest_gap([start, *(at for at in successes if start < at < end), end])
+
+
+def _kind_outage_ms(outcome: Outcome) -> float:
+    """Return the longest time from a put or a get until any request of the same kind succeeded."""
+    waits = [0.0]
+    for calls in (outcome.calls(PUT), outcome.calls(GET)):
+        successes = [*sorted(call.ended for call in calls if not call.error), inf]
+        for due in (call.due for call in calls if call.ended > outcome.injected_at):
+            next_success = successes[bisect_left(successes, due)]
+            waits.append(min(next_success, outcome.seconds) - due)
+    return 1000 * max(waits)
 
 
 def _degraded_after_detection(outcome: Outcome) -> float:
@@ -276,7 +289,8 @@ P99: Final = Measure(
 )
 OUTAGE: Final = Measure("Longest outage", "ms", _outage_ms)
 
-# Particular faults
+# Thresholds and particular faults
+KIND_OUTAGE: Final = Measure("longest outage of puts or of gets", "ms", _kind_outage_ms)
 FAILED_PUT_RATE: Final = Measure("failed puts", "%", _failure_rate(PUT))
 FAILED_GET_RATE: Final = Measure("failed gets", "%", _failure_rate(GET))
 RELATIVE_LATENCIES: Final = tuple(

@@ -8,10 +8,13 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from typing import Final
 
 from ...server_stub.local import LocalMemberError
 from .scenario import Fault, Kind
 from .testbed import Heal, Testbed
+
+REMOVES_VOTER: Final = (Kind.KILL, Kind.STOP, Kind.PAUSE, Kind.PARTITION)
 
 
 class MemberFaults:
@@ -27,7 +30,10 @@ class MemberFaults:
 
     def can_vote(self, member: str) -> bool:
         """Return whether a member runs, and can reach its peers."""
-        return not self._has(member, Kind.KILL, Kind.STOP, Kind.PAUSE, Kind.PARTITION)
+        return not self._has(member, *REMOVES_VOTER)
+
+    def is_down(self, member: str) -> bool:
+        return self._has(member, Kind.KILL, Kind.STOP)
 
     async def add(self, member: str, fault: Fault) -> None:
         self._active[member].append(fault)
@@ -64,7 +70,7 @@ class MemberFaults:
 
     async def _apply_to_process(self, name: str) -> None:
         member = self._testbed.members[name]
-        if not self._has(name, Kind.KILL, Kind.STOP):
+        if not self.is_down(name):
             if name in self._down:
                 self._down.remove(name)
                 member.launch()

@@ -11,6 +11,7 @@ from .audit import audit_events, audit_writes, violations
 from .measures import Measure, is_slow
 from .plan import Plan
 from .results import Missing, Outcome, Results
+from .scenario import Thresholds
 
 LATE_SECONDS: Final = 0.5
 """A request that starts this late shows that the machine was overloaded."""
@@ -18,7 +19,9 @@ END_SECONDS: Final = 0.5
 """Failures that continue until this close to the end of a fault never stopped."""
 SLOW: Final = f"over {SLOW_SECONDS * 1000:.0f} ms"
 
-_ELECTION: Final = Measure("election time", "s", lambda run: run.election_seconds)
+_ELECTION: Final = Measure(
+    "election time", "ms", lambda run: run.election_seconds and 1000 * run.election_seconds
+)
 _TIME: Final = Measure("time since the load began", "s", lambda _: None)
 
 
@@ -27,7 +30,8 @@ def method(plan: Plan) -> str:
     timeout = max(client.timeout_seconds for client in plan.clients)
     workloads = [scenario.workload for scenario in plan.faults]
     period = {0: "without a fault", 1: "while the fault lasts"}.get(
-        max(len(scenario.faults) for scenario in plan.faults), "from the first fault to the last"
+        max(len(scenario.faults) for scenario in plan.faults),
+        "from the start of the first fault to the end of the last",
     )
     notes = [
         f"Measured {period}, at {workloads[0].rate:g} requests per second "
@@ -37,7 +41,7 @@ def method(plan: Plan) -> str:
     if any(workload.serializable_reads for workload in workloads):
         notes.append("Serializable gets, where a fault has them, are in addition to that rate.")
     if any(workload.compare_members for workload in workloads):
-        notes.append("In zone runs, half of the requests go to the members directly.")
+        notes.append("Where members are compared, half of the requests go to the members directly.")
     if plan.repeats > 1:
         notes.append("The table shows medians, and the counts below are totals of all repeats.")
     if any(client.is_configured for client in plan.clients):
@@ -47,8 +51,8 @@ def method(plan: Plan) -> str:
 
 def election(outcomes: Sequence[Outcome]) -> str:
     """Describe the time to elect a new leader, or return "" if there was no election."""
-    seconds = _ELECTION.values(outcomes)
-    return f"new leader after {_ELECTION.range(seconds)}" if seconds else ""
+    times = _ELECTION.values(outcomes)
+    return f"new leader after {_ELECTION.range(times)}" if times else ""
 
 
 def requests(outcomes: Sequence[Outcome]) -> str:
@@ -71,7 +75,7 @@ def requests(outcomes: Sequence[Outcome]) -> str:
         if any(call.due > run.window_end - END_SECONDS for call, run in failed):
             when = "until the end"
         if len(outcomes[0].injections) > 1 or any(c.due > run.window_end for c, run in failed):
-            when = f"at {_TIME.range([call.due for call, _ in failed])}"
+            when = f"at {_TIME.range([call.due for call, _ in failed])} of the load"
         counts = ", ".join(f"{count} {error}" for error, count in errors)
         parts = [f"{counts}{where} {when}"]
     if slow := sum(is_slow(call) for call, _ in exposed):
@@ -100,7 +104,7 @@ def skipped_operations(outcomes: Sequence[Outcome]) -> list[str]:
     for each in (each for run in outcomes for each in run.injections if each.error):
         skipped.setdefault((each.kind, each.error), set()).update(each.members)
     return [
-        f"{kind} failed for {', '.join(sorted(members))}: {error}"
+        f"{kind} was not executed for {', '.join(sorted(members))}: {error}"
         for (kind, error), members in skipped.items()
     ]
 
@@ -126,6 +130,9 @@ def problems(plan: Plan, results: Results) -> list[str]:
     for (fault, reason), group in by_reason.items():
         names = ", ".join(dict.fromkeys(each.client for each in group))
         found.append(f"{titles[fault]}: could not measure {names}: {reason}")
+    has_thresholds = plan.faults[0].thresholds != Thresholds()
+    if has_thresholds and not plan.is_random and skipped_operations(results.outcomes):
+        found.append("the thresholds were not tested, because part of the timeline did not run")
     own = {client.name: client for client in plan.clients if not client.command}
     for run in (*results.outcomes, *(run for run, _ in results.invalid)):
         if run.client in own and (broken := violations(run.recording)):

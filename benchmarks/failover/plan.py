@@ -36,6 +36,7 @@ SIMULATED_REQUEST_SECONDS: Final = 0.0005
 SIMULATED_SETUP_REQUESTS: Final = 500
 """The requests that take about as long as a simulation's setup and heartbeats."""
 BUNDLED: Final = "the bundled server"
+_NO_FOLLOWER: Final = "1 has no follower; choose a fault such as --fault kill-leader"
 
 
 @dataclass(frozen=True)
@@ -143,7 +144,8 @@ def make_plan(
         ("--repeats", is_random and repeats > 1, "use --schedules with --fault random"),
         ("--schedules", schedules is not None and not is_random, "requires --fault random"),
         ("--etcd", simulate and etcd is not None, "only the bundled server can be simulated"),
-        ("--fault", scenario and faults and not is_random, "add faults to the scenario file"),
+        ("--members", values.get("members") == 1 and not (faults or scenario), _NO_FOLLOWER),
+        ("--fault", scenario and faults and not is_random, "cannot be combined with --scenario"),
     ):
         if is_invalid:
             raise ConfigError(flag, problem)
@@ -206,13 +208,15 @@ def _requests(scenario: Scenario) -> float:
 def _check_size(plan: Plan) -> None:
     requests, clients = [_requests(each) for each in plan.faults], len(plan.clients)
     written = max(
-        _requests(each) * each.workload.write_ratio * each.workload.value_size
+        _requests(each)
+        * each.workload.value_size
+        * (each.workload.write_ratio * clients if each.has_requests else 1)
         for each in plan.faults
     )
     for amount, limit, unit, factor in (
         (max(requests), MAX_CLIENT_REQUESTS, "requests per client and run", "the duration"),
         (sum(requests) * clients * plan.repeats, MAX_REQUESTS, "requests", "the number of runs"),
-        (written * clients / 2**20, MAX_WRITTEN_MB, "MiB of writes per run", "the value size"),
+        (written / 2**20, MAX_WRITTEN_MB, "MiB of writes per run", "the value size"),
     ):
         if amount > limit:
             problem = f"{amount:,.0f} {unit} exceed the limit of {limit:,}"

@@ -23,7 +23,7 @@ _TARGETS: Final = 6 * (FOLLOWER,) + 5 * (LEADER,) + (MAJORITY,)
 def random_schedule(base: Scenario, seed: int, number: int) -> Scenario:
     """Return ``base`` with a timeline that depends only on the arguments."""
     random = Random(f"{seed}/{number}")
-    seconds = base.workload.duration or DEFAULT_SECONDS
+    seconds = base.workload.duration or max(DEFAULT_SECONDS, 2 * base.threshold_seconds)
     count = random.randint(1, MAX_FAULTS)
     faults = [_random_fault(random, seconds, base.cluster.members) for _ in range(count)]
     return replace(

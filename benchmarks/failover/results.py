@@ -25,7 +25,8 @@ class Injection:
     began: float
     ended: float = inf
     risks_leader: bool = False
-    """Whether it affected the leader or the quorum, together with the other active faults."""
+    """Whether it affected the leader, together with the other active faults."""
+    risks_quorum: bool = False
     error: str = ""
     """Why an operation was not executed."""
 

@@ -14,11 +14,11 @@ from dataclasses import replace
 from typing import Final
 
 from ... import environment
-from ...loadgen.stats import SLOW_SECONDS, Call
+from ...loadgen.stats import SLOW_SECONDS
 from .clients import ROUND_ROBIN, ClientSpec
 from .injector import Injector, select_members
 from .job import Job
-from .recording import stored_keys
+from .recording import Recording, stored_keys
 from .results import Missing, Outcome, Results
 from .scenario import (
     BASELINE_SECONDS,
@@ -84,11 +84,11 @@ class Run:
         await testbed.wait_until_healthy()
         for worker in (*workers, *writers):
             worker.audit()
-        puts = [call for each in writers for call in (await testbed.call(each.recording)).calls]
+        writer = await testbed.call(writers[0].recording) if writers else None
         results = Results()
         for worker in workers:
             try:
-                results.outcomes.append(await self._outcome(worker, injector, puts))
+                results.outcomes.append(await self._outcome(worker, injector, writer))
             except WorkerFailed as error:
                 run = self._scenario.name, worker.client.name, self._repeat
                 results.missing.append(Missing(*run, str(error), error.traceback))
@@ -134,12 +134,16 @@ class Run:
             injector.load_finished.set()
         return injector
 
-    async def _outcome(self, worker: Worker, injector: Injector, puts: Sequence[Call]) -> Outcome:
+    async def _outcome(
+        self, worker: Worker, injector: Injector, writer: Recording | None
+    ) -> Outcome:
         recording = await self._testbed.call(worker.recording)
         if worker.client.command:  # other projects' workers do not read their keys back
             async with self._testbed.admin() as etcd:
                 keys = await etcd.range(worker.job.prefix, prefix=True, keys_only=True)
             recording = replace(recording, stored=stored_keys(worker.job.prefix, keys))
+        if writer:  # only its requests can show that the run is invalid
+            recording = replace(recording, latest_start=writer.latest_start, terms=writer.terms)
         injections, seconds = injector.injections, self._seconds
         # Without a fault, the whole load counts, except for the time to learn the zones' latencies.
         warm_up = min(BASELINE_SECONDS, seconds / 2) if self._scenario.cluster.zones else 0.0
@@ -147,6 +151,8 @@ class Run:
         baseline = [call for call in recording.calls if call.due < injected_at - SLOW_SECONDS]
         if injections and baseline and all(call.error for call in baseline):
             raise WorkerFailed(f"every request failed even before the fault ({baseline[0].error})")
+        if not writer and all(call.ended <= injected_at for call in recording.calls):
+            raise WorkerFailed("no request met the fault; raise the rate or the duration")
         return Outcome(
             fault=self._scenario.name,
             client=worker.client.name,
@@ -158,7 +164,7 @@ class Run:
             members=list(self._testbed.members),
             recording=recording.renamed(self._member_name),
             election_seconds=injector.election_seconds,
-            watched_puts=puts,
+            watched_puts=writer.calls if writer else (),
             injections=injections,
         )
 

@@ -156,13 +156,20 @@ class Scenario:
     def has(self, *kinds: Kind) -> bool:
         return any(fault.kind in kinds for fault in self.faults)
 
+    @property
+    def threshold_seconds(self) -> float:
+        """The time after a fault that the load must last, so that every threshold can fail."""
+        lease_ttl = None if self.thresholds.lost_leases is None else self.workload.lease_ttl
+        limits = filter(None, (self.thresholds.longest_outage, lease_ttl))
+        return max((seconds + 1.0 for seconds in limits), default=0.0)
+
     def load_seconds(self, rolling_step_seconds: float = ROLLING_STEP_SECONDS) -> float:
         """Return the duration of the load, given the time per member of rolling operations."""
         ends = [] if self.faults else [BASELINE_SECONDS + MIN_WINDOW_SECONDS]
         for fault in self.faults:
             rolling = fault.kind.is_rolling * rolling_step_seconds * self.cluster.members
             seconds = (fault.duration or rolling) + RECOVERY_SECONDS
-            ends.append(fault.at + max(seconds, MIN_WINDOW_SECONDS))
+            ends.append(fault.at + max(seconds, MIN_WINDOW_SECONDS, self.threshold_seconds))
         return self.workload.duration or max(ends)
 
     def sustained(self) -> Scenario:

@@ -12,6 +12,7 @@ from typing import Any
 from ...client.config_sources.file import load_toml
 from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
+from .faults import BY_NAME
 from .scenario import Cluster, Fault, Scenario, Thresholds, Workload
 from .schema import KIND, MAX_FAULTS, OPTIONS, TABLES, TITLE, Rule, fault_rules
 
@@ -43,6 +44,9 @@ def read_scenario(path: PathLike) -> Scenario:
 def _read_fault(key: str, table: Mapping[str, object]) -> Fault:
     if "kind" not in table:
         raise ConfigError(f"{key}.kind", f"is required, and must be {KIND.expected}")
+    if (name := str(table["kind"])) in BY_NAME and KIND.convert(name) is None:
+        hint = f"to see the kind of {name}, run with --fault {name} --print-scenario"
+        raise ConfigError(f"{key}.kind", f"must be {KIND.expected}; {hint}")
     rules = fault_rules(KIND.check(f"{key}.kind", table["kind"]))
     fault = Fault(**_read_table(key, table, rules))
     if fault.kind.has_latency and not fault.latency:

@@ -149,6 +149,10 @@ def check_consistency(scenario: Scenario) -> None:
     if scenario.load_seconds(0) > MAX_SECONDS:
         limit = f"the limit is {MAX_SECONDS:,} s"
         raise ConfigError(scenario.name, f"the faults need {scenario.load_seconds(0):g} s; {limit}")
+    needed = min((fault.at + scenario.threshold_seconds for fault in scenario.faults), default=0.0)
+    if scenario.load_seconds() < needed:
+        problem = f"must be at least {needed:g} s, or the thresholds could never be exceeded"
+        raise ConfigError(f"{scenario.name}: workload.duration", problem)
     conflicts = {
         "workload.watch_only": ("thresholds.failed_percent", "thresholds.longest_outage"),
         "cluster.learner": ("thresholds.lost_leases", "workload.watch_only"),

@@ -1,4 +1,4 @@
-"""Runs in virtual time. The members and the clients are hosts of one simulation."""
+"""The testbed for virtual time. The members and the clients are hosts of one simulation."""
 
 from __future__ import annotations
 

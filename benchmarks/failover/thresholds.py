@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass
+from typing import Final
 
-from .measures import FAILURE_RATE, LEASES_LOST, OUTAGE
+from .measures import FAILURE_RATE, KIND_OUTAGE, LEASES_LOST, OUTAGE
 from .plan import Plan
 from .results import Results
+
+_UNITS: Final = {"failed_percent": "%", "longest_outage": " s"}
 
 
 @dataclass(frozen=True)
@@ -20,8 +23,9 @@ class ThresholdCheck:
     passed: bool
 
     def __str__(self) -> str:
-        verdict = "is within" if self.passed else "exceeds"
-        return f"{self.policy}: {self.threshold} {self.observed:.4g} {verdict} {self.limit:g}"
+        verdict, unit = "met" if self.passed else "exceeded", _UNITS.get(self.threshold, "")
+        values = f"{self.observed:.4g}{unit} (limit {self.limit:g}{unit})"
+        return f"{self.policy}: {self.threshold} {verdict}: {values}"
 
 
 def threshold_checks(plan: Plan, results: Results) -> list[ThresholdCheck]:
@@ -32,7 +36,8 @@ def threshold_checks(plan: Plan, results: Results) -> list[ThresholdCheck]:
         runs = [run for run in results.outcomes if run.client == policy]
         observed = {
             "failed_percent": max(FAILURE_RATE.values(runs), default=0.0),
-            "longest_outage": max(OUTAGE.values(runs), default=0.0) / 1000,
+            "longest_outage": max(OUTAGE.values(runs) + KIND_OUTAGE.values(runs), default=0.0)
+            / 1000,
             "lost_leases": sum(LEASES_LOST.values(runs)),
         }
         checks += [

@@ -66,7 +66,7 @@ def _slow_baseline(outcomes: Sequence[Outcome], scenario: Scenario) -> str:
     limit = SLOW_SECONDS + _ZONE_ROUND_TRIPS * max(scenario.cluster.zones, default=0.0)
     for run in outcomes:
         end = run.injected_at - limit if run.injections else run.seconds
-        slow = [call.seconds > limit and not call.error for call in run.calls() if call.due < end]
+        slow = [call.seconds > limit for call in run.calls() if call.due < end]
         if 2 * sum(slow) <= len(slow):
             return ""
     return f"the cluster was overloaded; most requests took over {limit:.2f} s without a fault"
@@ -77,7 +77,10 @@ def _unplanned_election(outcomes: Sequence[Outcome], leadership: Leadership) -> 
         return "there was an unplanned election while the clients connected"
     planned = [period for each in outcomes[0].injections for period in _election_periods(each)]
     changes = list(_term_changes(outcomes))
-    if leadership.at_end != leadership.expected:  # clients see no new term if every request fails
+    # Clients see no new term if every request fails.
+    if leadership.at_end is None:
+        changes.append((leadership.ended - SETTLE_SECONDS, leadership.ended))
+    elif leadership.at_end != leadership.expected:
         changes.append((0.0, leadership.ended))
     for after, before in changes:
         if not any(start < before and after < end for start, end in planned):
@@ -87,7 +90,7 @@ def _unplanned_election(outcomes: Sequence[Outcome], leadership: Leadership) -> 
 
 def _election_periods(fault: Injection) -> Iterator[tuple[float, float]]:
     """Yield the periods in which a fault can cause an election."""
-    if fault.kind in _ABRUPT:
+    if fault.kind in _ABRUPT and not fault.risks_quorum:
         if fault.risks_leader:
             yield fault.began, fault.began + SETTLE_SECONDS
         yield fault.ended, fault.ended + SETTLE_SECONDS  # a returning member may campaign

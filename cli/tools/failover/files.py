@@ -17,6 +17,7 @@ from ....benchmarks.failover.results import Missing, Outcome, Results
 from ....benchmarks.failover.scenario import Scenario, Workload
 from ....benchmarks.failover.validity import starvation
 from ....benchmarks.reporting import hardware
+from ...output import stderr
 from . import load
 
 FAULT_NAME: Final = "manual"
@@ -43,6 +44,8 @@ class ResultFiles:
             run = _outcome(name, measured, seconds)
             if reason := starvation(run.recording):
                 results.missing.append(Missing(FAULT_NAME, name, 0, reason))
+                results.invalid.append((run, reason))
+                stderr.notice(f"The chart shows {name} as not measured: {reason}.")
             else:
                 results.outcomes.append(run)
         return {

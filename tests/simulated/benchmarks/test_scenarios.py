@@ -68,7 +68,8 @@ def test_a_member_recovers_only_when_its_last_fault_ends(kind):
 def test_a_rolling_restart_does_not_repair_another_fault(kind):
     outcome = run(Fault(kind, at=1), Fault(Kind.ROLLING_RESTART), members=5)
     other, *restarts = outcome.injections
-    assert [each.members[0] for each in restarts] == outcome.members
+    running = [name for name in outcome.members if kind != Kind.KILL or [name] != other.members]
+    assert [each.members[0] for each in restarts] == running
     assert serving(outcome, 1.1, outcome.seconds) == {*outcome.members} - {*other.members}
     assert 3 <= outcome.seconds - restarts[-1].ended < 4
 
@@ -107,3 +108,8 @@ def test_a_transfer_that_another_fault_prevents_is_reported():
 def test_zones_add_latency():
     (outcome,) = run_all(faults.ZONES_FAR_LEADER, [HEALTH_AWARE], duration=4)
     assert min(call.seconds for call in outcome.calls("put")) > 0.06
+
+
+def test_a_fault_during_an_election_waits_for_the_new_leader():
+    first, second = run(*(Fault(Kind.KILL, "leader", at) for at in (2, 2.5)), members=5).injections
+    assert first.members != second.members

@@ -87,8 +87,15 @@ def test_thresholds_judge_the_configured_policy(bench, tmp_path, policy, exit_co
 def test_each_threshold_sets_the_exit_code(bench, key):
     Path("s.toml").write_text(f'thresholds.{key} = 0\n[[fault]]\nkind = "pause"')
     code, output = bench("--scenario=s.toml", "--rate=4", "--balancer=pinned_multi")
-    observed = {"failed_percent": 100, "longest_outage": 6, "lost_leases": 1}[key]
-    assert (code, f"pinned_multi: {key} {observed} exceeds 0" in output) == (3, True)
+    observed = {"failed_percent": "100%", "longest_outage": "6 s", "lost_leases": "1"}[key]
+    assert (code, f"pinned_multi: {key} exceeded: {observed} (limit 0" in output) == (3, True)
+
+
+def test_successful_reads_do_not_hide_a_write_outage(bench):
+    fault = 'fault = [{kind = "slow-disk", target = "all", latency = 10}]'
+    Path("s.toml").write_text(f"thresholds.longest_outage = 1\n{fault}")
+    assert bench("--scenario=s.toml", "--rate=10", "--balancer=health_aware")[0] == 3
+    assert saved()["comparison"][0]["longest_outage_ms"] < [1000]
 
 
 def test_the_worst_random_schedule_is_saved_and_replays_exactly(bench):
@@ -115,3 +122,18 @@ def test_an_exception_in_a_policy_shows_its_traceback(bench, policy, exit_code):
     if code == 1:
         assert [run["policy"] for run in saved()["runs"]] == ["health_aware"]
         assert "in bug" in saved()["missing"][0]["traceback"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "settings", "exit_code"),
+    [
+        ("pause", "thresholds.longest_outage = 10", 3),
+        ("pause", "thresholds.lost_leases = 0\nworkload.lease_ttl = 20", 3),
+        ("pause", "thresholds.longest_outage = 10\nworkload.duration = 8", 128),
+        ("pause", "thresholds.failed_percent = 0\nworkload.duration = 2.01", 1),
+        ("rolling-restart", "thresholds.failed_percent = 50\nworkload.duration = 3", 1),
+    ],
+)
+def test_a_short_run_does_not_pass_a_threshold(bench, kind, settings, exit_code):
+    Path("s.toml").write_text(f'{settings}\n[[fault]]\nkind = "{kind}"')
+    assert bench("--scenario=s.toml", "--rate=4", "--balancer=pinned_multi")[0] == exit_code

@@ -62,3 +62,17 @@ def test_the_cluster_is_overloaded_only_if_every_client_is_slow_before_the_fault
     slow, fast = (outcome([put(n, n / 10, seconds) for n in range(20)]) for seconds in (0.6, 0.01))
     assert "overloaded" in reasons(slow, slow)[0]
     assert not reasons(slow, fast)
+
+
+def test_timeouts_before_the_fault_are_overload():
+    timeouts = outcome([put(n, n / 10, 3.0, "TimedOut" * bool(n)) for n in range(20)])
+    assert "overloaded" in reasons(timeouts)[0]
+
+
+@pytest.mark.parametrize("lost_quorum", [True, False])
+def test_only_a_lost_quorum_explains_a_run_that_ends_without_a_leader(lost_quorum):
+    fault, leadership = (
+        replace(KILLED_LEADER, risks_quorum=lost_quorum),
+        replace(STABLE, at_end=None),
+    )
+    assert (not reasons(outcome(steady(60, 60)), fault=fault, leadership=leadership)) == lost_quorum
