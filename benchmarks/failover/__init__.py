@@ -4,8 +4,9 @@ The main modules, from the highest layer to the lowest:
 
     benchmark                   executes a plan, and reports the results
     plan                        the runs that the command-line options describe
+    run                         one run of a scenario, in either mode
     live, simulated             the two testbeds: processes in real time, and hosts in virtual time
-    run                         one scenario on either testbed
+    measurement                 the steps of a run on either testbed
     injector, member_faults     the timeline, and the effect of overlapping faults
     worker                      one client under load
     measures, audit, validity   the evaluation of a worker's recording

@@ -19,16 +19,14 @@ from ..reporting import hardware
 from . import claim_tables, observations
 from .chart import CHART_FILE, draw_chart
 from .comparison import comparison_table, label, measured
-from .export import save_results
+from .export import RESULTS_FILE, save_results
 from .focus import focus_tables
-from .live import run_live
 from .plan import Plan
 from .progress import Progress, rough_time
 from .random_report import save_schedule, totals_table, worst_schedule
 from .results import Results
-from .run import not_measured
+from .run import not_measured, run_fault
 from .scenario import Kind, Scenario
-from .simulated import run_simulated
 from .thresholds import threshold_checks
 from .timelines import draw_timelines
 from .verdicts import Finding, Verdict, findings
@@ -149,9 +147,7 @@ class Benchmark:
         plan = self.plan
         if time.monotonic() + plan.seconds_for(scenario) > deadline:
             return not_measured(scenario, plan.clients, repeat, "time limit reached")
-        if plan.seed is None:
-            return run_live(scenario, plan.clients, binary=plan.binary, repeat=repeat)
-        return run_simulated(scenario, plan.clients, seed=plan.seed + repeat, repeat=repeat)
+        return run_fault(scenario, plan.clients, binary=plan.binary, repeat=repeat, seed=plan.seed)
 
     def _show_comparison(self, plan: Plan) -> None:
         with_requests = [each for each in measured(plan, self.results) if each[0].has_requests]
@@ -209,7 +205,8 @@ class Benchmark:
             if self._is_new_directory:
                 self.output.rmdir()
             return
-        paths = {"Raw results": save_results(plan, results, found, self.machine, self.output)}
+        raw = self.output / RESULTS_FILE
+        paths = {"Raw results": save_results(plan, results, found, self.machine, raw)}
         if plan.is_random:
             plan = self._worst_plan()
             paths["Scenario"] = save_schedule(plan, plan.faults[0], self.output)
@@ -217,7 +214,9 @@ class Benchmark:
             paths["Chart"] = chart
         if plan.checks_claims and results.outcomes:
             paths["Details"] = self.output / DETAILS_FILE
-            paths["Details"].write_text(claim_tables.details(plan, results, found), "utf-8")
+            details = claim_tables.details(plan, results, found)
+            machine = hardware.facts_in_words(self.machine)
+            paths["Details"].write_text(f"{details}\n{machine}\n", "utf-8")
             draw_timelines(plan, results, self.output)
         self._console.print()
         for title, path in paths.items():

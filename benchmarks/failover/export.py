@@ -24,12 +24,12 @@ CALL_COLUMNS: Final = ("operation", "due_ms", "took_ms", "error", "member")
 
 
 def save_results(
-    plan: Plan, results: Results, found: Sequence[Finding], machine: Mapping[str, str], output: Path
+    plan: Plan, results: Results, found: Sequence[Finding], machine: Mapping[str, str], path: Path
 ) -> Path:
-    """Write the results to a directory, and return the file's path."""
+    """Write the results to a file, and return its path."""
     content = as_json(plan, results, found, machine)
-    (output / RESULTS_FILE).write_text(json.dumps(content, default=str) + "\n")
-    return output / RESULTS_FILE
+    path.write_text(json.dumps(content, default=str) + "\n")
+    return path
 
 
 def as_json(

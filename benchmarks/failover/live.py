@@ -23,8 +23,8 @@ from ...server_stub.local.loop_thread import LoopThread
 from . import slow_disk_server
 from .clients import ClientSpec
 from .job import Job
+from .measurement import Measurement
 from .results import Results
-from .run import Run, failed_run
 from .scenario import Kind, Scenario, Via
 from .testbed import HEALTHY_SECONDS, PASSWORD, POLL_SECONDS, ROOT, Heal, Slow, Testbed
 from .validity import without_invalid
@@ -40,19 +40,13 @@ _IS_LEADER: Final = re.compile(rb"^etcd_server_is_leader 1", re.MULTILINE)
 def run_live(
     scenario: Scenario, clients: Sequence[ClientSpec], *, binary: Path | None, repeat: int
 ) -> Results:
-    """Run a scenario on a new cluster, and stop every process before returning.
-
-    A failure of the cluster or of a worker is not raised but returned in ``Results.missing``.
-    """
-    try:
-        with ExitStack() as stack, closing(LoopThread("failover")) as loop:
-            run = Run(LiveTestbed(scenario, binary, stack), repeat)
-            measuring = loop.spawn(run.measure(clients))
-            while not measuring.done():
-                wait([measuring], 0.2)  # on Windows, Ctrl-C does not interrupt a wait
-            return without_invalid(measuring.result(), scenario, run.leadership)
-    except Exception as error:
-        return failed_run(scenario, clients, repeat, error)
+    """Run a scenario on a new cluster, and stop every process before returning."""
+    with ExitStack() as stack, closing(LoopThread("failover")) as loop:
+        run = Measurement(LiveTestbed(scenario, binary, stack), repeat)
+        measuring = loop.spawn(run.measure(clients))
+        while not measuring.done():
+            wait([measuring], 0.2)  # on Windows, Ctrl-C does not interrupt a wait
+        return without_invalid(measuring.result(), scenario, run.leadership)
 
 
 class LiveTestbed(Testbed):

@@ -1,222 +1,59 @@
-"""One run: a new cluster, several clients under the same load, and a timeline of faults.
-
-All clients experience the same faults at the same time, so any difference in their results comes
-from the clients.
-"""
+"""One run of a scenario, in real or in virtual time."""
 
 from __future__ import annotations
 
-import asyncio
-import re
-import sys
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Final
+from pathlib import Path
 
-from ... import environment
-from ...loadgen.stats import SLOW_SECONDS
-from .clients import ROUND_ROBIN, ClientSpec
-from .injector import Injector, select_members
-from .job import Job
-from .recording import Recording, stored_keys
-from .results import Missing, Outcome, Results
-from .scenario import (
-    BASELINE_SECONDS,
-    MAX_ROLLING_STEP_SECONDS,
-    RECOVERY_SECONDS,
-    Fault,
-    Kind,
-    Scenario,
-    Via,
-)
-from .testbed import DNS_NAME, KEY_PREFIX, Testbed, Worker
-from .validity import Leadership
+from .clients import ClientSpec
+from .live import run_live
+from .results import Missing, Results
+from .scenario import Scenario
+from .simulated import run_simulated
 from .worker import first_error
-from .worker_process import WorkerFailed
 
-WRITER_PREFIX: Final = f"{KEY_PREFIX}writer/"
-START_DELAY_SECONDS: Final = 0.3
-"""From BEGIN to the first request, so that all workers start together."""
-_ADDRESS: Final = re.compile(r"(?:\d+\.){3}\d+:\d+")
+
+def run_fault(
+    fault: Scenario,
+    clients: Sequence[ClientSpec],
+    *,
+    binary: Path | None = None,
+    repeat: int = 0,
+    every_ms: float | None = None,
+    seed: int | None = None,
+) -> Results:
+    """Run a scenario on a new cluster.
+
+    Args:
+        fault: The scenario.
+        clients: The clients to compare.
+        binary: An etcd binary for a live run, or None for the bundled server.
+        repeat: The number of this run. It is added to ``seed``.
+        every_ms: Replaces the scenario's rate with two requests per this interval.
+        seed: The seed of a simulation, or None for a live run.
+
+    Returns:
+        The results. A failure of the cluster or of a worker is not raised but listed as missing.
+    """
+    if every_ms is not None:
+        fault = replace(fault, workload=replace(fault.workload, rate=2000 / every_ms))
+    try:
+        if seed is None:
+            return run_live(fault, clients, binary=binary, repeat=repeat)
+        return run_simulated(fault, clients, seed=seed + repeat, repeat=repeat)
+    except Exception as error:
+        return not_measured(fault, clients, repeat, _reason(first_error(error)))
 
 
 def not_measured(
-    scenario: Scenario, clients: Sequence[ClientSpec], repeat: int, reason: str
+    fault: Scenario, clients: Sequence[ClientSpec], repeat: int, reason: str
 ) -> Results:
     """Return the results of a run that measured none of its clients."""
-    return Results(missing=[Missing(scenario.name, each.name, repeat, reason) for each in clients])
+    return Results(missing=[Missing(fault.name, each.name, repeat, reason) for each in clients])
 
 
-def failed_run(
-    scenario: Scenario, clients: Sequence[ClientSpec], repeat: int, error: Exception
-) -> Results:
-    """Report an error in one line. A member's error ends with its log; keep the last line."""
-    cause = first_error(error)
-    first, *log = str(cause).strip().splitlines() or [type(cause).__name__]
-    return not_measured(scenario, clients, repeat, f"{first} {log[-1]}" if log else first)
-
-
-class Run:
-    """The measurement of one scenario on a live or simulated testbed."""
-
-    def __init__(self, testbed: Testbed, repeat: int) -> None:
-        self.leadership = Leadership()
-        self._testbed, self._scenario, self._repeat = testbed, testbed.scenario, repeat
-        self._members = list(testbed.members)
-        """The first one is the first to fail. Clients that use a single member start on it."""
-        self._seconds = self._scenario.load_seconds(MAX_ROLLING_STEP_SECONDS)
-        """The duration of the load. It is an upper bound until rolling operations have ended."""
-        self._names = {testbed.load_balancer: "load balancer", "": ""}
-        for name, member_id in testbed.ids.items():
-            self._names |= {testbed.endpoint(name): name, f"{member_id:x}": name}
-
-    async def measure(self, clients: Sequence[ClientSpec]) -> Results:
-        testbed = self._testbed
-        await self._prepare()
-        workers = [
-            testbed.start_worker(each, self._job(each, number, len(clients)))
-            for number, each in enumerate(clients)
-        ]
-        writers = []
-        if not self._scenario.has_requests:
-            writers.append(testbed.start_worker(ROUND_ROBIN, self._writer_job()))
-        injector = await self._inject_under_load([*workers, *writers])
-        await testbed.wait_until_healthy()
-        for worker in (*workers, *writers):
-            worker.audit()
-        writer = await testbed.call(writers[0].recording) if writers else None
-        results = Results()
-        for worker in workers:
-            try:
-                results.outcomes.append(await self._outcome(worker, injector, writer))
-            except WorkerFailed as error:
-                run = self._scenario.name, worker.client.name, self._repeat
-                results.missing.append(Missing(*run, str(error), error.traceback))
-        return results
-
-    async def _prepare(self) -> None:
-        testbed, scenario = self._testbed, self._scenario
-        await testbed.provision()
-        self.leadership.expected = leader = await testbed.wait_until_healthy()
-        testbed.spread_over_zones(leader)
-        fault = min(scenario.faults, key=lambda each: each.at, default=Fault(Kind.PAUSE))
-        first = select_members(fault, testbed.voters, leader)[0]
-        if scenario.cluster.learner and not scenario.faults:
-            first = self._members[-1]
-        self._members.sort(key=lambda name: name != first)
-        if testbed.load_balancer:  # otherwise, chance would decide which clients meet the fault
-            testbed.set_backends([first])
-
-    async def _inject_under_load(self, workers: Sequence[Worker]) -> Injector:
-        testbed, scenario = self._testbed, self._scenario
-        for worker in workers:
-            await testbed.call(worker.wait_until_ready)
-        if testbed.load_balancer:
-            testbed.set_backends(self._members)
-        self.leadership.at_start = await testbed.leader([self.leadership.expected])
-        began = environment.monotonic() + START_DELAY_SECONDS
-        for worker in workers:
-            worker.begin(began)
-        injector = Injector(testbed, self.leadership.expected, began)
-        async with asyncio.TaskGroup() as tasks:
-            faults = [(each, tasks.create_task(injector.inject(each))) for each in scenario.faults]
-            rolling = [task for fault, task in faults if fault.kind.is_rolling]
-            if rolling and scenario.workload.duration is None:
-                await asyncio.wait(rolling)
-                await asyncio.sleep(max(RECOVERY_SECONDS, scenario.load_seconds(0) - injector.now))
-                self._seconds = min(self._seconds, injector.now)
-                for worker in workers:
-                    worker.stop()
-            for worker in workers:
-                await testbed.call(worker.wait_until_done)
-            self.leadership.at_end = await injector.find_leader()
-            self.leadership.ended = injector.now
-            injector.load_finished.set()
-        return injector
-
-    async def _outcome(
-        self, worker: Worker, injector: Injector, writer: Recording | None
-    ) -> Outcome:
-        recording = await self._testbed.call(worker.recording)
-        if worker.client.command:  # other projects' workers do not read their keys back
-            async with self._testbed.admin() as etcd:
-                keys = await etcd.range(worker.job.prefix, prefix=True, keys_only=True)
-            recording = replace(recording, stored=stored_keys(worker.job.prefix, keys))
-        if writer:  # only its requests can show that the run is invalid
-            recording = replace(recording, latest_start=writer.latest_start, terms=writer.terms)
-        injections, seconds = injector.injections, self._seconds
-        # Without a fault, the whole load counts, except for the time to learn the zones' latencies.
-        warm_up = min(BASELINE_SECONDS, seconds / 2) if self._scenario.cluster.zones else 0.0
-        injected_at = injections[0].began if injections else warm_up
-        baseline = [call for call in recording.calls if call.due < injected_at - SLOW_SECONDS]
-        if injections and baseline and all(call.error for call in baseline):
-            raise WorkerFailed(f"every request failed even before the fault ({baseline[0].error})")
-        if not writer and all(call.ended <= injected_at for call in recording.calls):
-            raise WorkerFailed("no request met the fault; raise the rate or the duration")
-        return Outcome(
-            fault=self._scenario.name,
-            client=worker.client.name,
-            repeat=self._repeat,
-            injected_at=injected_at,
-            recovered_at=min(seconds, max((each.ended for each in injections), default=seconds)),
-            seconds=seconds,
-            faulted=self._members[0],
-            members=list(self._testbed.members),
-            recording=recording.renamed(self._member_name),
-            election_seconds=injector.election_seconds,
-            watched_puts=writer.calls if writer else (),
-            injections=injections,
-        )
-
-    def _member_name(self, alias: str) -> str:
-        """Translate a member ID or a URL that appears in a recording."""
-        address = _ADDRESS.search(alias)
-        return self._names.get(address[0] if address else alias, alias)
-
-    def _base_job(self, prefix: str, client: ClientSpec) -> Job:
-        members = [self._testbed.endpoint(name) for name in self._members]
-        return Job(
-            members,
-            prefix,
-            self._seconds,
-            every_ms=0.0,
-            members=members,
-            value_size=self._scenario.workload.value_size,
-            settings=client.settings,
-            access=self._testbed.access,
-            import_path=sys.path,
-        )
-
-    def _job(self, client: ClientSpec, number: int, clients: int) -> Job:
-        scenario, workload = self._scenario, self._scenario.workload
-        job = self._base_job(f"{KEY_PREFIX}{number}/", client)
-        if scenario.cluster.via is Via.DNS:
-            job = replace(job, endpoints=[f"{DNS_NAME}:2379"], dns_name=DNS_NAME)
-        elif scenario.cluster.via is Via.LOAD_BALANCER:
-            job = replace(job, endpoints=[self._testbed.load_balancer])
-        elif client.pins or not scenario.has_requests:
-            job = replace(job, pin=job.members[0])
-        if scenario.has_requests:
-            share = 0.5 if workload.compare_members else 1.0  # the reference client sends the rest
-            job = replace(
-                job,
-                every_ms=workload.interval_ms(share * workload.write_ratio),
-                get_every_ms=workload.interval_ms(share * (1 - workload.write_ratio)),
-                reads_serializably=workload.serializable_reads,
-                compares_members=workload.compare_members,
-                phase=number / clients if workload.compare_members else 0.0,
-            )
-        if not scenario.has_streams or client.command:
-            return job
-        return replace(
-            job,
-            watch_prefix=job.prefix if scenario.has_requests else WRITER_PREFIX,
-            require_leader=client.require_leader,
-            lease_ttl=workload.lease_ttl,
-        )
-
-    def _writer_job(self) -> Job:
-        """Return the job that writes, through healthy members, what watch-only clients watch."""
-        job = self._base_job(WRITER_PREFIX, ROUND_ROBIN)
-        endpoints = job.members[1:] or job.members
-        return replace(job, endpoints=endpoints, every_ms=self._scenario.workload.interval_ms(1))
+def _reason(error: BaseException) -> str:
+    """Describe an error in one line. A member's error ends with its log; keep the last line."""
+    first, *log = str(error).strip().splitlines() or [type(error).__name__]
+    return f"{first} {log[-1]}" if log else first

@@ -19,10 +19,10 @@ from ...server_stub.simulation.runner import simulate
 from ...server_stub.simulation.timeline import Timeline
 from .clients import ClientSpec
 from .job import DONE, READY, Job
+from .measurement import Measurement
 from .observe import client_event
 from .recording import Recording
 from .results import Results
-from .run import Run, failed_run
 from .scenario import Scenario, Via
 from .schema import MAX_SECONDS
 from .testbed import HEALTHY_SECONDS, Heal, Slow, Testbed
@@ -37,22 +37,16 @@ DEADLINE_SECONDS: Final = 2.0 * MAX_SECONDS
 def run_simulated(
     scenario: Scenario, clients: Sequence[ClientSpec], *, seed: int, repeat: int
 ) -> Results:
-    """Simulate a scenario. The same arguments give the same results.
-
-    A failure of the cluster or of a worker is not raised but returned in ``Results.missing``.
-    """
+    """Simulate a scenario. The same arguments give the same results."""
 
     async def measure(cluster: SimulatedCluster) -> Results:
         if scenario.cluster.learner:
             await cluster.add_learner()
-        return await Run(SimulatedTestbed(scenario, cluster), repeat).measure(clients)
+        return await Measurement(SimulatedTestbed(scenario, cluster), repeat).measure(clients)
 
     size = scenario.cluster.members
-    try:
-        with _quiet_and_seeded(seed):
-            return simulate(measure, seed=seed, size=size, deadline_seconds=DEADLINE_SECONDS)
-    except Exception as error:
-        return failed_run(scenario, clients, repeat, error)
+    with _quiet_and_seeded(seed):
+        return simulate(measure, seed=seed, size=size, deadline_seconds=DEADLINE_SECONDS)
 
 
 @contextmanager

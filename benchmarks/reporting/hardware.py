@@ -6,6 +6,7 @@ import os
 import platform
 import re
 import sys
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from importlib.metadata import version
 from pathlib import Path
@@ -33,3 +34,9 @@ def processor() -> str:
     except OSError:
         named = None
     return named[1] if named else platform.machine()
+
+
+def facts_in_words(facts: Mapping[str, str]) -> str:
+    """Describe a run in one sentence, the date first."""
+    others = (f"{name}: {value}" for name, value in facts.items() if name != "date")
+    return f"Measured {'; '.join([facts.get('date', 'at an unknown time'), *others])}."

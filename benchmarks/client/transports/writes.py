@@ -14,10 +14,9 @@ from etcd_pinwheel import ConnectionLost, OutcomeUnknown
 from etcd_pinwheel.benchmarks.failover import faults
 from etcd_pinwheel.benchmarks.failover.audit import audit_writes
 from etcd_pinwheel.benchmarks.failover.clients import HEALTH_AWARE, ROUND_ROBIN, ClientSpec
-from etcd_pinwheel.benchmarks.failover.live import run_live
 from etcd_pinwheel.benchmarks.failover.results import Results
+from etcd_pinwheel.benchmarks.failover.run import run_fault
 from etcd_pinwheel.benchmarks.failover.scenario import Scenario
-from etcd_pinwheel.benchmarks.failover.schema import with_options
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 FAULTS: Final = (
@@ -49,8 +48,7 @@ def measure(repeats: int, progress: Callable[[str], object]) -> Results:
     for repeat in range(repeats):
         for label, fault in FAULTS:
             progress(f"{label} ({repeat + 1} of {repeats})")
-            scenario = with_options(fault, {"rate": 2000 / EVERY_MS})
-            results.add(run_live(scenario, clients(), binary=None, repeat=repeat))
+            results.add(run_fault(fault, clients(), repeat=repeat, every_ms=EVERY_MS))
     return results
 
 

@@ -10,7 +10,7 @@ from typing import Final
 from .... import __version__
 from ....benchmarks.failover.chart import CHART_FILE, draw_chart
 from ....benchmarks.failover.clients import ClientSpec
-from ....benchmarks.failover.export import save_results
+from ....benchmarks.failover.export import RESULTS_FILE, save_results
 from ....benchmarks.failover.plan import Plan
 from ....benchmarks.failover.recording import GET, PUT, Recording
 from ....benchmarks.failover.results import Missing, Outcome, Results
@@ -48,8 +48,9 @@ class ResultFiles:
                 stderr.notice(f"The chart shows {name} as not measured: {reason}.")
             else:
                 results.outcomes.append(run)
+        raw = self._directory / RESULTS_FILE
         return {
-            "Raw results": save_results(plan, results, [], self._machine, self._directory),
+            "Raw results": save_results(plan, results, [], self._machine, raw),
             "Chart": draw_chart(plan, results, self._directory / CHART_FILE),
         }
 

@@ -43,7 +43,7 @@ ONE_RUN = ("--fault=hang", "--balancer=round_robin")
 
 def a_third_fails(fault, clients, *, repeat, **recorded):
     calls = steady(60, 20) if fault.has_requests else []
-    recorded = {name: recorded[name] for name in recorded.keys() - {"binary"}}
+    recorded = {name: recorded[name] for name in recorded.keys() - {"binary", "seed"}}
     return Results(
         [
             outcome(calls, fault=fault.name, client=c.name, repeat=repeat, **recorded)
@@ -58,7 +58,7 @@ def fake_runs(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
 
     def use(run_fault):
-        monkeypatch.setattr("etcd_pinwheel.benchmarks.failover.benchmark.run_live", run_fault)
+        monkeypatch.setattr("etcd_pinwheel.benchmarks.failover.benchmark.run_fault", run_fault)
 
     use(a_third_fails)
     return use
