@@ -81,7 +81,9 @@ class Testbed(ABC):
 
     def admin(self) -> AsyncClient:
         """Return a client with root access, which bypasses the route and its faults."""
-        settings = self.access | ({"username": ROOT} if "username" in self.access else {})
+        settings = dict(self.access)
+        if "username" in settings:
+            settings["username"] = ROOT
         # A Config object keeps out ETCD_PINWHEEL_* variables, which are for the user's cluster.
         config = Config(timeout=REQUEST_SECONDS, **settings)
         return AsyncClient([each.endpoint for each in self.members.values()], config=config)
