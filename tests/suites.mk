@@ -98,7 +98,7 @@ prove-search:  ## the simulated client: more seeds, and the bug search
 	$(PYTEST) tests/simulated tests/proofs/search
 
 prove-benchmarks: etcds  ## a short run of each benchmark
-	$(PYTEST) tests/integration/benchmarks tests/proofs/benchmarks
+	$(call two_passes,$(PYTEST) tests/integration/benchmarks tests/proofs/benchmarks)
 
 prove-docs: etcds docs-check  ## runbooks, examples and comparisons with other clients
 	$(PYTEST) tests/project/docs tests/interop/operations

@@ -16,7 +16,7 @@ from tests.support.benchmarks.failover_runs import documented_scenario
 from tests.support.real_etcds import ETCD
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.timing]  # a stall invalidates a run
 
 PINWHEEL = Path(sys.executable).with_name("pinwheel")
 POLICIES = """
@@ -138,7 +138,6 @@ def finished_runs(place, *options):
     return json.loads((place / "out" / "results.json").read_text())["runs"]
 
 
-@pytest.mark.timing
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize("server", [(), (f"--etcd={ETCD}",)], ids=["bundled", "etcd"])
 def test_the_manuals_scenario_runs_with_authentication(tmp_path, server):
@@ -152,7 +151,6 @@ def test_the_manuals_scenario_runs_with_authentication(tmp_path, server):
     assert len(run["answered"]["during"]) > 1
 
 
-@pytest.mark.timing
 @pytest.mark.timeout(400)
 def test_a_slow_disk_a_transfer_and_a_lost_quorum_take_effect_behind_a_dns_name(tmp_path):
     faults = ("--fault=slow-disk", "--fault=move-leader", "--fault=quorum-loss")
@@ -164,7 +162,6 @@ def test_a_slow_disk_a_transfer_and_a_lost_quorum_take_effect_behind_a_dns_name(
     assert quorum["answered"]["after"]
 
 
-@pytest.mark.timing
 def test_a_stalled_client_process_invalidates_its_run(tmp_path):
     with bench(tmp_path, "--fault=hang", "--balancer=round_robin") as process:
         children = children_during_a_hang(process)
