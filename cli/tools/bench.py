@@ -8,11 +8,11 @@ from typing import Any
 import click
 
 from ...client.errors import ConfigError
-from ...escaping import escape_message
 from ...extras import install
 from ..exits import BadArguments, Failure
 from ..flags import FILE, LocalVerb, Verbs, completing, is_set_to_false, typed_connection_flags
 from ..local_policy import allow_local_import
+from ..output import stderr
 from ..signals import interrupt_on_shutdown
 
 
@@ -142,8 +142,8 @@ def failover(config: str | None, output: Path | None, print_scenario: bool, **op
     try:
         plan = make_plan(config=config, options=overrides, **options)
     except ConfigError as error:
-        for traceback in getattr(error, "__notes__", ()):
-            click.echo(escape_message(traceback), err=True)
+        for line in "".join(getattr(error, "__notes__", ())).splitlines():  # a policy's traceback
+            stderr.notice(line)
         raise
     if print_scenario:
         click.echo(plan.as_scenario_file(), nl=False)

@@ -114,7 +114,7 @@ def failover(
         _print_report(session, results)
     if files is not None:
         for title, path in files.save(results).items():
-            click.echo(one_line(f"{title + ':':<13}{path}"), err=True)
+            stderr.notice(f"{title + ':':<13}{path}")
 
 
 def _result_files(directory: Path, plan: Plan) -> ResultFiles:
