@@ -17,7 +17,7 @@ FORMER_COMMANDS = [
     *("throughput.reads", "throughput.release", "throughput.telemetry", "transports"),
     *("watch_resumption", "zookeeper"),
 ]
-CHILD_PROCESS = re.compile(r"\w*worker|echo|fresh")
+CHILD_PROCESS = re.compile(r"\w*worker(_main)?|slow_disk_server|echo|fresh")
 """The programs that only a benchmark starts."""
 
 
