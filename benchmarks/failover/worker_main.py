@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import os
-import socket
 import sys
 import threading
-from collections.abc import Sequence
-from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
-from unittest import mock
 
+from .dns_stub import dns_record
 from .job import AUDIT, BEGIN, STOP, TRACEBACK_FILE, Job
 from .observe import collect_events
 from .worker import Control, describe_failure, work
@@ -52,22 +48,6 @@ class Parent(Control):
             self.may_audit.set()
 
 
-def dns_record(name: str, endpoints: Sequence[str]) -> AbstractContextManager[object]:
-    """Make a name resolve to these endpoints, in this process only.
-
-    The records differ in their ports, because macOS has only one loopback address.
-    """
-    real = socket.getaddrinfo
-
-    def getaddrinfo(host: Any, port: Any, *args: Any, **options: Any) -> list[Any]:
-        if host != name or options.get("flags", 0) & socket.AI_NUMERICHOST:
-            return real(host, port, *args, **options)
-        addresses = (endpoint.split(":") for endpoint in endpoints)
-        return [found for ip, own in addresses for found in real(ip, own, *args, **options)]
-
-    return mock.patch.object(socket, "getaddrinfo", getaddrinfo)
-
-
 async def record(job: Job) -> None:
     logged = collect_events()
     recording = await work(job, Parent())
@@ -79,8 +59,9 @@ def main() -> None:
     path = Path(sys.argv[1])
     job = Job.load(path)
     sys.path += [entry for entry in job.import_path if entry not in sys.path]
+    hosts, ports = zip(*(endpoint.split(":") for endpoint in job.members), strict=True)
     try:
-        with dns_record(job.dns_name, job.members):
+        with dns_record(job.dns_name, hosts, ports):
             asyncio.run(record(job))
     except Exception as error:
         summary, traceback = describe_failure(error)

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import random
-import socket
-from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager, closing, contextmanager, suppress
+from collections.abc import AsyncIterator, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 from functools import partial
-from typing import Any, Final
-from unittest import mock
+from typing import Final
 
+from etcd_pinwheel.benchmarks.failover.dns_stub import dns_record
 from etcd_pinwheel.server_stub.local.ports import HOST
 
 NAME: Final = "etcd.test"
@@ -18,20 +17,6 @@ ENDPOINTS: Final = "three endpoints"
 DNS: Final = "DNS name"
 LOAD_BALANCER: Final = "load balancer"
 CHUNK_BYTES: Final = 16 * 1024
-
-
-@contextmanager
-def dns_record(name: str, hosts: Sequence[str]) -> Iterator[None]:
-    """Make a name resolve to the current IP addresses in ``hosts``, in this process only."""
-    real = socket.getaddrinfo
-
-    def getaddrinfo(host: Any, *args: Any, **options: Any) -> list[Any]:
-        if host != name or options.get("flags", 0) & socket.AI_NUMERICHOST:
-            return real(host, *args, **options)
-        return [found for each in hosts for found in real(each, *args, **options)]
-
-    with mock.patch.object(socket, "getaddrinfo", getaddrinfo):
-        yield
 
 
 class Routes:

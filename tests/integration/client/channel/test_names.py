@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.client.availability.routes import NAME, dns_record
+from benchmarks.client.availability.routes import NAME
 from etcd_pinwheel import NotSent
+from etcd_pinwheel.benchmarks.failover.dns_stub import dns_record
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign
 from tests.support.client.forwarder import Forwarder
