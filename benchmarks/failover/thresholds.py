@@ -31,6 +31,8 @@ class ThresholdCheck:
 def threshold_checks(plan: Plan, results: Results) -> list[ThresholdCheck]:
     """Judge each policy by its worst run, and by the leases that it lost in all runs."""
     limits = asdict(plan.faults[0].thresholds)  # a plan has at most one scenario file
+    if all(limit is None for limit in limits.values()):
+        return []
     checks = []
     for policy in plan.judged:
         runs = [run for run in results.outcomes if run.client == policy]
