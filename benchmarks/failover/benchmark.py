@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tempfile
 import time
 from dataclasses import replace
 from datetime import datetime
@@ -13,13 +12,12 @@ from typing import Final
 
 from rich.console import Console
 
-from ... import __version__
 from ...escaping import escape_message
 from ..reporting import hardware
 from . import claim_tables, observations
 from .chart import CHART_FILE, draw_chart
 from .comparison import comparison_table, label, measured
-from .export import RESULTS_FILE, save_results
+from .export import RESULTS_FILE, describe_machine, prepare_output, save_results
 from .focus import focus_tables
 from .plan import Plan
 from .progress import Progress, rough_time
@@ -51,7 +49,7 @@ class Benchmark:
         self.output = output or Path("results", f"failover-{datetime.now():%Y%m%d-%H%M%S}")
         self._is_new_directory = not self.output.exists()
         self.results = Results()
-        self.machine = {**hardware.machine(), "etcd-pinwheel": __version__}
+        self.machine = describe_machine()
         # Policy names and error messages are not rich markup.
         self._console = Console(markup=False, emoji=False, highlight=False)
         self._console.width = min(self._console.width, COLUMNS)
@@ -70,8 +68,7 @@ class Benchmark:
             KeyboardInterrupt: After the finished runs have been reported.
             OSError: The output directory is not writable.
         """
-        self.output.mkdir(parents=True, exist_ok=True)
-        tempfile.TemporaryFile(dir=self.output).close()  # fail now, not after the measurements
+        prepare_output(self.output)
         self._introduce()
         try:
             self._measure(time_limit_seconds)

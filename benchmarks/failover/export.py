@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+import tempfile
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
+from ... import __version__
 from ...loadgen.stats import figures, percentile_ms
+from ..reporting import hardware
 from .audit import audit_events, audit_writes
 from .comparison import measured
 from .focus import focus_measures
@@ -21,6 +24,16 @@ from .verdicts import Finding
 
 RESULTS_FILE: Final = "results.json"
 CALL_COLUMNS: Final = ("operation", "due_ms", "took_ms", "error", "member")
+
+
+def prepare_output(directory: Path) -> None:
+    """Create the output directory. Raise OSError now, not after the run, if it is unwritable."""
+    directory.mkdir(parents=True, exist_ok=True)
+    tempfile.TemporaryFile(dir=directory).close()
+
+
+def describe_machine() -> dict[str, str]:
+    return {**hardware.machine(), "etcd-pinwheel": __version__}
 
 
 def save_results(

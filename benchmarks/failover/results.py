@@ -99,6 +99,11 @@ class Results:
     def of(self, fault: str, client: str) -> list[Outcome]:
         return [each for each in self.outcomes if (each.fault, each.client) == (fault, client)]
 
+    def add_invalid(self, run: Outcome, reason: str) -> None:
+        """Report an outcome as not measured, but keep its recording."""
+        self.missing.append(Missing(run.fault, run.client, run.repeat, reason))
+        self.invalid.append((run, reason))
+
     def add(self, other: Results) -> None:
         self.outcomes += other.outcomes
         self.missing += other.missing

@@ -9,7 +9,7 @@ from typing import Final
 
 from ...loadgen.stats import SLOW_SECONDS
 from .recording import Recording
-from .results import Injection, Missing, Outcome, Results
+from .results import Injection, Outcome, Results
 from .scenario import Kind, Scenario
 
 MAX_LATE_SECONDS: Final = 1.0
@@ -46,8 +46,7 @@ def without_invalid(results: Results, scenario: Scenario, leadership: Leadership
     checked = Results(missing=[*results.missing])
     for run in outcomes:
         if reason := cluster_problem or starvation(run.recording):
-            checked.missing.append(Missing(run.fault, run.client, run.repeat, reason))
-            checked.invalid.append((run, reason))
+            checked.add_invalid(run, reason)
         else:
             checked.outcomes.append(run)
     return checked

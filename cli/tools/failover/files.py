@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-import tempfile
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from .... import __version__
 from ....benchmarks.failover.chart import CHART_FILE, draw_chart
 from ....benchmarks.failover.clients import ClientSpec
-from ....benchmarks.failover.export import RESULTS_FILE, save_results
+from ....benchmarks.failover.export import (
+    RESULTS_FILE,
+    describe_machine,
+    prepare_output,
+    save_results,
+)
 from ....benchmarks.failover.plan import Plan
 from ....benchmarks.failover.recording import GET, PUT, Recording
-from ....benchmarks.failover.results import Missing, Outcome, Results
+from ....benchmarks.failover.results import Outcome, Results
 from ....benchmarks.failover.scenario import Scenario, Workload
 from ....benchmarks.failover.validity import starvation
-from ....benchmarks.reporting import hardware
 from ...output import stderr
 from . import load
 
@@ -27,10 +29,9 @@ class ResultFiles:
     """The files of one run. The constructor raises OSError if the directory is not writable."""
 
     def __init__(self, directory: Path, plan: load.Plan) -> None:
-        directory.mkdir(parents=True, exist_ok=True)
-        tempfile.TemporaryFile(dir=directory).close()
+        prepare_output(directory)
         self._directory, self._plan = directory, plan
-        self._machine = {**hardware.machine(), "etcd-pinwheel": __version__}
+        self._machine = describe_machine()
 
     def save(self, measured: load.Results) -> dict[str, Path | None]:
         """Write the files, and return their paths by title."""
@@ -43,8 +44,7 @@ class ResultFiles:
         for name in self._plan.balancers:
             run = _outcome(name, measured, seconds)
             if reason := starvation(run.recording):
-                results.missing.append(Missing(FAULT_NAME, name, 0, reason))
-                results.invalid.append((run, reason))
+                results.add_invalid(run, reason)
                 stderr.notice(f"The chart shows {name} as not measured: {reason}.")
             else:
                 results.outcomes.append(run)
