@@ -15,7 +15,7 @@ from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
 from tests.support.contract import DEADLINE
 from tests.support.no_tools import no_outside_programs
-from tests.support.plugins.servers import BINARIES, QUICK
+from tests.support.plugins.servers import BINARIES, QUICK, empty
 from tests.support.real_etcds import progress_interval_flag
 
 __all__ = ["no_outside_programs"]
@@ -83,7 +83,7 @@ def second_server(second_servers, make):
     """Another shared, empty server, with cheap password hashing and frequent progress reports."""
     member = second_servers(make)
     with Client([member.endpoint]) as client:
-        client.delete_prefix("")
+        empty(client)
     return member
 
 

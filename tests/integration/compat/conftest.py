@@ -8,6 +8,7 @@ import pytest
 
 from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.plugins.servers import empty
 
 
 @pytest.fixture(scope="session")
@@ -20,7 +21,7 @@ def long_lived_member() -> Iterator[LocalMember]:
 def member(long_lived_member: LocalMember) -> LocalMember:
     """A member without keys."""
     with etcd3.client(long_lived_member.endpoint) as etcd:
-        etcd.pinwheel.delete("", prefix=True)
+        empty(etcd.pinwheel)
     return long_lived_member
 
 

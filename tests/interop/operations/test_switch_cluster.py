@@ -15,6 +15,7 @@ import pytest
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.examples import EXAMPLES
+from tests.support.plugins.servers import empty
 
 pytestmark = pytest.mark.process
 
@@ -29,7 +30,7 @@ def other(
 ) -> Iterator[Client]:
     """An empty server of the other make."""
     member = members("ours" if make == "etcd" else "etcd")
-    sweepers(member).delete("", prefix=True)
+    empty(sweepers(member))
     with Client(member.endpoint) as client:
         yield client
 

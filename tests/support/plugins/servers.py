@@ -16,6 +16,17 @@ BINARIES = {"etcd": ETCD, "ours": None}
 QUICK = "--unsafe-no-fsync"
 
 
+def empty(client: Client) -> None:
+    """Delete all keys of a shared member, and make sure that it has stored one before.
+
+    Clients treat a member at revision 1 as possibly wiped. Without the write, a test's result could
+    depend on whether it is the first to use the member.
+    """
+    if client.delete("", prefix=True).revision == 1:
+        client.put("history", "")
+        client.delete("history")
+
+
 @pytest.fixture(scope="session")
 def _shared_members() -> Iterator[dict[str, LocalMember]]:
     started: dict[str, LocalMember] = {}
@@ -78,13 +89,13 @@ def server(
     members: Callable[[str], LocalMember],
     sweepers: Callable[[LocalMember], Client],
 ) -> LocalMember:
-    """A shared member, without the keys and leases of earlier tests."""
+    """A shared member that has a history, but no keys and no leases."""
     member = members(make)
     sweeper = sweepers(member)
     for lease_id in sweeper.leases.list():
         with suppress(LeaseNotFound):
             sweeper.leases.revoke(lease_id)
-    sweeper.delete("", prefix=True)
+    empty(sweeper)
     return member
 
 

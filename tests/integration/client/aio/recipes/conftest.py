@@ -10,6 +10,7 @@ import pytest
 
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.plugins.servers import empty
 
 
 @pytest.fixture
@@ -20,7 +21,7 @@ def other_server(
 ) -> LocalMember:
     """The destination: whichever server implementation the source is not."""
     member = members("ours" if make == "etcd" else "etcd")
-    sweepers(member).delete("", prefix=True)
+    empty(sweepers(member))
     return member
 
 
