@@ -18,7 +18,7 @@ from .focus import focus_measures
 from .measures import FAILURE_RATE, OUTAGE, P99, responses_by_member
 from .plan import Plan
 from .recording import GET, PUT
-from .results import PHASES, Outcome, Results
+from .results import PHASES, Injection, Outcome, Results
 from .thresholds import threshold_checks
 from .verdicts import Finding
 
@@ -118,6 +118,16 @@ def _finding(finding: Finding) -> dict[str, Any]:
     }
 
 
+def _injection(fault: Injection) -> dict[str, Any]:
+    return {
+        "kind": fault.kind,
+        "members": fault.members,
+        "began": fault.began,
+        "ended": fault.ended,
+        "error": fault.error,
+    }
+
+
 def _outcome(outcome: Outcome, *, is_audited: bool) -> dict[str, Any]:
     recording = outcome.recording
     return {
@@ -128,7 +138,7 @@ def _outcome(outcome: Outcome, *, is_audited: bool) -> dict[str, Any]:
         "undone": outcome.recovered_at,
         "seconds": outcome.seconds,
         "victim": outcome.faulted,
-        "faults": [asdict(each) for each in outcome.injections],
+        "faults": [_injection(each) for each in outcome.injections],
         "led_after": outcome.election_seconds,
         "latest_start": recording.latest_start,
         "operations": {kind: _operation(outcome, kind) for kind in (PUT, GET)},
