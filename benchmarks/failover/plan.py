@@ -6,6 +6,7 @@ import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from math import inf
 from pathlib import Path
 from typing import Final
 
@@ -130,8 +131,8 @@ def make_plan(
     """
     if not 1 <= repeats <= MAX_REPEATS:
         raise ConfigError("--repeats", f"must be between 1 and {MAX_REPEATS}; got {repeats}")
-    if not every_ms >= 1:
-        raise ConfigError("--every-ms", f"must be at least 1; got {every_ms:g}")
+    if not 1 <= every_ms < inf:
+        raise ConfigError("--every-ms", f"must be finite and at least 1; got {every_ms:g}")
     values = {key: value for key, value in (options or {}).items() if value is not None}
     if claims:
         others = {"config": config, "scenario": scenario, "simulate": simulate or None}
@@ -149,9 +150,9 @@ def make_plan(
     ):
         if is_invalid:
             raise ConfigError(flag, problem)
-    if every_ms != EVERY_MS:
-        values.setdefault("rate", 2000 / every_ms)
     scenarios = _built_in(faults, claims=claims) if scenario is None else [read_scenario(scenario)]
+    if every_ms != EVERY_MS:
+        scenarios = [each.with_interval(every_ms) for each in scenarios]
     scenarios = [schema.with_options(each, values) for each in scenarios]
     if is_random:
         count = SCHEDULES if schedules is None else schedules

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 
 from .clients import ClientSpec
@@ -37,7 +36,7 @@ def run_fault(
         The results. A failure of the cluster or of a worker is not raised but listed as missing.
     """
     if every_ms is not None:
-        fault = replace(fault, workload=replace(fault.workload, rate=2000 / every_ms))
+        fault = fault.with_interval(every_ms)
     try:
         if seed is None:
             return run_live(fault, clients, binary=binary, repeat=repeat)

@@ -172,6 +172,10 @@ class Scenario:
             ends.append(fault.at + max(seconds, MIN_WINDOW_SECONDS, self.threshold_seconds))
         return self.workload.duration or max(ends)
 
+    def with_interval(self, every_ms: float) -> Scenario:
+        """Return a variant that sends two requests per interval: by default, a put and a get."""
+        return replace(self, workload=replace(self.workload, rate=2000 / every_ms))
+
     def sustained(self) -> Scenario:
         """Return a variant whose faults last until the last request has finished.
 

@@ -428,8 +428,10 @@ def test_the_module_accepts_the_flags_of_earlier_releases():
     assert names(some.faults) == ["hang", "hang-idle"]
     assert names(some.clients) == ["round_robin", "exactly_once"]
     assert plan_of("--every-ms", "100").every_ms == 100
-    with pytest.raises(ConfigError, match="--every-ms"):
-        plan_of("--every-ms", "0")
+    assert plan_of("--every-ms", "4000").every_ms == 4000  # below the minimum of --rate
+    for invalid in ("0", "inf", "nan"):
+        with pytest.raises(ConfigError, match="--every-ms"):
+            plan_of("--every-ms", invalid)
 
 
 @pytest.mark.real_etcd
