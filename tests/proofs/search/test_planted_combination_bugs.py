@@ -17,7 +17,7 @@ from tests.support.search.runner import run
 WRITER = App("writer", interval_seconds=0.2, mix="writes")
 
 
-def as_request(text, _):
+def as_request(text, *_, **__):
     return Oversized.REQUEST if "larger than max" in text else None
 
 
