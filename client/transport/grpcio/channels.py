@@ -9,6 +9,7 @@ that :class:`.Channel` decides.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
@@ -20,7 +21,17 @@ from ....http2.delivery import Delivery
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ...channel.endpoint_view import ConnectivityState
-from ...channel.failure_reason import name_mismatch
+from ...channel.failure_reason import (
+    IF_CLIENT_CERTIFICATE,
+    IF_PEER_PORT,
+    IF_PLAINTEXT,
+    IF_TLS,
+    NOT_HTTP2,
+    SERVER_CLOSED,
+    TLS_UNSUPPORTED,
+    UNTRUSTED_CERTIFICATE,
+    name_mismatch,
+)
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
 from ...endpoints import Endpoint, Tls
@@ -43,7 +54,7 @@ class ChannelSetup:
     credentials: grpc.ChannelCredentials | None
     """None for a plaintext connection."""
     server_name: str = ""
-    """The name that the server's certificate must match."""
+    """The name that the server's certificate must match. Empty without TLS."""
 
     def dialing(self, addresses: Sequence[Address]) -> ChannelSetup:
         """Return the setup for resolved addresses, keeping the name's authority and TLS identity.
@@ -77,7 +88,8 @@ def channel_setup(config: Config, endpoint: Endpoint) -> ChannelSetup:
     options |= config.grpc_options
     credentials = None if tls is None else credentials_of(tls)
     asked = options.get("grpc.ssl_target_name_override", endpoint.target.rpartition(":")[0])
-    return ChannelSetup(endpoint.target, tuple(options.items()), credentials, str(asked))
+    server_name = "" if tls is None else str(asked)
+    return ChannelSetup(endpoint.target, tuple(options.items()), credentials, server_name)
 
 
 def _proxy_options(url: str) -> Options:
@@ -177,15 +189,22 @@ def call_failed(error: grpc.RpcError) -> AttemptFailed:
     return AttemptFailed(code, text)
 
 
-_NAME_MISMATCHES: Final = ("Hostname Verification Check failed", "is not in peer certificate")
-"""The messages that different grpcio releases use for a certificate name mismatch."""
-
-
 def connect_failure(text: str, server_name: str = "") -> str:
-    """Extract the reason for a connection failure from grpcio's error message."""
+    """Extract the reason for a connection failure from grpcio's message, and add the likely fix."""
     reason = text.partition("last error: ")[2] or text
-    if any(mismatch in reason for mismatch in _NAME_MISMATCHES):
-        return f"{name_mismatch(server_name)} ({reason})"
+    hints = (IF_PLAINTEXT, IF_CLIENT_CERTIFICATE) if server_name else (IF_TLS, IF_PEER_PORT)
+    explanations = {  # the wording differs between grpcio's releases
+        "Hostname Verification Check failed|is not in peer certificate": name_mismatch(server_name),
+        "CERTIFICATE_VERIFY_FAILED": UNTRUSTED_CERTIFICATE,
+        "WRONG_VERSION_NUMBER": TLS_UNSUPPORTED,
+        "http1.x server|ALPN|NO_APPLICATION_PROTOCOL": f"{NOT_HTTP2}; {IF_PEER_PORT}",
+        "Socket closed|reset by peer|Broken pipe|End of TCP stream|Handshake read failed": (
+            "; ".join((SERVER_CLOSED, *hints))
+        ),
+    }
+    for pattern, explanation in explanations.items():
+        if re.search(pattern, reason):
+            return f"{explanation} ({reason})"
     return reason
 
 

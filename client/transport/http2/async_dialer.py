@@ -19,7 +19,7 @@ from ...runtime.addresses import (
 from ...runtime.async_resolver import resolve
 from .async_socket import Wire
 from .awaited_call import AwaitedCall
-from .reasons import connect_reason
+from .reasons import failure_at
 from .setup import ConnectionSetup
 
 
@@ -110,12 +110,10 @@ async def _connect_to(address: Address, setup: ConnectionSetup) -> Wire:
             return wire
     except BaseException as error:
         wire.opened.cancel()  # nothing awaits it now, so asyncio would log its exception
-        is_connected = wire.is_connected
-        if is_connected:
+        if wire.is_connected:
             wire.close()
         else:
             connecting.close()
         if not isinstance(error, Exception):
             raise
-        reason = connect_reason(error, setup, is_connected=is_connected)
-        raise ConnectionError(f"{format_address(address)}: {reason}") from None
+        raise failure_at(address, error, wire.session) from None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from enum import Enum, auto
 from math import inf
 from typing import Any, Final
 
@@ -10,7 +11,13 @@ from ....http2 import frames
 from ....http2.client import ClientSide, GoAway
 from ....http2.connection import ConnectionFailed
 from ....http2.frames import ErrorCode
-from ...channel.failure_reason import NOT_HTTP2, TLS_REQUIRED
+from ...channel.failure_reason import (
+    IF_PEER_PORT,
+    NOT_HTTP2,
+    TLS_REQUIRED,
+    ConnectCause,
+    ConnectFailed,
+)
 from .calls import UnaryCall
 from .keep_alive import KeepAlive, KeepAliveAction
 from .proxy import connect_through
@@ -20,8 +27,13 @@ from .setup import ConnectionSetup
 _PING: Final = b"pinwheel"
 
 
-class CannotConnect(Exception):
-    """The server is reachable but does not speak the expected protocol."""
+class Stage(Enum):
+    """The handshake that a new connection has reached."""
+
+    TCP = auto()
+    PROXY = auto()
+    TLS = auto()
+    HTTP2 = auto()
 
 
 class Http2Session:
@@ -35,6 +47,7 @@ class Http2Session:
     ) -> None:
         self.setup: Final = setup
         self.http2: Final[ClientSide[ResponseHead]] = ClientSide(parse, clock, on_goaway)
+        self.stage = Stage.TCP
         self._clock = clock
         self._tls = setup.tls_layer()
         self._keep_alive = KeepAlive(setup.keepalive_seconds, setup.keepalive_timeout_seconds)
@@ -57,17 +70,20 @@ class Http2Session:
     def opening(self) -> Generator[bytes, bytes, None]:
         """Run all handshakes as a generator that yields output and is sent input.
 
-        Raises CannotConnect, ProxyRefused or SSLError.
+        Raises ConnectFailed, ProxyRefused or SSLError.
         """
         received = b""
         if self.setup.proxy is not None:
+            self.stage = Stage.PROXY
             received = yield from connect_through(self.setup.proxy, self.setup.address)
         if self._tls is not None:
+            self.stage = Stage.TLS
             while not self._tls.handshake(received):
                 received = yield self._tls.encrypt(b"")
             if self._tls.protocol != "h2":
-                raise CannotConnect("the server does not offer HTTP/2 (ALPN), so it is not etcd")
+                raise ConnectFailed(f"{NOT_HTTP2} (ALPN); {IF_PEER_PORT}", ConnectCause.NOT_HTTP2)
             received = self._tls.decrypt(b"")
+        self.stage = Stage.HTTP2
         started, self.preface_sent_at = received, self._clock()
         try:
             self.http2.receive(received)  # bytes that arrived with the end of the last handshake
@@ -76,7 +92,7 @@ class Http2Session:
                 started = (started + received)[:8]
                 self.receive(received)
         except ConnectionFailed as failed:
-            raise CannotConnect(_describe_protocol(started)) from failed
+            raise _wrong_protocol(started) from failed
 
     def receive(self, data: bytes) -> None:
         """Process input. Raises ConnectionFailed or SSLError; see :meth:`closing_bytes`."""
@@ -108,10 +124,9 @@ class Http2Session:
         return self.take()
 
 
-def _describe_protocol(started: bytes) -> str:
-    """Describe a server that does not speak HTTP/2, based on its first bytes."""
-    if started.startswith(b"HTTP/"):
-        return "the server speaks HTTP/1.1, not HTTP/2, so it is not etcd"
+def _wrong_protocol(started: bytes) -> ConnectFailed:
+    """Return the failure for a server that does not speak HTTP/2, based on its first bytes."""
     if started.startswith((b"\x15\x03", b"\x16\x03")):
-        return f"{TLS_REQUIRED}: use https://"
-    return f"{NOT_HTTP2}; its first bytes are {started!r}"
+        return ConnectFailed(TLS_REQUIRED, ConnectCause.TLS_REQUIRED)
+    hint = IF_PEER_PORT if started.startswith(b"HTTP/") else f"its first bytes are {started!r}"
+    return ConnectFailed(f"{NOT_HTTP2}; {hint}", ConnectCause.NOT_HTTP2)

@@ -11,18 +11,16 @@ import socket
 from collections.abc import Callable
 from typing import Any, Final, cast
 
-from ...channel.failure_reason import SERVER_CLOSED, lookup_failed
+from ...channel.failure_reason import SERVER_CLOSED, ConnectCause, ConnectFailed, lookup_failed
 from ...platforms import unix_family
 from ...runtime.addresses import (
     ATTEMPT_DELAY_SECONDS,
     Address,
-    format_address,
-    join_reasons,
     numeric_addresses,
     resolve,
 )
 from ...runtime.clock import real_monotonic
-from .reasons import connect_reason
+from .reasons import failure_at, failure_of_all
 from .session import Http2Session
 from .setup import ConnectionSetup
 
@@ -33,7 +31,7 @@ _POLL_SECONDS: Final = 0.1
 
 
 def addresses_of(setup: ConnectionSetup) -> list[Address]:
-    """Resolve the addresses to dial, which may block indefinitely. Raises ConnectionError."""
+    """Resolve the addresses to dial, which may block indefinitely. Raises ConnectFailed."""
     if setup.is_unix:
         return [(unix_family(), setup.address)]
     host, port = setup.host_and_port
@@ -42,7 +40,7 @@ def addresses_of(setup: ConnectionSetup) -> list[Address]:
     try:
         return resolve(host, port)
     except OSError as error:
-        raise ConnectionError(lookup_failed(host, error)) from error
+        raise ConnectFailed(lookup_failed(host, error), ConnectCause.UNRESOLVED) from error
 
 
 class DialAttempt:
@@ -94,20 +92,18 @@ class DialAttempt:
 
 def connect(
     addresses: list[Address],
-    setup: ConnectionSetup,
     new_session: Callable[[], Http2Session],
     is_wanted: Callable[[], bool],
 ) -> DialAttempt:
-    """Return the first successful attempt. Raises ConnectionError with each address's reason."""
+    """Return the first successful attempt. Raises ConnectFailed with each address's reason."""
     waiting = list(reversed(addresses))
-    reasons: list[str] = []
+    failures: list[ConnectFailed] = []
     next_at = 0.0
     with selectors.DefaultSelector() as selector:
         attempts: dict[DialAttempt, None] = {}
 
         def fail(attempt: DialAttempt, error: BaseException) -> None:
-            reason = connect_reason(error, setup, is_connected=attempt.is_connected)
-            reasons.append(f"{format_address(attempt.address)}: {reason}")
+            failures.append(failure_at(attempt.address, error, attempt.session))
             selector.unregister(attempt.socket)
             attempt.socket.close()
             del attempts[attempt]
@@ -116,13 +112,12 @@ def connect(
             while (waiting or attempts) and is_wanted():
                 now = real_monotonic()
                 if waiting and (now >= next_at or not attempts):
-                    address = waiting.pop()
+                    address, session = waiting.pop(), new_session()
                     next_at = now + ATTEMPT_DELAY_SECONDS
                     try:
-                        attempt = DialAttempt(address, new_session())
+                        attempt = DialAttempt(address, session)
                     except OSError as error:
-                        reason = connect_reason(error, setup, is_connected=False)
-                        reasons.append(f"{format_address(address)}: {reason}")
+                        failures.append(failure_at(address, error, session))
                         continue
                     attempts[attempt] = None
                     selector.register(attempt.socket, attempt.events, attempt)
@@ -138,7 +133,7 @@ def connect(
                         fail(attempt, error)
                 for attempt in [each for each in attempts if each.until <= real_monotonic()]:
                     fail(attempt, TimeoutError())
-            raise ConnectionError(join_reasons(reasons))
+            raise failure_of_all(failures)
         finally:
             for attempt in attempts:
                 attempt.socket.close()

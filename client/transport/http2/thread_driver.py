@@ -133,7 +133,7 @@ class Http2Connection:
 
     def _connect(self) -> SharedSocket:
         addresses = self._look_up(addresses_of, self._setup)
-        attempt = connect(addresses, self._setup, self._new_session, lambda: self._failed is None)
+        attempt = connect(addresses, self._new_session, lambda: self._failed is None)
         try:
             return SharedSocket(attempt.socket, attempt.session, self._on_lost, self._on_goaway)
         except BaseException:
