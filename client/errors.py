@@ -313,6 +313,8 @@ class NotSent(CallError, ConnectionError):
 
     :meta private:
     """
+    lacks_token: bool = False
+    """Whether the login failed or took too long. :meta private:"""
 
 
 class WrongCluster(NotSent):

@@ -98,7 +98,7 @@ def _conflicting_settings(flags: Mapping[str, Any]) -> Iterator[Finding]:
 
 
 def format_finding(finding: Finding, *, colored: bool) -> str:
-    """Format a finding as a labeled, wrapper paragraph."""
+    """Format a finding as a labeled, wrapped paragraph."""
     label = f"{finding.severity:<9}"
     wrapper = TextWrapper(
         COLUMNS,
@@ -129,7 +129,9 @@ def summary(findings: list[Finding], seen: Observations) -> str:
 
 def _to_json(seen: Observations) -> dict[str, Any]:
     return {
-        "endpoints": [asdict(each) for each in seen.endpoints],
+        "endpoints": [
+            asdict(each) | {"other_scheme": each.other_scheme} for each in seen.endpoints
+        ],
         "members": [asdict(each) for each in seen.members],
         "read_seconds": seen.read_seconds,
     }

@@ -398,6 +398,15 @@ class Channel(CandidateDriver):
             return {"discovery_srv": self.missing}
         return {url: view.trouble for url, view in self.view().items() if view.trouble}
 
+    def exclusions(self) -> dict[str, str]:
+        """Return the reason for each endpoint that the cluster ID check has rejected."""
+        with self._lock:
+            return {
+                each.endpoint.url: each.reason
+                for each in self._subchannels.values()
+                if each.is_excluded and each.state is ConnectivityState.FAILING
+            }
+
     def close(self, reason: ClientClosed | None = None) -> list[Subchannel]:
         """End the streams and reject new calls. Return the subchannels to close, each once."""
         with self._lock:

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from ...balancers.api import EndpointStatus, Health
 from ...balancers.pickling import accepts_older_pickles
+
+NO_REASON: Final = "no reason known"
 
 
 class ConnectivityState(Enum):
@@ -61,7 +63,7 @@ class EndpointView:
         Empty while the endpoint is connected and eligible.
         """
         if self.state is not ConnectivityState.READY:
-            return self.reason or f"{self.state.value}, no reason known"
+            return self.reason or f"{self.state.value}, {NO_REASON}"
         if not self.standing.eligible:
             return f"connected, but {self.standing.reason or 'not in use'}"
         return ""

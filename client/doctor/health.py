@@ -9,6 +9,7 @@ from ..operations.maintenance import AlarmType
 from ..operations.members import Member
 from .findings import Finding, note, problem, warning
 from .observations import Observations
+from .text import Text
 
 MIB: Final = 1 << 20
 DEFAULT_QUOTA_BYTES: Final = 2048 * MIB
@@ -16,6 +17,9 @@ DEFAULT_QUOTA_BYTES: Final = 2048 * MIB
 NEAR_QUOTA: Final = 0.8
 WASTED_BYTES: Final = 100 * MIB
 LAG_ENTRIES: Final = 1000
+_NEEDS_QUORUM: Final = Text(
+    "Start the missing members, or repair the network. Membership cannot change without a quorum."
+)
 
 
 def judge(seen: Observations) -> Iterator[Finding]:
@@ -38,16 +42,15 @@ def _leader(seen: Observations) -> Iterator[Finding]:
             "Start the members that are down.",
             reason=seen.read_trouble,
         )
-    leaderless = tuple(each.name for each, status in seen.answering if not status.leader)
-    if not leaderless:
-        return
-    if len(leaderless) == len(seen.answering):
+    leaderless = tuple(name for name, has_leader in seen.leaders_seen.items() if not has_leader)
+    if seen.is_leaderless:
         yield problem(
             "There is no leader.",
-            "Writes fail, and only serializable reads work, which may be stale.",
-            "Start the members that are down.",
+            "The cluster has lost its quorum, or an election is in progress. "
+            "Writes, linearizable reads and logins fail.",
+            "Bring back a majority of the voters. If they are lost for good, restore a snapshot.",
         )
-    else:
+    elif leaderless:
         yield problem(
             "{names} has no leader; others do."
             if len(leaderless) == 1
@@ -62,16 +65,17 @@ def _quorum(seen: Observations) -> Iterator[Finding]:
     voters = [member for member in seen.members if not member.learner]
     if not voters or len(seen.clusters) > 1:
         return
+    has_quorum = not seen.is_leaderless and sum(map(seen.is_up, voters)) > len(voters) // 2
     for member in voters:
         if not member.client_urls:
             yield problem(
                 "The member at {urls} was added but never started.",
                 "It still counts toward the quorum size.",
-                "Start it or remove it.",
+                "Start it or remove it." if has_quorum else _NEEDS_QUORUM,
                 urls=tuple(member.peer_urls),
             )
     if any(member.client_urls and not seen.is_up(member) for member in voters):
-        yield _down(voters, seen)
+        yield _down(voters, seen, has_quorum=has_quorum)
     elif len(voters) == 1:
         yield note("There is only one voter.", "It is a single point of failure.")
     elif len(voters) % 2 == 0:
@@ -84,7 +88,7 @@ def _quorum(seen: Observations) -> Iterator[Finding]:
         )
 
 
-def _down(voters: Sequence[Member], seen: Observations) -> Finding:
+def _down(voters: Sequence[Member], seen: Observations, *, has_quorum: bool) -> Finding:
     names = tuple(each.name for each in voters if each.client_urls and not seen.is_up(each))
     left, quorum = sum(map(seen.is_up, voters)), len(voters) // 2 + 1
     return problem(
@@ -95,7 +99,7 @@ def _down(voters: Sequence[Member], seen: Observations) -> Finding:
         "one more failure stops them."
         if left == quorum
         else "{left} of {voters} voters are left, and {quorum} are needed for writes.",
-        "Restart or replace the failed members, one at a time.",
+        "Restart or replace the failed members, one at a time." if has_quorum else _NEEDS_QUORUM,
         names=names,
         left=left,
         voters=len(voters),

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import StrEnum, auto
 from typing import Final
 from urllib.parse import urlsplit
 
+from ..channel.failure_reason import ConnectCause
 from ..endpoints import is_local
 from ..operations.maintenance import Alarm, HashKV, Status
 from ..operations.members import Member
@@ -16,6 +18,36 @@ HANGS: Final = Text("it accepts connections but does not respond")
 """The ``trouble`` of an endpoint that accepts connections but sends no response."""
 
 
+class RequestCause(StrEnum):
+    """Why the status request failed although a connection can be established."""
+
+    TIMED_OUT = auto()
+    LOGIN_FAILED = auto()
+    NO_LEADER = auto()
+    """The member can neither issue nor learn tokens, so it withholds its status."""
+    WRONG_CLUSTER = auto()
+    NOT_ETCD = auto()
+
+
+CERTIFICATE_CAUSES: Final = frozenset(
+    {
+        ConnectCause.CERTIFICATE_NAME,
+        ConnectCause.CERTIFICATE_EXPIRED,
+        ConnectCause.CERTIFICATE_NOT_YET_VALID,
+        ConnectCause.CERTIFICATE_UNTRUSTED,
+        ConnectCause.CLIENT_CERTIFICATE,
+    }
+)
+_RESPONSIVE_CAUSES: Final = CERTIFICATE_CAUSES | {
+    ConnectCause.PEER_PORT,
+    ConnectCause.TLS_FAILED,
+    ConnectCause.TLS_REQUIRED,
+    ConnectCause.TLS_UNSUPPORTED,
+    RequestCause.LOGIN_FAILED,
+    RequestCause.NO_LEADER,
+}
+
+
 @dataclass(frozen=True, slots=True)
 class EndpointFacts:
     """Observations of one endpoint."""
@@ -23,14 +55,14 @@ class EndpointFacts:
     url: str
     trouble: str = ""
     """Why the status request failed. Empty if it succeeded."""
+    cause: ConnectCause | RequestCause | None = None
+    """The kind of that failure, which selects the advice. None if it is unknown."""
     auth_failed: bool = False
     """Whether the member responded but requires valid credentials."""
     is_for_root: bool = False
     """Whether the member responded but reports its status only to root, as some releases do."""
     page_version: str = ""
     """The version reported by ``/version``. Empty if unknown."""
-    other_scheme: str = ""
-    """``http`` or ``https`` if the port uses that scheme instead of the URL's."""
     status: Status | None = None
     seconds: float | None = None
     """Median latency of a status request."""
@@ -50,8 +82,19 @@ class EndpointFacts:
     @property
     def is_silent(self) -> bool:
         """Whether the endpoint is unresponsive, as opposed to failing on auth or TLS."""
-        is_about_tls = "certificate" in self.trouble or "TLS" in self.trouble
-        return bool(self.trouble) and not (self.auth_failed or self.other_scheme or is_about_tls)
+        return bool(self.trouble) and not self.auth_failed and self.cause not in _RESPONSIVE_CAUSES
+
+    @property
+    def is_leaderless(self) -> bool:
+        """Whether the member rejected a request for lack of a leader."""
+        return self.cause is RequestCause.NO_LEADER
+
+    @property
+    def other_scheme(self) -> str:
+        """``http`` or ``https`` if the port uses that scheme instead of the URL's."""
+        if self.cause is ConnectCause.TLS_REQUIRED:
+            return "https"
+        return "http" if self.cause is ConnectCause.TLS_UNSUPPORTED else ""
 
     @property
     def is_local(self) -> bool:
@@ -98,6 +141,20 @@ class Observations:
             if each.status is not None
         }
         return list(reversed(found.values()))
+
+    @property
+    def leaders_seen(self) -> dict[str, bool]:
+        """Whether each responsive endpoint has a leader, by address."""
+        return {each.name: bool(status.leader) for each, status in self.answering} | {
+            each.name: not each.is_leaderless
+            for each in self.endpoints
+            if each.status is None and (each.is_leaderless or each.is_for_root or each.auth_failed)
+        }
+
+    @property
+    def is_leaderless(self) -> bool:
+        """Whether members respond, but none of them has a leader."""
+        return set(self.leaders_seen.values()) == {False}
 
     @property
     def known(self) -> list[tuple[EndpointFacts, Member]]:

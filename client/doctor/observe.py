@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -12,23 +12,35 @@ from statistics import median
 from typing import Final, TypeVar
 from urllib.parse import urlsplit
 
-from ..channel.failure_reason import NO_SETTINGS
+from ..channel.failure_reason import ConnectCause
 from ..config import Config
 from ..endpoints import Endpoint, is_local
 from ..errors import (
     CallError,
     ConfigError,
     EtcdError,
+    NoLeader,
+    NotEtcd,
     PermissionDenied,
+    TimedOut,
     Unauthenticated,
 )
+from ..interceptors.login import is_login_failure
 from ..operations.maintenance import Status
+from ..runtime.flow import REQUIRE_LEADER
 from ..runtime.thread_pool import threads
 from ..sync.client import Client
 from ..transport.certificates import read_certificates
 from ..transport.http2.setup import connection_setup
 from . import probe
-from .observations import HANGS, EndpointFacts, Observations
+from .observations import (
+    CERTIFICATE_CAUSES,
+    HANGS,
+    EndpointFacts,
+    Observations,
+    RequestCause,
+    address_of,
+)
 from .text import Text
 
 T = TypeVar("T")
@@ -38,10 +50,10 @@ MAX_HASHED_BYTES: Final = 256 << 20
 """Hashing reads all of a member's keys, so larger stores are hashed only on request."""
 _PROBE_KEY: Final = "__pinwheel/doctor"
 """A key that does not exist."""
-_AUTH_ERRORS: Final = ("user name is empty", "invalid user ID or password")
-UNKNOWN: Final = "no reason known"
-"""The channel's reason for an endpoint that has not reported an error yet."""
-_CONNECT_CHECK_SECONDS: Final = 1.0
+_REQUEST_CAUSES: Final[Mapping[type[CallError], RequestCause]] = {
+    TimedOut: RequestCause.TIMED_OUT,
+    NotEtcd: RequestCause.NOT_ETCD,
+}
 
 
 class Examination:
@@ -85,7 +97,7 @@ class Examination:
             auth_error=auth_error,
             own_certificate_days=own_days,
         )
-        if not found or any(status.leader for status in found):
+        if not seen.is_leaderless:
             seen = self._with_quorum_checks(seen)
         return replace(seen, denied_checks=self._denied_checks(facts))
 
@@ -93,9 +105,9 @@ class Examination:
         """Add the observations that require a leader."""
         try:
             seen = replace(seen, read_seconds=_duration(self._read))
+        except Unauthenticated as error:
+            return replace(seen, auth_error=error.text)
         except CallError as error:
-            if _is_auth_error(error):
-                return replace(seen, auth_error=error.text)
             seen = replace(seen, read_trouble=error.text)
         status = self._try(self._etcd.auth.status)
         return replace(
@@ -118,17 +130,28 @@ class Examination:
         except PermissionDenied:
             facts = replace(facts, is_for_root=True)
         except CallError as error:
-            facts = replace(
-                facts, trouble=_reason(error, endpoint.url), auth_failed=_is_auth_error(error)
-            )
-        if self._config.proxy or endpoint.url.startswith("unix"):
+            facts = _diagnose(error, self._config, endpoint)
+        if facts.status is None and not isinstance(facts.cause, ConnectCause):
+            facts = self._root_cause(facts)
+        if facts.cause or self._config.proxy or endpoint.url.startswith("unix"):
             return facts
         return self._port(facts, endpoint)
 
+    def _root_cause(self, facts: EndpointFacts) -> EndpointFacts:
+        """Look for the faults that show up as a failed login, a rejected token or a timeout."""
+        if reason := self._etcd._core.caller.channel.exclusions().get(facts.url):
+            return EndpointFacts(facts.url, reason, RequestCause.WRONG_CLUSTER)
+        try:  # etcd checks this header before it looks at any token
+            self._etcd.with_options(metadata=dict(REQUIRE_LEADER)).maintenance.status(facts.url)
+        except NoLeader as error:
+            cause = RequestCause.NO_LEADER
+            return replace(facts, trouble=error.text, cause=cause, auth_failed=False)
+        except CallError:
+            pass
+        return facts
+
     def _port(self, facts: EndpointFacts, endpoint: Endpoint) -> EndpointFacts:
         setup = connection_setup(self._config, endpoint)
-        if facts.trouble and not facts.auth_failed:
-            return replace(facts, other_scheme=probe.other_scheme(setup))
         with suppress(OSError, HTTPException):
             port = probe.inspect_port(setup)
             return replace(
@@ -175,12 +198,11 @@ class Examination:
         except (PermissionDenied, Unauthenticated):
             return ""
         except CallError as error:
-            setup = connection_setup(config, endpoint)
-            if not config.proxy and (scheme := probe.other_scheme(setup)):
-                return Text("The server uses {scheme}://", scheme=scheme)
-            reason = _reason(error, endpoint.url)
+            facts = _diagnose(error, config, endpoint)
+            if facts.other_scheme:
+                return Text("The server uses {scheme}://", scheme=facts.other_scheme)
             has_own_tls = endpoint.tls is not None  # borrowed from another endpoint, may not match
-            return "" if has_own_tls and "certificate" in reason else reason
+            return "" if has_own_tls and facts.cause in CERTIFICATE_CAUSES else facts.trouble
         return "" if status.header.member_id in ids else Text("The URL belongs to another cluster")
 
     def _config_for(self, url: str) -> Config:
@@ -242,18 +264,21 @@ def _duration(request: Callable[[], object]) -> float:
     return median(elapsed)
 
 
-def _is_auth_error(error: CallError) -> bool:
-    """Return whether a call failed authentication, as opposed to authorization."""
-    return isinstance(error, Unauthenticated) or any(text in error.text for text in _AUTH_ERRORS)
+def _diagnose(error: CallError, config: Config, endpoint: Endpoint) -> EndpointFacts:
+    """Find the cause of a failed status request.
 
-
-def _reason(error: CallError, url: str) -> str:
-    """Return why an endpoint did not respond, without the address prefix."""
-    reason = error.reasons.get(url, error.text).removeprefix(f"{urlsplit(url).netloc}: ")
-    if NO_SETTINGS in reason:  # the connect timeout expired just before the call's deadline
-        return HANGS
-    parts = urlsplit(url)
-    if UNKNOWN in reason and parts.hostname:
-        refused = probe.why_unreachable(parts.hostname, parts.port or 2379, _CONNECT_CHECK_SECONDS)
-        return refused or HANGS
-    return reason
+    The client's error has only a message, or none if it was still connecting. A new connection
+    gives a typed cause, whichever transport and balancer the client uses.
+    """
+    url = endpoint.url
+    if isinstance(error, Unauthenticated):
+        return EndpointFacts(url, error.text, auth_failed=True)
+    if is_login_failure(error):  # the client logs in only after the member has asked for a token
+        return EndpointFacts(url, error.text, RequestCause.LOGIN_FAILED)
+    seconds = min(config.connect_timeout, config.timeout)
+    setup = replace(connection_setup(config, endpoint), connect_seconds=seconds)
+    if failure := probe.connect_failure(setup):
+        reason = str(failure).removeprefix(f"{address_of(url)}: ")
+        is_hung = failure.cause is ConnectCause.HUNG
+        return EndpointFacts(url, HANGS if is_hung else reason, failure.cause)
+    return EndpointFacts(url, error.reasons.get(url, error.text), _REQUEST_CAUSES.get(type(error)))

@@ -9,14 +9,26 @@ import time
 from contextlib import suppress
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
-from http import HTTPStatus
+from functools import partial
 from http.client import HTTPConnection, HTTPException, HTTPResponse
-from typing import TypedDict
+from typing import Final, TypedDict
 
+from ..channel.failure_reason import ConnectCause, ConnectFailed
+from ..transport.http2.session import Http2Session
 from ..transport.http2.setup import ConnectionSetup
+from ..transport.http2.thread_dialer import addresses_of, connect
 from .text import Text
 
 _SECONDS_PER_DAY = 86400
+_PEER_RESPONSE: Final = b'{"OK":true'
+_AMBIGUOUS: Final = (
+    ConnectCause.CLOSED,
+    ConnectCause.NOT_HTTP2,
+    ConnectCause.TLS_FAILED,
+    ConnectCause.TLS_REQUIRED,
+    ConnectCause.TLS_UNSUPPORTED,
+)
+"""The failures that a wrong scheme or the peer port can cause."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +67,7 @@ class _VersionInfo(TypedDict):
 def _version_info(setup: ConnectionSetup, connection: socket.socket) -> _VersionInfo:
     """Return the server's version, and its clock offset according to the Date header."""
     sent = time.time()
-    response = _version(setup, connection)
+    response = _get(setup, connection, "/version")
     received = time.time()
     date, version = response.getheader("Date"), ""
     with suppress(ValueError, KeyError, TypeError, RecursionError):
@@ -67,26 +79,48 @@ def _version_info(setup: ConnectionSetup, connection: socket.socket) -> _Version
     return _VersionInfo(clock_ahead_seconds=server_time - (sent + received) / 2, version=version)
 
 
-def _version(setup: ConnectionSetup, connection: socket.socket) -> HTTPResponse:
+def _get(setup: ConnectionSetup, connection: socket.socket, path: str) -> HTTPResponse:
     http = HTTPConnection(setup.authority)
     http.sock = connection
-    http.request("GET", "/version")
+    http.request("GET", path)
     return http.getresponse()
 
 
-def other_scheme(setup: ConnectionSetup) -> str:
-    """Return ``http`` or ``https`` if the port uses that scheme instead of the configured one."""
+def connect_failure(setup: ConnectionSetup) -> ConnectFailed | None:
+    """Connect as the built-in transport does. Return the failure, or None if there is none."""
+    new_session = partial(Http2Session, setup, time.monotonic, lambda _: None)
     try:
-        with socket.create_connection(setup.host_and_port, setup.connect_seconds) as connection:
-            if setup.tls is not None:
-                is_served = _version(setup, connection).status == HTTPStatus.OK
-                return "http" if is_served else ""
-            context = ssl.create_default_context()
-            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # nothing is sent
-            with context.wrap_socket(connection):
-                return "https"
-    except (OSError, HTTPException):
-        return ""
+        connect(addresses_of(setup), new_session, lambda: True).socket.close()
+    except ConnectFailed as failure:
+        if failure.cause in _AMBIGUOUS and not (setup.proxy or setup.is_unix):
+            failure.cause = _identify_port(setup) or failure.cause
+        return failure
+    return None
+
+
+def _identify_port(setup: ConnectionSetup) -> ConnectCause | None:
+    """Find out whether a port that rejects the client is for peers, or has the other scheme."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # no secret is sent
+    dial = partial(socket.create_connection, setup.host_and_port, setup.connect_seconds)
+    uses_tls, is_peer = None, False
+    with suppress(OSError, HTTPException), dial() as plain, context.wrap_socket(plain) as secured:
+        uses_tls = True  # even if the request fails for lack of a client certificate
+        is_peer = _serves_peers(setup, secured)
+    if not uses_tls:
+        with suppress(OSError, HTTPException), dial() as plain:
+            is_peer, uses_tls = _serves_peers(setup, plain), False
+    if is_peer:
+        return ConnectCause.PEER_PORT
+    if uses_tls in (None, setup.tls is not None):
+        return None
+    return ConnectCause.TLS_REQUIRED if uses_tls else ConnectCause.TLS_UNSUPPORTED
+
+
+def _serves_peers(setup: ConnectionSetup, connection: socket.socket) -> bool:
+    """Send the request with which members probe each other. May raise OSError or HTTPException."""
+    with _get(setup, connection, "/raft/probing") as response:
+        return response.read(len(_PEER_RESPONSE)) == _PEER_RESPONSE
 
 
 def why_unreachable(host: str, port: int, seconds: float) -> str:

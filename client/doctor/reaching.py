@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from itertools import groupby
 from typing import Final
 from urllib.parse import urlsplit
 
-from ..channel.failure_reason import (
-    NO_RESPONSE,
-    NOT_HTTP2,
-    SERVER_CLOSED,
-    UNRESOLVED,
-    UNTRUSTED_CERTIFICATE,
-    WRONG_CERTIFICATE_NAME,
-)
+from ..channel.failure_reason import ConnectCause
 from ..endpoints import is_local
 from ..operations.members import Member
 from .findings import CERTIFICATE_DAYS, Finding, left, problem, warning
-from .observations import HANGS, EndpointFacts, Observations, address_of
+from .observations import EndpointFacts, Observations, RequestCause, address_of
 from .text import Text, Value
 
 SLOW_SECONDS: Final = 0.1
@@ -26,37 +19,43 @@ MAX_CLOCK_SKEW_SECONDS: Final = 2.0
 _WILDCARD_HOSTS: Final = ("0.0.0.0", "::")
 """Wildcard listen addresses. Clients treat them as localhost, if they accept them at all."""
 
-_ADVICE: Final = (
-    (
-        "refused",
-        Text("Nothing is listening on that port. Start the member or correct the address."),
+_OTHER_SERVICE: Final = Text("Another service is listening on that port. Correct the address.")
+_DEFAULT_ADVICE: Final = Text("Check the address and the member's log.")
+_ADVICE: Final[Mapping[ConnectCause | RequestCause | None, Text]] = {
+    ConnectCause.UNRESOLVED: Text("Correct the hostname, or contact your DNS administrator."),
+    ConnectCause.NO_ROUTE: Text("Check the network route to the member."),
+    ConnectCause.REFUSED: Text(
+        "Nothing is listening on that port. Start the member or correct the address."
     ),
-    (
-        NO_RESPONSE,
-        Text("The address is wrong, a firewall is dropping packets, or the member is hung."),
+    ConnectCause.NO_RESPONSE: Text(
+        "The address is wrong, a firewall is dropping packets, or the member is hung."
     ),
-    (WRONG_CERTIFICATE_NAME, Text("Correct the address, or set server_name in a --config file.")),
-    ("expired", Text("Renew the member's certificate.")),
-    ("not yet valid", Text("Compare the clocks of the two machines.")),
-    (UNTRUSTED_CERTIFICATE, Text("Pass the CA certificate that signed it: --cacert FILE.")),
-    ("Name or service not known", Text("Correct the hostname, or contact your DNS administrator.")),
-    (UNRESOLVED, Text("Correct the hostname, or contact your DNS administrator.")),
-    (
-        NOT_HTTP2,
-        Text("Another service is listening on that port. Correct the address."),
+    ConnectCause.HUNG: Text("The member is hung, or another service is listening on that port."),
+    ConnectCause.CLOSED: Text(
+        "Check the TLS settings. If this is a load balancer, check its backends."
     ),
-    ("Deadline Exceeded", Text("Increase --command-timeout, or check the member's load.")),
-    ("No route", Text("Check the network route to the member.")),
-    (SERVER_CLOSED, Text("This may be the peer port, or the server may require TLS.")),
-)
-"""Advice for a connection error, keyed by a fragment of its message. The first match wins."""
+    ConnectCause.NOT_HTTP2: _OTHER_SERVICE,
+    ConnectCause.CERTIFICATE_NAME: Text(
+        "Correct the address, or set server_name in a --config file."
+    ),
+    ConnectCause.CERTIFICATE_EXPIRED: Text("Renew the member's certificate."),
+    ConnectCause.CERTIFICATE_NOT_YET_VALID: Text("Compare the clocks of the two machines."),
+    ConnectCause.CERTIFICATE_UNTRUSTED: Text(
+        "Pass the CA certificate that signed it: --cacert FILE."
+    ),
+    ConnectCause.CLIENT_CERTIFICATE: Text(
+        "Pass a client certificate that the member trusts: --cert FILE --key FILE."
+    ),
+    RequestCause.TIMED_OUT: Text("Increase --command-timeout, or check the member's load."),
+    RequestCause.NOT_ETCD: _OTHER_SERVICE,
+}
 
 
 def judge(seen: Observations) -> Iterator[Finding]:
     """Yield the findings about connectivity to the members."""
     for each in seen.endpoints:
-        yield from _connection(each)
-        yield from _port(each, seen)
+        yield from _connection(each, seen)
+        yield from _risks(each)
     yield from _clusters(seen)
     if seen.members and len(seen.clusters) < 2:
         yield from _missing(seen)
@@ -64,17 +63,41 @@ def judge(seen: Observations) -> Iterator[Finding]:
     yield from _clocks(seen)
 
 
-def _connection(endpoint: EndpointFacts) -> Iterator[Finding]:
+def _connection(endpoint: EndpointFacts, seen: Observations) -> Iterator[Finding]:
     name, reason = endpoint.name, endpoint.trouble
-    if endpoint.other_scheme == "https":
+    peers = {address_of(url) for member in seen.members for url in member.peer_urls}
+    clients = {address_of(url) for member in seen.members for url in member.client_urls}
+    if endpoint.cause is ConnectCause.PEER_PORT or name in peers - clients:
+        yield problem(
+            "{name} is a peer address, not a client address.",
+            advice="Use {addresses}." if clients else "Use the client port, 2379 by default.",
+            name=name,
+            addresses=tuple(sorted(clients)),
+        )
+    elif endpoint.cause is ConnectCause.TLS_REQUIRED:
         what = Text("{name} cannot be used: the server requires TLS.", name=name)
-        yield problem(what, "{reason}", "Use https://{name}.", name=name, reason=reason)
-    elif endpoint.other_scheme:
+        yield problem(what, advice="Use https://{name}.", name=name)
+    elif endpoint.cause is ConnectCause.TLS_UNSUPPORTED:
         what = Text("{name} cannot be used: the server does not use TLS.", name=name)
-        yield problem(what, "{reason}", "Use http://{name}.", name=name, reason=reason)
-    elif reason and not endpoint.auth_failed:
-        advice = _advice_for(reason)
+        yield problem(what, advice="Use http://{name}.", name=name)
+    elif endpoint.cause is RequestCause.LOGIN_FAILED:
+        yield problem(
+            "{name} responds, but logging in failed.",
+            "{reason}",
+            "Check that the endpoints include a voter, and increase --command-timeout.",
+            name=name,
+            reason=reason,
+        )
+    elif endpoint.cause is RequestCause.WRONG_CLUSTER:
+        what = Text("{name} failed the cluster ID check.", name=name)
+        yield problem(what, "{reason}", "Use the endpoints of only one cluster.", reason=reason)
+    elif reason and not (endpoint.auth_failed or endpoint.is_leaderless):
+        advice = _ADVICE.get(endpoint.cause, _DEFAULT_ADVICE)
         yield problem("{name} cannot be reached.", "{reason}", advice, name=name, reason=reason)
+
+
+def _risks(endpoint: EndpointFacts) -> Iterator[Finding]:
+    name = endpoint.name
     days = endpoint.certificate_days
     if days is not None and days < CERTIFICATE_DAYS:
         yield warning(
@@ -91,24 +114,6 @@ def _connection(endpoint: EndpointFacts) -> Iterator[Finding]:
             "Check its load and disk.",
             name=name,
             milliseconds=round(endpoint.seconds * 1000),
-        )
-
-
-def _advice_for(reason: str) -> Text:
-    if reason == HANGS:
-        return Text("The member is hung, or another service is listening on that port.")
-    return next((advice for fragment, advice in _ADVICE if fragment in reason), Text(""))
-
-
-def _port(endpoint: EndpointFacts, seen: Observations) -> Iterator[Finding]:
-    peers = {address_of(url) for member in seen.members for url in member.peer_urls}
-    clients = {address_of(url) for member in seen.members for url in member.client_urls}
-    if endpoint.name in peers - clients:
-        yield problem(
-            "{name} is a peer address, not a client address.",
-            advice="Use {addresses}." if clients else "",
-            name=endpoint.name,
-            addresses=tuple(sorted(clients)),
         )
 
 

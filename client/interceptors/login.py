@@ -50,7 +50,7 @@ class NoToken(Exception):
             text, code = "nothing was sent: no token came in time", Code.DEADLINE_EXCEEDED
         else:
             text, code = f"nothing was sent: no token: {cause.text}", cause.code
-        return NotSent(
+        error = NotSent(
             text,
             code=code,
             rpc=rpc.path,
@@ -60,6 +60,16 @@ class NoToken(Exception):
             reasons=cause.reasons if cause else None,
             advice=cause.advice if cause else "",
         )
+        error.lacks_token = True
+        return error
+
+
+def is_login_failure(error: Exception) -> bool:
+    """Return whether a call failed because the cluster could not process its login."""
+    if isinstance(error, NotSent):
+        return error.lacks_token
+    is_login = isinstance(error, Refused) and error.rpc == AUTH_AUTHENTICATE.path
+    return is_login and not isinstance(error, _FINAL)
 
 
 class Login:

@@ -22,6 +22,7 @@ from ...client.errors import (
     TimedOut,
     Unauthenticated,
 )
+from ...client.interceptors.login import is_login_failure
 from ...client.operations.members import Member
 from ..advertised import advertised_endpoints, conclusive_reports, direct_config
 from ..notes import Notes
@@ -180,7 +181,7 @@ class Members(Source):
         """Return whether a member is connected but the login failed, as it does without quorum."""
         view = self._reader_of(report).endpoints.get(report.endpoint)
         is_connected = view is not None and view.state is ConnectivityState.READY
-        return is_connected and isinstance(error, NotSent) and "no token" in error.text
+        return is_connected and is_login_failure(error)
 
     def _record_roles(self) -> None:
         """Record each member's role for the timeline."""

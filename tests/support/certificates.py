@@ -36,6 +36,7 @@ def sign(
     address: str = "127.0.0.1",
     dns: str | None = None,
     key: PrivateKey | None = None,
+    age_days: int = 0,
 ) -> Signed:
     """Create a certificate for an IP address or DNS name, or a CA if ``by`` is None.
 
@@ -47,7 +48,7 @@ def sign(
     key = key or ec.generate_private_key(ec.SECP256R1())
     signing_key = by.key if by else key
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
-    now = datetime.datetime.now(datetime.UTC)
+    now = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=age_days)
     certificate = (
         x509.CertificateBuilder()
         .subject_name(subject)

@@ -14,7 +14,16 @@ export default {
   'Another service is listening on that port. Correct the address.': '该端口上运行的是其他服务。请更正地址。',
   "Increase --command-timeout, or check the member's load.": '请调大 --command-timeout，或检查该成员的负载。',
   'Check the network route to the member.': '请检查到该成员的网络路由。',
-  'This may be the peer port, or the server may require TLS.': '这可能是 peer 端口，或服务端要求使用 TLS。',
+  'Check the TLS settings. If this is a load balancer, check its backends.':
+    '请检查 TLS 设置。如果这是负载均衡器，请检查其后端。',
+  'Pass a client certificate that the member trusts: --cert FILE --key FILE.':
+    '请指定该成员信任的客户端证书：--cert FILE --key FILE。',
+  "Check the address and the member's log.": '请检查地址和该成员的日志。',
+  'Use the client port, 2379 by default.': '请使用客户端端口，默认为 2379。',
+  '{name} failed the cluster ID check.': '{name} 未通过集群 ID 检查。',
+  '{name} responds, but logging in failed.': '{name} 有响应，但登录失败。',
+  'Check that the endpoints include a voter, and increase --command-timeout.':
+    '请确认端点中包含投票成员，并调大 --command-timeout。',
   '{reason}': '{reason}',
   '{name} cannot be used: the server requires TLS.': '无法使用 {name}：服务端要求使用 TLS。',
   'Use https://{name}.': '请使用 https://{name}。',
@@ -59,8 +68,12 @@ export default {
   'A linearizable read failed: {reason}.': '线性一致读失败：{reason}。',
   'Start the members that are down.': '请启动已宕机的成员。',
   'There is no leader.': '集群没有领导者。',
-  'Writes fail, and only serializable reads work, which may be stale.':
-    '写入会失败，只能进行串行化读，读到的数据可能已过期。',
+  'The cluster has lost its quorum, or an election is in progress. Writes, linearizable reads and logins fail.':
+    '集群已失去法定人数，或正在选举。写入、线性一致读和登录都会失败。',
+  'Bring back a majority of the voters. If they are lost for good, restore a snapshot.':
+    '请恢复多数投票成员。如果它们已永久丢失，请从快照恢复。',
+  'Start the missing members, or repair the network. Membership cannot change without a quorum.':
+    '请启动缺失的成员，或修复网络。没有法定人数时无法变更成员。',
   '{names} has no leader; others do.': '{names} 没有领导者，而其他成员有。',
   '{names} have no leader; others do.': '{names} 没有领导者，而其他成员有。',
   'The network between the members is partitioned.': '成员之间发生了网络分区。',

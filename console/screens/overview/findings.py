@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from ....client.channel.endpoint_view import NO_REASON
 from ....client.doctor.findings import Finding
 from ....client.doctor.observations import EndpointFacts, Observations, address_of
-from ....client.doctor.observe import UNKNOWN
 from ....client.doctor.text import Text, Value
 from ....client.operations.members import Member
 from ...standing import MemberState, StatusReport, live_statuses, member_states
@@ -60,13 +60,17 @@ def _facts(
     if report.reason == "pending":
         return facts
     if report.reason == "unreachable":
-        return replace(facts, status=None, seconds=None, trouble=facts.trouble or report.error)
+        if facts.cause and not facts.is_leaderless:
+            return facts
+        return EndpointFacts(report.endpoint, report.error)
+    if has_leader or not facts.is_leaderless:
+        facts = replace(facts, trouble="", cause=None)
     if report.status is None:
-        return replace(facts, is_for_root=True, trouble="")
+        return replace(facts, is_for_root=True)
     if report.status.learner and not has_leader:
         # A learner keeps reporting a dead leader, which the doctor would take for a partition
-        return replace(facts, status=replace(report.status, leader=0), trouble="")
-    return replace(facts, status=report.status, trouble="")
+        return replace(facts, status=replace(report.status, leader=0))
+    return replace(facts, status=report.status)
 
 
 def findings_json(
@@ -86,7 +90,7 @@ def findings_json(
         for each in findings
         if each.what.template == _UNREACHABLE and each.what.values["name"] in addresses
     ]
-    reasons = dict.fromkeys(each.why for each in duplicates if UNKNOWN not in each.why)
+    reasons = dict.fromkeys(each.why for each in duplicates if NO_REASON not in each.why)
     labels = {address_of(each.url): each.name for each in states if each.id and each.url}
     for each in sorted(findings, key=lambda each: not _names_down(each)):
         if each in duplicates:

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from etcd_pinwheel.client.channel.failure_reason import ConnectCause
 from etcd_pinwheel.client.doctor.observations import EndpointFacts, Observations
 from etcd_pinwheel.client.operations.maintenance import Status
 from etcd_pinwheel.client.operations.members import Member
@@ -34,8 +35,8 @@ def endpoint(number, **facts):
     )
 
 
-def silent(number, trouble="Connection refused", **facts):
-    return EndpointFacts(f"http://10.0.0.{number}:2379", trouble, **facts)
+def silent(number, trouble="Connection refused", cause=ConnectCause.REFUSED, **facts):
+    return EndpointFacts(f"http://10.0.0.{number}:2379", trouble, cause, **facts)
 
 
 def member(number, **facts):

@@ -5,9 +5,10 @@ from dataclasses import replace
 import pytest
 
 from etcd_pinwheel import Config
+from etcd_pinwheel.client.channel.failure_reason import ConnectCause
 from etcd_pinwheel.client.doctor import client_settings, health, reaching
 from etcd_pinwheel.client.doctor.findings import Severity, by_severity
-from etcd_pinwheel.client.doctor.observations import HANGS, EndpointFacts
+from etcd_pinwheel.client.doctor.observations import EndpointFacts, RequestCause
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType, DowngradeInfo, HashKV
 from etcd_pinwheel.client.results import Header
 from tests.support.client.observed import MIB, endpoint, member, seen, silent
@@ -35,32 +36,50 @@ def test_a_healthy_cluster():
 
 
 @pytest.mark.parametrize(
-    ("trouble", "advice"),
+    ("cause", "advice"),
     [
-        ("Connection refused", "Nothing is listening"),
-        ("no response within 3 s", "a firewall is dropping packets"),
-        (HANGS, "The member is hung"),
-        ("the certificate is not for '10.0.0.1'; if the member", "set server_name"),
-        ("the certificate is not accepted: certificate has expired", "Renew"),
-        ("the certificate is not accepted: self-signed certificate", "--cacert"),
-        ("the server closed the connection", "the peer port"),
-        ("the name 'm1' cannot be resolved: no such host", "Correct the hostname"),
-        ("the server does not speak HTTP/2; it begins with b'<!'", "Another service is listening"),
-        ("Deadline Exceeded", "--command-timeout"),
+        (ConnectCause.REFUSED, "Nothing is listening"),
+        (ConnectCause.NO_RESPONSE, "a firewall is dropping packets"),
+        (ConnectCause.NO_ROUTE, "network route"),
+        (ConnectCause.HUNG, "The member is hung"),
+        (ConnectCause.CERTIFICATE_NAME, "set server_name"),
+        (ConnectCause.CERTIFICATE_EXPIRED, "Renew"),
+        (ConnectCause.CERTIFICATE_UNTRUSTED, "--cacert"),
+        (ConnectCause.CLOSED, "check its backends"),
+        (ConnectCause.UNRESOLVED, "Correct the hostname"),
+        (ConnectCause.NOT_HTTP2, "Another service is listening"),
+        (RequestCause.TIMED_OUT, "--command-timeout"),
+        (None, "the member's log"),
     ],
 )
-def test_an_endpoint_that_cannot_be_reached(trouble, advice):
-    severity, text = only(seen(silent(1, trouble), members=0))
+def test_the_cause_selects_the_advice_whatever_the_message_says(cause, advice):
+    message = "refused-expired.example: Deadline Exceeded"
+    severity, text = only(seen(silent(1, message, cause), members=0))
     assert severity is Severity.PROBLEM
-    assert text.startswith(f"10.0.0.1:2379 cannot be reached. {trouble}")
+    assert text.startswith(f"10.0.0.1:2379 cannot be reached. {message}")
     assert advice in text
 
 
 def test_a_wrong_scheme_is_no_failure_of_the_member():
-    wrong = silent(3, "the server speaks TLS: use https://", other_scheme="https")
+    wrong = silent(3, "the server speaks TLS: use https://", ConnectCause.TLS_REQUIRED)
     severity, text = only(seen(endpoint(1), endpoint(2), wrong))
     assert severity is Severity.PROBLEM
     assert "Use https://10.0.0.3:2379" in text
+
+
+@pytest.mark.parametrize("leader", [0, 1], ids=["noticed", "not noticed yet"])
+def test_no_membership_change_is_advised_without_a_quorum(leader):
+    members = [member(1), member(2), member(3, name="", client_urls=())]
+    found = findings(seen(endpoint(1, leader=leader), silent(2), members=members))
+    advice = " ".join(each.advice for each in found)
+    assert "cannot change without a quorum" in advice
+    assert "replace" not in advice
+    assert "remove" not in advice
+
+
+def test_a_failed_login_is_reported_if_there_is_a_leader():
+    _, text = only(seen(silent(1, "no token", RequestCause.LOGIN_FAILED), members=0))
+    assert text.startswith("10.0.0.1:2379 responds, but logging in failed. no token")
 
 
 def test_a_peer_port():
