@@ -9,6 +9,7 @@ every user must log in.
 from __future__ import annotations
 
 import asyncio
+import logging
 import secrets
 from collections.abc import Mapping
 from contextlib import suppress
@@ -23,12 +24,16 @@ from starlette.routing import BaseRoute, Route
 
 from ...client.aio.client import AsyncClient
 from ...client.config import Config
-from ...client.errors import PermissionDenied, Unauthenticated
+from ...client.errors import EtcdError, PermissionDenied, Unauthenticated
+from ...client.runtime.flow import REQUIRE_LEADER
+from ..errors import error_json
 from ..fields import Fields, body_of
 from ..notes import Notes
 from ..recorder import Recorder
-from ..responses import json_handler
+from ..responses import error_response, json_handler
 from ..visitor import NotAuthenticated, Visitor
+
+_log: Final = logging.getLogger("etcd_pinwheel.console")
 
 MAX_SESSIONS: Final = 100
 MAX_LOGINS: Final = 4
@@ -122,8 +127,14 @@ class Sessions:
         if not self._is_shared:
             await self.visitor(request)  # A local console requires the token first.
         fields = Fields(await body_of(request))
-        async with self._logins:
-            visitor = await self._authenticate(fields.text("user"), fields.text("password"))
+        try:
+            async with self._logins:
+                visitor = await self._authenticate(fields.text("user"), fields.text("password"))
+        except EtcdError as error:
+            # The details name the cluster's members, so only the operator gets them
+            if not isinstance(error, Unauthenticated):
+                _log.warning("etcd could not check a login: %s", error)
+            return error_response({**error_json(error, is_read=True), "text": ""})
         await self._end(self._session_id(request))
         return await self._start(Response(status_code=204), visitor)
 
@@ -191,7 +202,9 @@ async def has_auth_enabled(config: Config) -> bool:
     would not work, because it is restricted to root and older releases lack it.
     """
     random_user = as_user(config, secrets.token_hex(), secrets.token_hex())
-    async with AsyncClient(config=random_user) as etcd:
+    # Without this, some balancers would report a lost quorum as a timeout
+    metadata = {**(config.metadata or {}), **dict(REQUIRE_LEADER)}
+    async with AsyncClient(config=replace(random_user, metadata=metadata)) as etcd:
         try:
             await etcd.get(b"\0")
         except Unauthenticated:

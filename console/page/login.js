@@ -5,6 +5,16 @@ import { explain } from './errors.js';
 import { Wheel } from './parts.js';
 import { t } from './text/text.js';
 
+const UNAVAILABLE_CAUSES = ['timeout', 'aborted', 'connection-lost', 'stale-read', 'no-space'];
+
+/** Return the message for a failed login. The usual messages for an outage refer to Overview, which needs a login. */
+function explainLogin(error) {
+  const { kind, cause } = error.trouble ?? {};
+  if (kind === 'login') return t('login.wrong');
+  if (cause === 'no-leader') return t('login.no-leader');
+  return UNAVAILABLE_CAUSES.includes(cause) ? t('login.unavailable') : explain(error);
+}
+
 export function Login({ onLogin }) {
   const [problem, setProblem] = useState('');
   const userField = useRef();
@@ -17,7 +27,7 @@ export function Login({ onLogin }) {
       await act('login', '', { user, password });
       onLogin();
     } catch (error) {
-      setProblem(error.trouble?.kind === 'login' ? t('login.wrong') : explain(error));
+      setProblem(explainLogin(error));
     }
   };
   return html`<main class="outside"><${Wheel} size=${40} /><h1>${t('login.title')}</h1>

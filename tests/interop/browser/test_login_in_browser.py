@@ -8,6 +8,7 @@ from playwright.sync_api import expect
 from etcd_pinwheel import Client
 from tests.support.cli.running_console import console
 from tests.support.console.served_console import new_cluster
+from tests.support.secured.tls_cluster import PASSWORD, lose_quorum, secured_cluster
 
 pytestmark = pytest.mark.process
 
@@ -56,6 +57,22 @@ def test_each_user_has_their_own_etcd_permissions(open_page, served, axe):
     log_in(page, "root", "secret")
     expect(page.get_by_role("treeitem", name="salaries/")).to_be_visible()
     assert "token" not in page.url
+
+
+def test_a_lost_quorum_is_named_without_cluster_details(open_page, make):
+    for status in ("401 (Unauthorized)", "409 (Conflict)", "503 (Service Unavailable)"):
+        open_page.expects(status)
+    with secured_cluster(make) as cluster:
+        endpoints, ca = ",".join(cluster.endpoints), cluster.client_settings["ca"]
+        lose_quorum(cluster)
+        with console(f"--endpoints={endpoints}", f"--cacert={ca}") as served:
+            page = open_page(url=served.address)
+            log_in(page, "root", PASSWORD)
+            expect(page.get_by_role("alert")).to_contain_text("losing its quorum", timeout=30_000)
+            text = page.inner_text("body")
+            page.close()
+    assert "Overview" not in text
+    assert "127.0.0.1" not in text
 
 
 def test_the_form_sets_the_focus_before_the_user_can_move_it(open_page, served):

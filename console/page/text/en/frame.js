@@ -74,4 +74,7 @@ export default {
   'login.user': 'Username',
   'login.password': 'Password',
   'login.wrong': 'Incorrect username or password.',
+  'login.no-leader':
+    'etcd cannot check passwords because it has no leader, most likely after losing its quorum. Run pinwheel doctor to find the members that are down.',
+  'login.unavailable': 'etcd did not complete the login. Try again, or run pinwheel doctor to find the cause.',
 };

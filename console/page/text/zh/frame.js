@@ -73,4 +73,6 @@ export default {
   'login.user': '用户名',
   'login.password': '密码',
   'login.wrong': '用户名或密码不正确。',
+  'login.no-leader': 'etcd 没有领导者，很可能已失去法定人数，因此无法验证密码。请运行 pinwheel doctor 查找宕机的成员。',
+  'login.unavailable': 'etcd 未能完成登录。请重试，或运行 pinwheel doctor 查找原因。',
 };
