@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from ..client.errors import CallError, ConfigError, EtcdError, Refused, WaitTimedOut
+from ..client.errors import (
+    CallError,
+    ConfigError,
+    EtcdError,
+    PermissionDenied,
+    Refused,
+    WaitTimedOut,
+)
 from ..escaping import escape_line
 from ..protos.rpcs import AUTH_AUTHENTICATE
 
@@ -64,7 +71,8 @@ def error_message(error: EtcdError) -> str:
     leaves the outcome or the fix unclear.
     """
     if isinstance(error, CallError) and not isinstance(error, WaitTimedOut) and error.text:
-        message = error.text if isinstance(error, Refused) else error.explanation
+        is_clear = isinstance(error, Refused) and not isinstance(error, PermissionDenied)
+        message = error.text if is_clear else error.explanation
         if error.text.startswith("etcdserver:"):
             return escape_line(message)
         labeled = (_with_endpoint(url, reason) for url, reason in error.reasons.items())

@@ -134,6 +134,8 @@ def _classify(error: BaseException, *, is_write: bool) -> tuple[str, str]:
         cause = _why_not_sent(error)
     elif isinstance(error, errors.PermissionDenied) and error.rpc.startswith(_ADMIN_PATHS):
         cause = "admin-denied"
+    elif isinstance(error, errors.PermissionDenied) and error.advice:
+        cause = "marker-denied"
     elif isinstance(error, errors.PermissionDenied) and is_write:
         cause = "write-denied"
     elif error.text == etcd_errors.TOO_MANY_OPS.text:
@@ -161,5 +163,7 @@ def _text(error: Exception, cause: str) -> str:
         return type(error).__name__
     if not isinstance(error, errors.CallError):
         return str(error)
+    if cause == "marker-denied":
+        return error.advice
     reasons = "; ".join(dict.fromkeys(error.reasons.values()))
     return error.text if cause == "wrong-cluster" else reasons or error.text

@@ -32,6 +32,15 @@ def advice_on(request: Message, error: CallError) -> str:
     return ""
 
 
+def marker_advice(prefix: bytes) -> str:
+    """Return the hint for an exactly-once write whose marker was denied."""
+    return (
+        "exactly-once writes need readwrite permission on the marker prefix"
+        f" {prefix.decode(errors='replace')!r}; grant it, or set exactly_once_prefix to a prefix"
+        " that the user may read and write"
+    )
+
+
 def _leases(request: Message) -> Iterator[int]:
     """Yield the leases that a request attaches keys to."""
     if isinstance(request, PutRequest):

@@ -8,6 +8,7 @@ from itertools import islice
 from typing import Any, Final
 
 from ...protos.rpcs import KV_DELETE_RANGE, KV_PUT, KV_TXN
+from ..error_handler.advice import marker_advice
 from ..error_handler.decision import Idempotency
 from ..errors import PermissionDenied
 from ..runtime.flow import Flow
@@ -53,7 +54,13 @@ class ExactlyOnceInterceptor(Interceptor):
                     if not (yield from guarded_write.are_markers_denied(requests)):
                         raise
                     keys.deny(prefix)
-        return (yield from _write(call, SubRequests(call, proceed, keys, self._innermost)))
+        requests = SubRequests(call, proceed, keys, self._innermost)
+        try:
+            return (yield from _write(call, requests))
+        except PermissionDenied as error:
+            if (yield from guarded_write.are_markers_denied(requests)):
+                error.advice = marker_advice(self._innermost)
+            raise
 
 
 def _write(call: Call, requests: SubRequests) -> Flow[Any]:

@@ -42,6 +42,11 @@ CASES = [
     (failed(errors.Corrupt), "refused", "corrupt"),
     (failed(errors.NoLeader), "refused", "no-leader"),
     (held_write(), "away", "no-leader"),
+    (
+        errors.PermissionDenied("", code=Code.PERMISSION_DENIED, advice="grant it"),
+        "denied",
+        "marker-denied",
+    ),
     (failed(errors.TimedOut), "away", "timeout"),
     (TimeoutError(), "away", "timeout"),
     (failed(errors.NotSent, code=Code.DEADLINE_EXCEEDED), "away", "timeout"),

@@ -58,6 +58,7 @@ export default {
     'Your etcd user has no read permission for these keys. Ask an administrator for a role that grants it.',
   'error.write-denied':
     'Your etcd user has no write permission for these keys. Ask an administrator for a role that grants it.',
+  'error.marker-denied': 'Your etcd user has no permission for the marker keys that make this write safe to retry.',
   'error.admin-denied': "This requires etcd's root role. Log in as a user who has it.",
 
   // The console

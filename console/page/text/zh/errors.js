@@ -48,6 +48,7 @@ export default {
   'error.no-auth-token': '控制台无法获取 etcd 的认证令牌。请检查客户端的 token 配置。',
   'error.read-denied': '您的 etcd 用户没有这些键的读权限。请联系管理员授予相应角色。',
   'error.write-denied': '您的 etcd 用户没有这些键的写权限。请联系管理员授予相应角色。',
+  'error.marker-denied': '您的 etcd 用户无权访问用于安全重试此写入的标记键。',
   'error.admin-denied': '此操作需要 etcd 的 root 角色。请使用具有该角色的用户登录。',
 
   // The console

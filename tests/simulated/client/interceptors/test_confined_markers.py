@@ -3,7 +3,9 @@
 import pytest
 
 from etcd_pinwheel import PermissionDenied, get
+from etcd_pinwheel.cli.exits import error_message
 from etcd_pinwheel.client.interceptors import idempotency_keys
+from etcd_pinwheel.console.errors import error_json
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateRequest
 from tests.support.contract import keys
@@ -99,3 +101,24 @@ async def test_views_with_tokens_keep_one_lease_for_each_user(cluster, connect):
         view = etcd.with_options(metadata={"token": token})
         await view.namespace(prefix).counter("visits").add(1)
     assert len(await connect(**ROOT).leases.list()) == 2
+
+
+@pytest.mark.parametrize("namespace", [None, "a/"])
+async def test_a_denial_names_the_marker_prefix_only_if_that_is_the_cause(
+    cluster, connect, namespace
+):
+    await enable_auth(cluster)
+    root = connect(**ROOT)
+    await root.auth.revoke_permission("alice", "a", prefix=True)
+    await root.auth.grant_permission("alice", f"{namespace or ''}k")
+    etcd = connect(**ALICE, namespace=namespace, retry="exactly_once")
+    prefix = f"{namespace or ''}__etcd_pinwheel/once/"
+    with pytest.raises(PermissionDenied, match=f"marker prefix '{prefix}'") as caught:
+        await etcd.put("k", "v")
+    assert prefix in error_message(caught.value)
+    assert prefix in error_json(caught.value)["text"]
+    await root.auth.grant_permission("alice", prefix, prefix=True)
+    await etcd.put("k", "v")
+    with pytest.raises(PermissionDenied) as caught:
+        await etcd.put("other", "v")
+    assert caught.value.advice == ""
