@@ -154,6 +154,8 @@ class Config:
     """Whether to create OpenTelemetry spans, with the global provider or the given one."""
     batch_reads: bool = False
     """Whether to send concurrent gets together, as one read-only transaction."""
+    slow_call_threshold: float | None = 1.0
+    """The duration in seconds from which a call is logged and counted as slow, or None."""
 
     if TYPE_CHECKING:  # a duration may be given as a timedelta, but is always read as a float
 
@@ -340,6 +342,7 @@ class Settings(TypedDict, total=False):
     retry_backoff_max: Duration
     max_concurrent_retries: int
     batch_reads: bool
+    slow_call_threshold: Duration | None
     max_receive_bytes: int
     grpc_options: Mapping[str, ChannelArgument]
     transport: TransportName

@@ -117,6 +117,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "metrics": _boolean,
     "tracing": _boolean,
     "batch_reads": _boolean,
+    "slow_call_threshold": _optional_duration,
 }
 NAMES: Final = tuple(_PARSERS)
 """The fields of ``Config``."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from functools import partial
 from typing import Any, Protocol
 
@@ -93,6 +94,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         first_attempt_share=policy.first_attempt_share,
         receive_limited=config.max_receive_bytes < Config.max_receive_bytes,
         batch_reads=config.batch_reads,
+        slow_call_seconds=config.slow_call_threshold or math.inf,
         credentials=credentials,
     )
     _authenticate_queries(config, caller)

@@ -63,8 +63,10 @@ class AuthInterceptor(Interceptor):
 
     def wait_for_token(self, call: Call, *, awaits_rotation: bool = True) -> Flow[Token]:
         """Return the current token, logging in first if necessary."""
+        login = self._login.token(call.deadline, awaits_rotation=awaits_rotation)
         try:
-            return (yield from self._login.token(call.deadline, awaits_rotation=awaits_rotation))
+            with call.waiting("login"):
+                return (yield from login)
         except (CallError, NoToken) as error:
             state = call.state
             if state is not None and state.ambiguous_failures:
@@ -110,7 +112,8 @@ class AuthInterceptor(Interceptor):
             return False
         events.call_retried(call.rpc.path, endpoint, "token", text, state.attempts)
         if delay:
-            yield Sleep(delay)
+            with call.waiting("login"):
+                yield Sleep(delay)
         try:
             current = yield from self.wait_for_token(call)
         except Unauthenticated:

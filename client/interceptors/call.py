@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from contextlib import AbstractContextManager
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, TypeVar
 
 from ...balancers.api import Consistency, PickInfo
 from ...protos.errors import Code
@@ -24,6 +25,9 @@ if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
     from .attempts import CallState
 
 T = TypeVar("T")
+
+WaitCause: TypeAlias = Literal["connect", "login", "held", "backoff", "interceptor"]
+"""What a call can wait for, other than the server."""
 
 
 class Call:
@@ -104,6 +108,8 @@ class Call:
         """:meta private:"""
         self.deadline = started + timeout_seconds
         """:meta private:"""
+        self.waits: dict[WaitCause, float] = {}
+        """The seconds of each kind of wait, shared with the call's copies. :meta private:"""
 
     def __copy__(self) -> Self:
         """Copy without the pickle protocol, whose imports fail while the interpreter exits."""
@@ -144,7 +150,8 @@ class Call:
         delay = arguments.required_seconds("seconds", seconds)
         if delay >= self.time_left:
             raise self.out_of_time(f"an interceptor's delay of {delay:.3f} s exceeds the timeout")
-        yield Sleep(delay)
+        with self.waiting("interceptor"):
+            yield Sleep(delay)
 
     def run_blocking(self, function: Callable[[], T]) -> Flow[T]:
         """Call a function that may block: ``yield from call.run_blocking(read_secret)``.
@@ -157,8 +164,16 @@ class Call:
         Returns:
             The function's result.
         """
-        result: T = yield CallBlocking(function)
+        with self.waiting("interceptor"):
+            result: T = yield CallBlocking(function)
         return result
+
+    def waiting(self, cause: WaitCause) -> AbstractContextManager[None]:
+        """Attribute the time in a block to a cause, for the ``slow_call`` event.
+
+        :meta private:
+        """
+        return _Wait(self, cause)
 
     def out_of_time(self, text: str) -> NotSent:
         """Return the error for a deadline that was missed before sending.
@@ -176,6 +191,22 @@ class Call:
 
     def __repr__(self) -> str:
         return f"<Call {self.rpc.path}{f' at {self.endpoint}' if self.endpoint else ''}>"
+
+
+class _Wait:
+    """The timer of one wait. ``@contextmanager`` would fail for a frozen exception."""
+
+    def __init__(self, call: Call, cause: WaitCause) -> None:
+        self._call = call
+        self._cause: WaitCause = cause
+        self._started = call.clock()
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, *_: object) -> None:
+        call, cause = self._call, self._cause
+        call.waits[cause] = call.waits.get(cause, 0.0) + call.clock() - self._started
 
 
 class _MetadataView(MutableMapping[str, MetadataValue]):

@@ -39,6 +39,7 @@ from .api import Interceptor, Proceed, chain
 from .attempts import CallState
 from .auth import AuthInterceptor
 from .call import Call
+from .delays import report_slow_call
 from .exactly_once import ExactlyOnceInterceptor
 from .idempotency_keys import IdempotencyKeys
 from .login import Login
@@ -79,6 +80,7 @@ class Caller:
         first_attempt_share: float = 1.0,
         receive_limited: bool = False,
         batch_reads: bool = False,
+        slow_call_seconds: float = math.inf,
         credentials: Credentials | PreissuedToken | None = None,
         clock: Callable[[], float] = monotonic,
     ) -> None:
@@ -93,6 +95,7 @@ class Caller:
         """The full prefixes of the enclosing namespaces, outermost first."""
         self.key_prefix: NamespaceInterceptor | None = None
         self._clock = clock
+        self._slow_call_seconds = slow_call_seconds
         self._user_interceptors = interceptors
         self._telemetry = telemetry
         self._keys = idempotency_keys or IdempotencyKeys(timeout_seconds=options.timeout)
@@ -111,7 +114,7 @@ class Caller:
             self._auth = AuthInterceptor(self._tracker, credentials, login)
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
-        self._pick = PickInterceptor(self._tracker, timeouts, hedges)
+        self._pick = PickInterceptor(self._tracker, timeouts, hedges, self.observer)
         self._batching: Interceptor | None = None
         if batch_reads:
             from .read_batching import ReadBatchingInterceptor
@@ -240,7 +243,17 @@ class Caller:
             call.consistency = need or Consistency.QUORUM
             call.idempotency, call.retry, call.ambiguous_failures = kind, retry, ambiguous_failures
             proceed = self._exactly_once_chain if retry == "exactly_once" else self._chain
-        response = yield from proceed(call)
+        slow_at = call.started + self._slow_call_seconds
+        try:
+            response = yield from proceed(call)
+        except GeneratorExit:  # it may be finalized while this thread holds the throttle's lock
+            raise
+        except BaseException as error:
+            if self._clock() >= slow_at:
+                report_slow_call(self.observer, call, error)
+            raise
+        if self._clock() >= slow_at:
+            report_slow_call(self.observer, call, None)
         return response if then is None else then(response)
 
     def at(

@@ -18,8 +18,10 @@ from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..error_handler.size_limits import check_size_limit
 from ..metadata import override
 from ..runtime.flow import REQUIRE_LEADER, AttemptCancelled, AttemptFailed, AwaitChange, Flow, Send
+from ..telemetry.observer import Observer
 from .api import Interceptor, Proceed
 from .call import Call
+from .delays import report_held_write
 from .target import send_to_target
 from .tracker import AttemptTracker, raise_for_write
 
@@ -51,12 +53,17 @@ class PickInterceptor(Interceptor):
     per_attempt = True
 
     def __init__(
-        self, tracker: AttemptTracker, timeouts: AttemptTimeouts, hedges: HedgePolicy
+        self,
+        tracker: AttemptTracker,
+        timeouts: AttemptTimeouts,
+        hedges: HedgePolicy,
+        observer: Observer,
     ) -> None:
         self._tracker = tracker
         self._channel = channel = tracker.channel
         self._timeouts = timeouts
         self._hedges = hedges
+        self._observer = observer
         self._requires_leader = tracker.table.requires_leader
         self._is_monotonic = channel.safeguards.monotonic_reads != "off"
 
@@ -83,9 +90,10 @@ class PickInterceptor(Interceptor):
                 state.log_move(subchannel)
             if call.token is not None:
                 if subchannel.access.token_awaited_until:
-                    yield from channel.queries.token_checks.wait(
-                        subchannel, now + call.time_left / 2
-                    )
+                    with call.waiting("login"):
+                        yield from channel.queries.token_checks.wait(
+                            subchannel, now + call.time_left / 2
+                        )
                     now = call.sent_at = clock()
                 reject_if_known(subchannel, call.token)
             timeout = None if call.deadline == math.inf else call.deadline - now
@@ -146,11 +154,11 @@ class PickInterceptor(Interceptor):
                 seen = channel.version
                 now = call.clock()
                 # Checked before the pick, or an endpoint that connects in between looks like a hold
-                starts_hold = not is_counted and channel.holds(request)
+                is_held = channel.holds(request)
                 subchannel = None if is_late else channel.pick(request, now, state.tried)
                 if subchannel is not None:
                     return subchannel
-                if starts_hold:
+                if is_held and not is_counted:
                     is_counted = True
                     channel.hold_started(state)
                 if conflict := channel.guard.conflict:
@@ -160,9 +168,12 @@ class PickInterceptor(Interceptor):
                     state.is_held = channel.holds(request)  # exempt from endpoint_timeout
                     until = call.deadline if state.is_held else latest
                     if until - now < MIN_ATTEMPT_SECONDS:
+                        if state.is_held:
+                            report_held_write(self._observer, call, channel.reasons())
                         raise self._tracker.error(state, now)
                     state.is_held = False
-                yield AwaitChange(seen, channel.seconds_to_wait(until - now))
+                with call.waiting("held" if is_held else "connect"):
+                    yield AwaitChange(seen, channel.seconds_to_wait(until - now))
                 # An attempt would only time out, with an error that hides the cause of the wait
                 is_late = call.deadline - call.clock() < MIN_ATTEMPT_SECONDS
         finally:

@@ -198,7 +198,8 @@ class Race:
         if max(now, self._not_before) >= self._call.deadline:
             return False
         if now < self._not_before:
-            yield Sleep(self._not_before - now)
+            with self._call.waiting("backoff"):
+                yield Sleep(self._not_before - now)
         self._has_permit = yield from self._retry.acquire_permit(self._call)
         return self._has_permit
 

@@ -111,6 +111,7 @@ class ReadBatchingInterceptor(Interceptor):
                 # A timer is costly, and the batch ends by the sender's deadline anyway
                 is_earlier = call.deadline < batch.gets[0].deadline
                 yield AwaitLatch(batch.ended, call.time_left) if is_earlier else batch.wait
+                call.waits |= batch.gets[0].waits
             else:
                 yield from self._send(group, batch, proceed)
             if batch.responses and (transaction := batch.transaction):

@@ -75,7 +75,8 @@ class RetryInterceptor(Interceptor):
                 # The server is closing the connection. The delay lets the channel open a new one.
                 delay = MIN_POLL_SECONDS
             if delay:
-                yield Sleep(delay)
+                with call.waiting("backoff"):
+                    yield Sleep(delay)
             if delay is None or not (yield from self.acquire_permit(call)):
                 return None, failed
             try:
@@ -140,7 +141,8 @@ class RetryInterceptor(Interceptor):
             left = call.time_left - MIN_ATTEMPT_SECONDS
             if left <= 0:
                 return False
-            yield Sleep(min(self._limiter.poll_delay(polls), left))
+            with call.waiting("backoff"):
+                yield Sleep(min(self._limiter.poll_delay(polls), left))
         return True
 
     def release_permit(self, call: Call) -> None:

@@ -76,7 +76,7 @@ class SubRequests:
         """Send one request. With ``retry``, it is retried as if it were idempotent."""
         outer = self._call
         call = Call(rpc, request, outer.options, outer.clock, self.time_left)
-        call.headers, call.idempotency = outer.headers, kind
+        call.headers, call.idempotency, call.waits = outer.headers, kind, outer.waits
         call.retry = "at_least_once" if retry else "safe"
         call.ambiguous_failures, call.is_guarded = ambiguous_failures, True
         try:

@@ -3,8 +3,8 @@
 Nothing is logged unless the application has configured one of the two. If both are configured,
 structlog gets the events, because it often forwards them to ``logging``.
 
-Every state change is logged, so the last event for an endpoint shows its current state. Repeated
-events are throttled, because a member that is down fails a connection attempt every few seconds.
+Repeated events are throttled, because a member that is down fails a connection attempt every few
+seconds, and an outage affects every call and lease at once.
 """
 
 from __future__ import annotations
@@ -83,8 +83,7 @@ def report_repetitions() -> None:
 class Changes:
     """The log of one client's endpoint state changes and pin changes.
 
-    Every change is logged, so the last event shows the current state. If there are too many changes
-    in a short time, a single ``changes_kept_back`` event replaces the excess.
+    After too many changes in a short time, one ``changes_kept_back`` event replaces the rest.
     """
 
     def __init__(
@@ -184,6 +183,28 @@ def call_retried(rpc: str, endpoint: str, cause: str, text: str, attempts: int) 
 def call_moved(rpc: str, left: str, to: str, why: str) -> None:
     """Log that a request is being retried on another endpoint."""
     _emit("info", "call_moved", (rpc, left, to, why), rpc=rpc, **{"from": left}, to=to, why=why)
+
+
+def slow_call(rpc: str, cause: str, **details: object) -> None:
+    """Log that a call reached ``slow_call_threshold``. ``cause`` is its longest wait."""
+    _emit("warning", "slow_call", (rpc, cause), rpc=rpc, cause=cause, **details)
+
+
+def held_write_timed_out(rpc: str, seconds: float, cause: str) -> None:
+    """Log that the balancer held a write until its timeout."""
+    seconds = round(seconds, 3)
+    _emit("warning", "held_write_timed_out", (rpc,), rpc=rpc, seconds=seconds, cause=cause)
+
+
+def lease_lost(lease_id: int, ttl: int, reason: str, cause: str) -> None:
+    """Log that a lease ended without the application ending it."""
+    lease = f"{lease_id:x}"
+    _emit("warning", "lease_lost", (reason,), lease=lease, ttl=ttl, reason=reason, cause=cause)
+
+
+def lock_lost(lock: str, reason: str, cause: str) -> None:
+    """Log that a lock, leadership or job was lost. ``lock`` is the key of the claim."""
+    _emit("warning", "lock_lost", (reason,), lock=lock, reason=reason, cause=cause)
 
 
 def wanted() -> bool:
@@ -331,7 +352,7 @@ def is_expected(error: Exception) -> TypeGuard[EtcdError]:
     return isinstance(error, EtcdError)
 
 
-def describe(error: Exception) -> str:
+def describe(error: BaseException) -> str:
     """Return an error's message, with its type unless it is the client's own."""
     return str(error) if isinstance(error, EtcdError) else repr(error)
 

@@ -34,6 +34,7 @@ from ..runtime.waiting import Event, cleanup, postponable, shielded, undone_by
 from ..streams.keep_alive import LossReason, Renewal, Resumed
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
+from ..telemetry import losses
 
 # Loaded with this module, so that an existing lease or lock imports nothing when it opens
 from .drivers import pump as _pump  # noqa: F401
@@ -108,7 +109,8 @@ class Lease:
         if self._revoke_on_exit:
             self._core.leases.add(self)
         self._lost = LeaseLoss(renewal, self._refresh)
-        self._lost.add_callback(self._caller.observer.lease_lost)
+        report = partial(losses.lease_lost, self._caller.observer, granted.id, granted.ttl)
+        self._lost.add_callback(lambda reason: report(reason, renewal.cause))
         self._caller.observer.lease_kept(renewal)
         pump.subscribe(renewal, self._on_end)
         pump.subscribe(Resumed(renewal), self._resumed)

@@ -11,8 +11,9 @@ from ...protos.rpc import Rpc
 from ..channel.endpoint_view import ConnectivityState, EndpointView
 from ..endpoints import configured_url
 from ..runtime.flow import AttemptCancelled
-from .observer import Observer
-from .record import AttemptRecord, CallRecord, code_of
+from .losses import LOSS_CAUSES
+from .observer import Observer, code_of
+from .record import AttemptRecord, CallRecord
 
 
 class Metric(NamedTuple):
@@ -91,6 +92,18 @@ LOCKS_LOST: Final = Metric(
     ("reason",),
     "Number of locks and leaderships that were lost without the application releasing them.",
 )
+HELD_WRITE_TIMEOUTS: Final = Metric(
+    "etcd_client_held_write_timeouts_total",
+    "counter",
+    (),
+    "Number of writes that were held until their timeout because no member confirmed a leader.",
+)
+SLOW_CALLS: Final = Metric(
+    "etcd_client_slow_calls_total",
+    "counter",
+    ("cause",),
+    "Number of calls that reached slow_call_threshold, by their longest wait.",
+)
 METRICS: Final = (
     CALLS,
     ATTEMPTS,
@@ -104,6 +117,8 @@ METRICS: Final = (
     LEASES,
     LEASES_LOST,
     LOCKS_LOST,
+    HELD_WRITE_TIMEOUTS,
+    SLOW_CALLS,
 )
 
 STATES: Final = (*(state.value for state in ConnectivityState), "ejected")
@@ -148,6 +163,10 @@ class ClientMetrics(Observer):
         self._attempts: dict[tuple[str, Code], Callable[[float], None]] = {}
         self._streams: dict[object, str] = {}
         self._leases: set[object] = set()
+        for reason in LOSS_CAUSES:  # increase() would miss the loss that creates a series
+            meters.counter(LOCKS_LOST, reason)
+            if reason != "deleted":
+                meters.counter(LEASES_LOST, reason)
 
     def follow(self, channel: ChannelView) -> None:
         """Read endpoint states from this channel, without keeping it alive."""
@@ -188,6 +207,12 @@ class ClientMetrics(Observer):
                     self._count(FAILOVERS, configured_url(failed.endpoint))
             was_dropped = step.text == AttemptCancelled.text and code is Code.CANCELLED
             failed = None if code is Code.OK or was_dropped else step
+
+    def slow_call(self, cause: str) -> None:
+        self._count(SLOW_CALLS, cause)
+
+    def held_write_timed_out(self) -> None:
+        self._count(HELD_WRITE_TIMEOUTS)
 
     def ejected(self, endpoint: str) -> None:
         self._count(EJECTIONS, configured_url(endpoint))

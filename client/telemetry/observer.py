@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ...protos.errors import Code
+from ..errors import CallError, ClientClosed, InvalidArgument
+
 if TYPE_CHECKING:
     from .record import CallRecord
 
@@ -16,6 +19,12 @@ class Observer:
 
     def call_ended(self, record: CallRecord, error: BaseException | None) -> None:
         """Handle the end of a call. ``error`` is the exception that it raised, if any."""
+
+    def slow_call(self, cause: str) -> None:
+        """Handle a call that reached ``slow_call_threshold``. ``cause`` is its longest wait."""
+
+    def held_write_timed_out(self) -> None:
+        """Handle a write that the balancer held until its timeout."""
 
     def ejected(self, endpoint: str) -> None:
         """Handle the balancer's ejection of an endpoint."""
@@ -43,3 +52,15 @@ class Observer:
 
     def lock_lost(self, reason: str) -> None:
         """Handle a lock or leadership that was lost without the application releasing it."""
+
+
+def code_of(error: BaseException | None) -> Code:
+    """Return the status code that a call ended with."""
+    if error is None:
+        return Code.OK
+    if isinstance(error, CallError):
+        return error.code
+    if isinstance(error, InvalidArgument):
+        return Code.INVALID_ARGUMENT
+    is_failure = isinstance(error, Exception) and not isinstance(error, ClientClosed)
+    return Code.UNKNOWN if is_failure else Code.CANCELLED

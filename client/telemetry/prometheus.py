@@ -43,7 +43,8 @@ class PrometheusMeters:
 
     def counter(self, metric: Metric, *labels: str) -> Callable[[], None]:
         """Return a function that increments the counter."""
-        increment: Callable[[], None] = self._metrics[metric].labels(*labels).inc
+        counter = self._metrics[metric]
+        increment: Callable[[], None] = (counter.labels(*labels) if labels else counter).inc
         return increment
 
     def timer(self, metric: Metric, *labels: str) -> Callable[[float], None]:

@@ -7,7 +7,6 @@ from typing import Any, NamedTuple
 
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
-from ..errors import CallError, ClientClosed, InvalidArgument
 from ..runtime.flow import AttemptCancelled, AttemptFailed
 
 
@@ -90,15 +89,3 @@ def _status_of(error: BaseException) -> tuple[Code, str]:
     if isinstance(error, AttemptFailed | AttemptCancelled):
         return error.code, error.text
     return Code.CANCELLED, ""
-
-
-def code_of(error: BaseException | None) -> Code:
-    """Return the status code that a call ended with."""
-    if error is None:
-        return Code.OK
-    if isinstance(error, CallError):
-        return error.code
-    if isinstance(error, InvalidArgument):
-        return Code.INVALID_ARGUMENT
-    is_failure = isinstance(error, Exception) and not isinstance(error, ClientClosed)
-    return Code.UNKNOWN if is_failure else Code.CANCELLED

@@ -24,7 +24,8 @@ from ... import __version__
 from ...protos.errors import Code
 from ..endpoints import normalize
 from ..errors import CallError, ConfigError
-from .record import AttemptRecord, CallRecord, WaitRecord, code_of
+from .observer import code_of
+from .record import AttemptRecord, CallRecord, WaitRecord
 
 SCHEMA_URL: Final = "https://opentelemetry.io/schemas/1.45.0"
 
@@ -72,7 +73,7 @@ class Tracing:
 class CallSpan:
     """The span of one call, which is the current span until it ends.
 
-    A call with a single step is a single span. Otherwise each attempt and wait gets a child span.
+    If the call waited or was retried, each attempt and wait gets a child span.
     """
 
     def __init__(self, tracer: trace.Tracer, span: Span, started_ns: int, destination: str) -> None:
@@ -104,7 +105,7 @@ class CallSpan:
             served = [each for each in attempts if each.code is Code.OK] or attempts
             endpoint = served[-1].endpoint if attempts else self._destination
             _set_outcome(span, endpoint, code_of(error), text)
-            if len(record.steps) > 1:
+            if record.steps != attempts[:1]:
                 span.set_attribute(ATTEMPTS, len(attempts))
                 for step in record.steps:
                     self._add_child(step, record.started)

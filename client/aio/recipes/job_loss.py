@@ -6,6 +6,7 @@ from ...core.claim_checks import HeldKey
 from ...errors import ClaimLost
 from ...results import KeyValue
 from ...streams.keep_alive import LossReason
+from ...telemetry import losses
 from ..drivers.core import AsyncCore
 from ..lease import AsyncLease, AsyncLeaseLoss
 
@@ -16,6 +17,7 @@ class AsyncJobLoss(AsyncLeaseLoss):
     def __init__(self, core: AsyncCore, lease: AsyncLease, claim: KeyValue) -> None:
         super().__init__(lease.lost._renewal, lease.lost._refresh)
         self._key = claim.key
+        self._observer = core.caller.observer
         self._own_reason: LossReason | None = None
         self._own_cause: Exception | None = None
         self._checks = core.claim_checks()
@@ -68,3 +70,4 @@ class AsyncJobLoss(AsyncLeaseLoss):
         if was_checked and self.reason is None:
             self._own_cause, self._own_reason = cause, reason
             self.notify()
+            losses.lock_lost(self._observer, self._held.key, reason, cause)

@@ -7,6 +7,7 @@ from ...core.claim_checks import HeldKey
 from ...errors import ClaimLost
 from ...results import KeyValue
 from ...streams.keep_alive import LossReason
+from ...telemetry import losses
 from ..drivers.core import SyncCore
 from ..lease import Lease, LeaseLoss
 
@@ -17,6 +18,7 @@ class JobLoss(LeaseLoss):
     def __init__(self, core: SyncCore, lease: Lease, claim: KeyValue) -> None:
         super().__init__(lease.lost._renewal, lease.lost._refresh)
         self._key = claim.key
+        self._observer = core.caller.observer
         self._own_reason: LossReason | None = None
         self._own_cause: Exception | None = None
         self._checks = core.claim_checks()
@@ -69,3 +71,4 @@ class JobLoss(LeaseLoss):
         if was_checked and self.reason is None:
             self._own_cause, self._own_reason = cause, reason
             self.notify()
+            losses.lock_lost(self._observer, self._held.key, reason, cause)

@@ -146,6 +146,13 @@ def test_an_error_is_recorded_without_keys_and_values(finished: Any) -> None:
     assert "secret" not in write.to_json()
 
 
+def test_a_call_that_only_waits_has_a_child_span(finished):
+    stage = stage_with()
+    with pytest.raises(NotSent):
+        stage.play(stage.put(), lambda *_: DONE)
+    assert [each.name for each in finished()] == ["wait for a member", "etcdserverpb.KV/Put"]
+
+
 def test_a_login_is_a_span_below_the_call(finished: Any) -> None:
     stage = stage_with(A, credentials=Credentials("alice", "secret"))
     sent: list[Send] = []
