@@ -72,7 +72,10 @@ class AsyncElection:
         Raises:
             InvalidArgument: An argument is invalid, or both ``ttl`` and ``lease`` are given.
         """
-        return AsyncLeadership(self._core, LockQueue.of(self.name), value, ttl, lease, timeout)
+        queue = LockQueue.of(self.name)
+        leadership = AsyncLeadership(self._core, queue, value, ttl, lease, timeout)
+        leadership._is_unused = True
+        return leadership
 
     async def lead(
         self,

@@ -16,6 +16,7 @@ from ..recipes.lock_queue import LockQueue
 from ..results import KeyValue
 from ..runtime.async_waiting import Condition, postponable, running, shielded, undone_by
 from ..runtime.clock import monotonic
+from ..runtime.unopened import WarnsIfUnopened
 from ..streams.keep_alive import LossReason
 from .claim import AsyncClaim, AsyncClaimLoss, acquire_timeout_error
 from .drivers.core import AsyncCore
@@ -62,7 +63,7 @@ class AsyncLockClaim(AsyncClaim):
         return AsyncLock.__name__
 
 
-class AsyncLock:
+class AsyncLock(WarnsIfUnopened):
     """A distributed lock. Create it with :meth:`AsyncClient.lock` and use it in ``async with``.
 
     Entering the block acquires the lock and leaving releases it, as do :meth:`acquire` and
@@ -74,6 +75,8 @@ class AsyncLock:
     lost lock must also be released first. Each acquisition is a separate claim with its own
     ``key``, ``fence`` and ``lost``.
     """
+
+    _warns_at_exit = False  # not every run needs a module-level lock
 
     def __init__(
         self,
@@ -96,6 +99,7 @@ class AsyncLock:
         self._is_in_block = False
         """Whether the owner keeps this object until a ``with`` block ends, even after a release."""
         self._freed = Condition()
+        self._is_unused = True
 
     # Acquiring
 
@@ -163,6 +167,7 @@ class AsyncLock:
 
     @undone_by(lambda lock, _: lock.__aexit__(None, None, None))
     async def _take(self, owner: object, wait_seconds: float, *, in_block: bool = False) -> Self:
+        self._is_unused = False
         self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
         started = monotonic()
         claim = await self._become_owner(owner, wait_seconds)
@@ -226,6 +231,7 @@ class AsyncLock:
         Raises:
             CallError: The read failed.
         """
+        self._is_unused = False
         return await read_holder(self._core, self._queue.prefix, timeout)
 
     async def locked(self, *, timeout: Duration | None = None) -> bool:
@@ -288,10 +294,6 @@ class AsyncLock:
             if claim is self._claim and not self._is_in_block:
                 self._owner = None
                 self._freed.notify_all()
-
-    def __bool__(self) -> bool:
-        """Return True, so ``with lock or nullcontext():`` works. Warn later if never opened."""
-        return bool(self._claim)
 
     def __repr__(self) -> str:
         return repr(self._claim)

@@ -21,8 +21,6 @@ runtime/interrupts.py explains how ``shielded``, ``postponable`` and ``undone_by
 from __future__ import annotations
 
 import math
-import sys
-import warnings
 from collections.abc import Callable
 from functools import partial
 from types import TracebackType
@@ -49,6 +47,7 @@ from ..operations.txn import commit
 from ..recipes.lock_queue import LockQueue, Position
 from ..results import KeyValue
 from ..runtime.clock import monotonic
+from ..runtime.unopened import WarnsIfUnopened
 from ..runtime.waiting import cleanup, postponable, shielded, sleep, undone_by
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
@@ -56,6 +55,7 @@ from ..streams import watch_machine as _watch_machine  # noqa: F401
 from ..streams.keep_alive import LossReason
 from ..streams.lease import open_until_known
 from ..streams.watch import WatchFilter, watch_after
+from ..telemetry import losses
 from .claim_key import ClaimKey
 from .drivers.core import SyncCore
 from .key_deletion import KeyDeletion
@@ -70,14 +70,8 @@ MAX_SHOWN_BYTES: Final = 100
 """The maximum number of bytes of the holder's value in an error message."""
 
 
-class Claim:
+class Claim(WarnsIfUnopened):
     """A place in the queue of a lock or an election. Use it in ``with``."""
-
-    # Class-level defaults, because __del__ reads them even if __init__ rejected its arguments.
-    _begun = False
-    """Whether ``open`` has been called."""
-    _was_tested = False
-    """Whether ``__bool__`` has been called."""
 
     def __init__(
         self,
@@ -100,6 +94,8 @@ class Claim:
         """Whether the lease is granted for this claim and revoked with it."""
         self._lease = lease or Lease(core, open_until_known(core.caller, to_ttl(ttl or 0)))
         self._key = ClaimKey(core, queue, self._lease, is_shared=lease is not None)
+        self._begun = False
+        """Whether ``open`` has been called."""
         self._holds = False
         """Whether the claim was ever acquired. It may have been lost or released since."""
         self._lost: ClaimLoss | None = None
@@ -136,7 +132,7 @@ class Claim:
             raise InvalidArgument(
                 f"{type(self).__name__} can only be opened once; create a new one"
             )
-        self._begun = True
+        self._begun, self._is_unused = True, False
         try:
             if self._has_own_lease:
                 self._lease.open()
@@ -149,8 +145,13 @@ class Claim:
             self._leave(raises=False)
             raise
         self._holds = True
-        self.lost.add_callback(self._core.caller.observer.lock_lost)
+        self.lost.add_callback(self._report_loss)
         return self
+
+    def _report_loss(self, reason: LossReason) -> None:
+        caller = self._core.caller
+        key = caller.full_key(self._key.name)
+        losses.lock_lost(caller.observer, key, reason, self.lost.cause)
 
     def _join(self) -> None:
         """Create the key and wait for this claim's turn."""
@@ -371,16 +372,6 @@ class Claim:
             self._lost.end(LossReason.RESIGNED)
 
     # Diagnostics
-
-    def __bool__(self) -> bool:
-        """Return True, so ``with lock or nullcontext():`` works. Warn later if never opened."""
-        self._was_tested = True
-        return True
-
-    def __del__(self) -> None:
-        if self._was_tested and not self._begun and not sys.is_finalizing():
-            text = f"{self!r} was tested for truth but never opened; use it in a `with` block"
-            warnings.warn(text, RuntimeWarning, stacklevel=2)
 
     def __repr__(self) -> str:
         own = self._key.current

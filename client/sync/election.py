@@ -73,7 +73,10 @@ class Election:
         Raises:
             InvalidArgument: An argument is invalid, or both ``ttl`` and ``lease`` are given.
         """
-        return Leadership(self._core, LockQueue.of(self.name), value, ttl, lease, timeout)
+        queue = LockQueue.of(self.name)
+        leadership = Leadership(self._core, queue, value, ttl, lease, timeout)
+        leadership._is_unused = True
+        return leadership
 
     def lead(
         self,

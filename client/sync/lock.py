@@ -16,6 +16,7 @@ from ..operations.kv import range_
 from ..recipes.lock_queue import LockQueue
 from ..results import KeyValue
 from ..runtime.clock import monotonic
+from ..runtime.unopened import WarnsIfUnopened
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
 from ..streams.keep_alive import LossReason
 from .claim import Claim, ClaimLoss, acquire_timeout_error
@@ -63,7 +64,7 @@ class LockClaim(Claim):
         return Lock.__name__
 
 
-class Lock:
+class Lock(WarnsIfUnopened):
     """A distributed lock. Create it with :meth:`Client.lock` and use it in ``with``.
 
     Entering the block acquires the lock and leaving releases it, as do :meth:`acquire` and
@@ -75,6 +76,8 @@ class Lock:
     lost lock must also be released first. Each acquisition is a separate claim with its own
     ``key``, ``fence`` and ``lost``.
     """
+
+    _warns_at_exit = False  # not every run needs a module-level lock
 
     def __init__(
         self,
@@ -97,6 +100,7 @@ class Lock:
         self._is_in_block = False
         """Whether the owner keeps this object until a ``with`` block ends, even after a release."""
         self._freed = Condition()
+        self._is_unused = True
 
     # Acquiring
 
@@ -164,6 +168,7 @@ class Lock:
 
     @undone_by(lambda lock, _: lock.__exit__(None, None, None))
     def _take(self, owner: object, wait_seconds: float, *, in_block: bool = False) -> Self:
+        self._is_unused = False
         self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
         started = monotonic()
         claim = self._become_owner(owner, wait_seconds)
@@ -227,6 +232,7 @@ class Lock:
         Raises:
             CallError: The read failed.
         """
+        self._is_unused = False
         return read_holder(self._core, self._queue.prefix, timeout)
 
     def locked(self, *, timeout: Duration | None = None) -> bool:
@@ -289,10 +295,6 @@ class Lock:
             if claim is self._claim and not self._is_in_block:
                 self._owner = None
                 self._freed.notify_all()
-
-    def __bool__(self) -> bool:
-        """Return True, so ``with lock or nullcontext():`` works. Warn later if never opened."""
-        return bool(self._claim)
 
     def __repr__(self) -> str:
         return repr(self._claim)

@@ -20,6 +20,7 @@ from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
+from ...runtime.unopened import WarnsIfUnopened
 from ...runtime.waiting import (
     Event,
     cleanup,
@@ -53,7 +54,7 @@ class RegistrationOptions:
     layout: Layout
 
 
-class Registration:
+class Registration(WarnsIfUnopened):
     """The registration of a service instance.
 
     Create it with :meth:`Client.register` and use it in ``with``. The instance is
@@ -70,9 +71,10 @@ class Registration:
         self._healthy_until = -math.inf if options.check else math.inf
         self._failure = ""
         """Why the last health check failed."""
-        self._presence = _RegisteredKeys(core, self)
+        self._presence = _RegisteredKeys(core, options)
         self._checks: Background | None = None
         self._was_checked = Event()
+        self._is_unused = True
 
     @property
     def instance(self) -> Instance:
@@ -151,6 +153,7 @@ class Registration:
         """
         if self._instance is not None:
             raise InvalidArgument("a registration can only be opened once; create a new one")
+        self._is_unused, self._presence.registration = False, self
         self._core.begin()
         options = self._options
         host, port = split_address(options.address)
@@ -271,24 +274,25 @@ class Registration:
 class _RegisteredKeys(Presence):
     """The keys of a registration."""
 
-    def __init__(self, core: SyncCore, registration: Registration) -> None:
-        options = registration._options
+    registration: Registration
+    """Set when it opens. Any earlier, the cycle would delay the warning about an unopened one."""
+
+    def __init__(self, core: SyncCore, options: RegistrationOptions) -> None:
         super().__init__(core, f"registration of {options.service}", options.ttl, self._current)
-        self._registration = registration
 
     def _reconcile(self) -> None:
-        self._registration._find_address()
+        self.registration._find_address()
         super()._reconcile()
 
     def _current(self, lease_id: int) -> Entries:
-        return self._written_as(lease_id) if self._registration._is_wanted else {}
+        return self._written_as(lease_id) if self.registration._is_wanted else {}
 
     def last_entries(self, lease_id: int) -> Entries:
         last = self._written_as(lease_id, leaving=True)
         return {} if last == self._written else last
 
     def _written_as(self, lease_id: int, *, leaving: bool = False) -> Entries:
-        own = self._registration
+        own = self.registration
         layout, service = own._options.layout, own._options.service
         try:
             return layout.write(service, own.instance, lease_id, leaving=leaving)
@@ -297,7 +301,7 @@ class _RegisteredKeys(Presence):
             raise InvalidArgument(text) from error
 
     def _seconds_to_refresh(self) -> float:
-        left = self._registration._healthy_until - monotonic()
+        left = self.registration._healthy_until - monotonic()
         if left > 0:
             return left
         # Health may have expired during the write, and no later check would report a change.

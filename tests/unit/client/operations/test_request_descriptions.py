@@ -71,15 +71,6 @@ def test_a_coroutine_that_is_never_awaited_names_the_call(
     assert f"coroutine '{name}' was never awaited" in warning_of(call)
 
 
-@pytest.mark.parametrize("client_class", [Client, AsyncClient])
-def test_truth_testing_a_lock_that_is_never_opened_warns(
-    client_class: type[Client | AsyncClient],
-) -> None:
-    with pytest.warns(RuntimeWarning, match=r"Lock job/ not held> was tested for truth") as caught:
-        assert client_class().lock("job", ttl=10)
-    assert [warning.filename for warning in caught] == [__file__]
-
-
 def test_a_lock_can_be_truth_tested_before_it_is_opened() -> None:
     """As in ``with lock or nullcontext():``."""
     with Client("127.0.0.1:1", timeout=0.01) as client:
