@@ -3,7 +3,7 @@ global:
   scrape_interval: 10s
   evaluation_interval: 10s
 
-rule_files: [alerts.yml]
+rule_files: [alerts.yml, client-alerts.yml]
 
 scrape_configs:
   - job_name: etcd # one job for each cluster; the rules and the dashboard find all that begin with etcd
