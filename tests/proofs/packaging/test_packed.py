@@ -13,15 +13,13 @@ import pytest
 
 import etcd_pinwheel
 from etcd_pinwheel.server_stub.local import LocalMember
+from tests.support.paths import ROOT
 from tests.support.plugins.builds import prebuilt
 
 PACKAGE = Path(etcd_pinwheel.__file__).parent
 PROGRAM = Path(__file__).with_name("packed_program.py")
-NOT_NEEDED = """
-    django dns flask gevent hypothesis IPython ipdb jinja2 numpy opentelemetry prometheus_client
-    psutil pydantic pygments pytest redis requests rich setuptools urllib3 werkzeug
-"""
-"""What PyInstaller would look through because it is installed here."""
+FROZEN_PYTHON = "python=3.12"
+"""PyInstaller needs a shared libpython, which conda-forge's newest Pythons lack."""
 
 
 @pytest.fixture(scope="module")
@@ -57,9 +55,16 @@ def test_a_program_uses_a_zip_file(archive: Path) -> None:
 @prebuilt
 def frozen_program(directory: Path) -> Path:
     """PyInstaller finds the package's hook by itself."""
-    excluded = [f"--exclude-module={name}" for name in NOT_NEEDED.split()]
+    home = directory / "python"
+    create = ["micromamba", "create", "--yes", "--quiet", f"--prefix={home}"]
+    channel = ["--override-channels", "--channel=conda-forge"]
+    subprocess.run([*create, *channel, FROZEN_PYTHON], check=True)
+    python = home / "bin" / "python"
+    install = [sys.executable, "-m", "uv", "--quiet", "pip", "install", f"--python={python}"]
+    packages = ["--constraint=constraints.txt", "pyinstaller", "--editable=.[settings]"]
+    subprocess.run([*install, *packages], cwd=ROOT, check=True)
     subprocess.run(
-        [sys.executable, "-m", "PyInstaller", "--log-level=ERROR", *excluded, PROGRAM],
+        [python, "-m", "PyInstaller", "--log-level=ERROR", PROGRAM],
         cwd=directory,
         env={**os.environ, "PYINSTALLER_CONFIG_DIR": str(directory)},
         check=True,
