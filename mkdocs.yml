@@ -65,6 +65,7 @@ nav:
   - Getting started:
       - Installation: getting-started/installation.md
       - Quickstart: getting-started/quickstart.md
+      - Concepts: getting-started/concepts.md
       - Choosing a balancer: getting-started/choosing-a-balancer.md
       - Running the failover benchmark: getting-started/failover-benchmark.md
       - Benchmark scenarios: getting-started/scenarios.md
@@ -78,6 +79,8 @@ nav:
       - Locks and elections: client/locks.md
       - Timeouts and retries: client/retries.md
       - Errors: client/errors.md
+      - Troubleshooting: client/troubleshooting.md
+      - Typing: client/typing.md
       - Interceptors: client/interceptors.md
       - TLS and authentication: client/users.md
       - Proxies: client/proxies.md
@@ -123,6 +126,8 @@ nav:
       - Differences from etcd: server/differences.md
   - Operating etcd:
       - operations/index.md
+      - Production checklist: operations/production.md
+      - Backup and recovery: operations/backup.md
       - Setup and key parameters: operations/setup.md
       - Monitoring and alerting: operations/monitoring.md
       - Request paths and member replacement: operations/request-paths.md
