@@ -9,8 +9,6 @@ HEADLINES: Final = {
     "failover-summary": "failover",
     "clients-summary": "failover",
     "client-summary": "client",
-    "reads-summary": "reads",
-    "server-summary": "server",
 }
 """The page that each topic is copied from."""
 

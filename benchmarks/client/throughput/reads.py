@@ -218,7 +218,7 @@ def excerpts(full: Sequence[Table]) -> list[Table]:
 
 
 def summary(samples: Samples, keys: int) -> str:
-    """Summarize the comparisons with clientv3. The README repeats this text."""
+    """Summarize the comparisons with clientv3."""
 
     def versus_go(case: Case, field: str) -> str:
         return f"{samples.ratio(case, replace(case, client=GO), field):.2f}"
@@ -242,7 +242,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--rounds", type=int, default=5, help="measurements of each large read")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, help="the parts to run")
-    choice.add_argument("--write-docs", action="store_true", help="update the manual and README")
+    choice.add_argument("--write-docs", action="store_true", help="update the manual")
     options = parser.parse_args(argv)
     keys, rounds, parts = options.keys, options.rounds, options.only
     facts, samples, tables = report.machine_with_etcd(), Samples(), []

@@ -20,7 +20,7 @@ from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 
 def summary(samples: Samples, plan: Plan, etcd_version: str) -> str:
-    """Summarize write and read throughput over all workloads. The README repeats this text."""
+    """Summarize write and read throughput over all workloads."""
     loads = {load.row: load for load in plan.loads}
     loads |= {growth_row(size, load.row): load for size in plan.sizes for load in GROWTH}
     ratios = {row: tables.throughput_ratio(samples, row) for row in loads}
