@@ -1,6 +1,6 @@
 """Fail over to a mirror at a standby site, and fail back.
 
-Each site is a local member, which requires: pip install '.[server]'
+Each site is a local member, which requires: pip install './etcd-pinwheel[server]'
 """
 
 from etcd_pinwheel import Client, MirrorConflict

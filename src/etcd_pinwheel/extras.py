@@ -27,7 +27,7 @@ def install(extra: str) -> str:
     try:
         installed = distribution(NAME)
     except PackageNotFoundError:  # vendored, frozen, or run from a source tree
-        return f"pip install '.[{extra}]' (in the source directory of {NAME})"
+        return f"pip install './{NAME}[{extra}]' (use the path of your clone)"
     words = [
         *_installer(installed),
         *(_source(installed, extra) or _requirements(installed, extra)),

@@ -85,4 +85,4 @@ def test_a_copy_that_was_never_installed_still_gets_a_hint(monkeypatch):
         raise metadata.PackageNotFoundError(name)
 
     monkeypatch.setattr(metadata, "distribution", not_installed)
-    assert install("srv").startswith("pip install '.[srv]' (in the source directory")
+    assert install("srv") == "pip install './etcd-pinwheel[srv]' (use the path of your clone)"

@@ -13,15 +13,18 @@ import pytest
 from tests.support.paths import ROOT
 
 EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
-ROOMS = ("cli", "client", "console", "server_stub")
-PACKAGE = "."
-"""What the docs tell pip to install, until the package is on an index."""
+ROOMS = ("cli", "client", "console", "server_stub", "src")
+PACKAGE = re.compile(r".*/etcd-pinwheel")
+"""What the docs tell pip to install, until the package is on an index.
+
+A bare ``.`` would install the reader's application when run in its directory.
+"""
 SOURCES = [path for room in ROOMS for path in (ROOT / room).rglob("*.py")]
 PAGES = [
     path for place in ("*.md", "docs/**/*.md", "examples/**/*.py") for path in ROOT.glob(place)
 ]
-COMMAND = re.compile(r"pip install((?:\s+(?:'[^']+'|[\w.,=<>\[\]-]+))+)")
-OURS = re.compile(r"(\.|etcd-pinwheel)(?:\[([\w,]+)\])?")
+COMMAND = re.compile(r"""pip install((?:\s+(?:'[^']+'|"[^"\n]+"|[\w./,=<>\[\]-]+))+)""")
+OURS = re.compile(r"(\./?|(?:[\w./-]*/)?etcd-pinwheel)(?:\[([\w,]+)\])?")
 
 
 def installed(text: str) -> Iterator[tuple[str, list[str]]]:
@@ -32,14 +35,28 @@ def installed(text: str) -> Iterator[tuple[str, list[str]]]:
                 yield ours[1], ours[2].split(",") if ours[2] else []
 
 
+def is_valid(text: str) -> bool:
+    """Return whether every command names the clone by its path, with extras that exist."""
+    return all(
+        PACKAGE.fullmatch(package) and set(extras) <= EXTRAS.keys()
+        for package, extras in installed(text)
+    )
+
+
 def test_commands_work_as_they_stand() -> None:
-    found = 0
-    for path in (*PAGES, *SOURCES):
-        for package, extras in installed(path.read_text("utf-8")):
-            assert package == PACKAGE, f"{path}: pip finds nothing called {package}"
-            assert set(extras) <= EXTRAS.keys(), path
-            found += 1
-    assert found > 10
+    texts = {str(path.relative_to(ROOT)): path.read_text("utf-8") for path in (*PAGES, *SOURCES)}
+    invalid = [name for name, text in texts.items() if not is_valid(text)]
+    assert not invalid, f"write pip install './etcd-pinwheel[extra]' in {invalid}"
+    for name in ("README.md", "docs/getting-started/installation.md"):
+        assert any(installed(texts[name])), name
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [".", "./", "'.[cli]'", '".[cli]"', "-e .[cli]", "etcd-pinwheel", "'./etcd-pinwheel[typo]'"],
+)
+def test_wrong_commands_are_rejected(arguments: str) -> None:
+    assert not is_valid(f"pip install {arguments}")
 
 
 @pytest.mark.parametrize(
@@ -48,6 +65,7 @@ def test_commands_work_as_they_stand() -> None:
         ("    pip install 'etcd-pinwheel[cli,srv]'\n", [("etcd-pinwheel", ["cli", "srv"])]),
         ("Both need `pip install\n'etcd-pinwheel[srv]'`.", [("etcd-pinwheel", ["srv"])]),
         ("pip install --editable . kazoo # and more", [(".", [])]),
+        ('pip install "./etcd-pinwheel[cli]"', [("./etcd-pinwheel", ["cli"])]),
         ("`pip install etcd3`", []),
         ("pip install 'etcd-pinwheel[cli] @ git+https://example.org/p.git'", []),
     ],
