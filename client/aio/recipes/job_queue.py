@@ -81,6 +81,9 @@ class AsyncJobQueue:
         By default the job is due immediately. A scheduled job is taken once the worker's own clock
         reaches the due time.
 
+        A due time in the past means now. JSON payloads cannot contain sets, datetimes, NaN or keys
+        that are not strings, and may nest up to 500 levels. A tuple comes back as a list.
+
         Args:
             value: The payload. Text and bytes are stored unchanged, a dict or list as JSON.
             priority: From 0 to 65535. Among due jobs, lower numbers are taken first, and jobs of
@@ -170,6 +173,11 @@ class AsyncJobQueue:
     ) -> AsyncJob:
         """Create a handle for the next due job. Entering ``async with`` waits for the job.
 
+        A take that is canceled or fails uses no attempt, unless its lease expires before the client
+        can withdraw the claim. If a worker dies during a job's last attempt, the next take moves
+        the job to :attr:`failed`. If a server with a low ``--max-request-bytes`` rejects the move
+        of a delayed job that is due, taking raises until you delete that job's key.
+
         Args:
             ttl: TTL in seconds of a dedicated lease. If this process dies, the job is redelivered
                 when the lease expires.
@@ -200,6 +208,16 @@ class AsyncJob:
     cancellation, KeyboardInterrupt, SystemExit and closing the client. To limit a job's run time,
     put the timeout inside the block, where it raises an ordinary exception. After ten uncounted
     attempts of one job, a shutdown counts like a failure.
+
+    A retry with a delay resets that allowance. A shutdown also counts if etcd is unreachable for
+    the whole of the client's ``close()``, or with ``close(timeout=0)``. If you call :meth:`open`
+    instead of using a block, only closing the client is recognized as a shutdown.
+
+    Some timeouts around the block look like a shutdown: anyio's ``fail_after``, asyncio's
+    ``wait_for`` on Python 3.11, and a timeout entered through an exit stack or in another task.
+
+    The worker reads its claim every third of the TTL, so :attr:`lost` is also set if the lease is
+    alive but the claim is gone or unreadable.
     """
 
     def __init__(

@@ -21,6 +21,9 @@ class AsyncMirror(AsyncLiveView[V]):
     Create it with :meth:`AsyncClient.mirror` and use it in ``async with``. The mapping's keys are
     strings that include the prefix, as the client's ``get`` accepts them. Lookups also accept
     bytes, as in ``event.key in mirror``.
+
+    So do lookups in ``keys()``, ``items()``, ``snapshot()`` and ``invalid``. A copy, such as
+    ``dict(mirror)``, is a plain dict that accepts only strings.
     """
 
     _contents: MirroredKeys[V]

@@ -58,6 +58,8 @@ class AsyncRegistration(WarnsIfUnopened):
 
     Create it with :meth:`AsyncClient.register` and use it in ``async with``. The instance is
     registered while it is ready and healthy. A lost registration is restored automatically.
+
+    Its metadata may nest up to 498 levels.
     """
 
     def __init__(self, core: AsyncCore, options: RegistrationOptions) -> None:

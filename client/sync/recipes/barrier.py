@@ -48,6 +48,9 @@ class Barrier:
     def hold(self, *, lease: LeaseLike | None = None) -> bool:
         """Close the barrier. If this call is interrupted after closing it, it reopens the barrier.
 
+        An interrupted call can still leave the barrier closed if etcd does not respond within 0.5
+        seconds, or if the call is canceled a second time.
+
         Args:
             lease: A lease or lease ID. The barrier also opens when this lease ends. With None, it
                 stays closed until :meth:`release` is called.

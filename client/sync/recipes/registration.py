@@ -59,6 +59,8 @@ class Registration(WarnsIfUnopened):
 
     Create it with :meth:`Client.register` and use it in ``with``. The instance is
     registered while it is ready and healthy. A lost registration is restored automatically.
+
+    Its metadata may nest up to 498 levels.
     """
 
     def __init__(self, core: SyncCore, options: RegistrationOptions) -> None:

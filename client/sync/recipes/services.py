@@ -46,6 +46,17 @@ class Services(LiveView[Instance]):
     unreachable, it serves the last known instances. If more than ``protected_share`` of them
     disappear without deregistering, they are kept for a grace period and marked ``stale``.
     Instances loaded from the cache file during an outage are also marked ``stale``.
+
+    Until etcd responds, ``synced`` is false and ``revision`` is 0. If etcd then rejects the read,
+    the cached instances stay in use and ``recipe_failing`` is logged.
+
+    If the instances have changed, the cache file is replaced atomically on opening, on closing, and
+    at most once per second in between. Writes never block an event loop. A failed write logs
+    ``recipe_failing``, and is retried after the next change or 30 seconds. A file that is corrupt
+    or belongs to another service or namespace is replaced, which logs ``local_copy_replaced``.
+
+    Malformed registrations are skipped, such as those that nest more than 500 levels or have a port
+    above 65535. A weight that cannot be parsed counts as 1.
     """
 
     _contents: LiveInstances
