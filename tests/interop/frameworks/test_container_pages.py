@@ -1,4 +1,9 @@
-"""The pages about Docker and Kubernetes: their files are validated, and run in namespaces."""
+"""The containers page and examples/containers, tested without a Docker engine or a kubelet.
+
+The files are validated with docker-compose and the Kubernetes schemas. The Dockerfile is applied to
+the host's Python in place of the base image. Each service, pod and probe runs in Linux namespaces,
+as PID 1 and user 10001 with a read-only root.
+"""
 
 from __future__ import annotations
 

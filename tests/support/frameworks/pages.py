@@ -6,11 +6,12 @@ import re
 from pathlib import Path
 from posixpath import normpath
 
-from tests.support.examples import INTEGRATION_DOCS
+from tests.support.examples import EXAMPLES, INTEGRATION_DOCS
 from tests.support.promises.programs import commands_of, read_page
 
 BLOCK = re.compile(r"^```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FILE_NAME = re.compile(r"# (\S+)\n")
+LINKED_FILE = re.compile(r"\]\(\.\./\.\./examples/(containers/[\w.]+)\)")
 
 
 class Page:
@@ -23,9 +24,11 @@ class Page:
         self._text = read_page(INTEGRATION_DOCS, normpath(f"integrations/{name}.md"))
         self.blocks: list[str] = BLOCK.findall(self._text)
         self.files = {name[1]: code for code in self.blocks if (name := FILE_NAME.match(code))}
+        for path in LINKED_FILE.findall(self._text):
+            self.files[Path(path).name] = (EXAMPLES / path).read_text("utf-8")
 
     def write_files(self, folder: Path) -> None:
-        """Write the blocks that name a file. A block is appended if its file exists."""
+        """Write the named blocks and the linked files, appending to any file that exists."""
         for name, code in self.files.items():
             with (folder / name).open("a") as file:
                 file.write(code)
