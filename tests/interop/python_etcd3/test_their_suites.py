@@ -20,12 +20,10 @@ import pytest
 
 from etcd_pinwheel.compat import etcd3
 from etcd_pinwheel.server_stub.local import LocalCluster
-from tests.support.paths import ROOT
 from tests.support.plugins.builds import prebuilt
 from tests.support.real_etcds import ETCD, ETCDCTL, ETCDUTL
 
 HERE = Path(__file__).parent
-PAGE = ROOT / "docs" / "integrations" / "python-etcd3.md"
 
 SOURCES = {
     "etcd3==0.12.0": "89a704cb389bf0a010a1fa050ce19342d23bf6371ebda1c21cfe8ff3ed488726",
@@ -34,14 +32,14 @@ SOURCES = {
 RESULTS = {"etcd3==0.12.0": (79, 3), "cslab-etcd3==0.12.1": (86, 6)}
 """How many tests pass, and how many are left out."""
 NOT_KEPT = (
-    "test_failover_during_watch",
+    "test_failover_during_watch",  # expects a watch to end when its member fails
+    "test_prefix_range_end",  # expects the wrong range for a prefix that ends in 0xff
+    "test_single_endpoint_failover",  # expects NoServerAvailableError after one failed call
+    # These mock private parts of the watcher. Other tests cause the same errors with real faults.
     "test_new_watch_error",
-    "test_prefix_range_end",
-    "test_single_endpoint_failover",
     "test_watch_exception_during_watch",
     "test_watch_timeout_on_establishment",
 )
-"""The page has the reasons."""
 FLAGS = ("--unsafe-no-fsync", "--heartbeat-interval=300", "--election-timeout=3000")
 """This election timeout also raises their TTLs of 1 to 3 s to 5 s, which outlasts a stall.
 
@@ -177,10 +175,3 @@ def test_every_public_name_is_there_with_its_arguments(requirement: str, etcd3_s
         ours = import_module(f"{etcd3.__name__}.{path.stem}")
         found.update(differences(ast.parse(path.read_text()).body, ours, path.stem))
     assert found == {"watch.Watcher.__init__"}  # it takes a stub, and only their client makes one
-
-
-def test_the_page_has_the_results() -> None:
-    text = PAGE.read_text()
-    assert [name for name in NOT_KEPT if f"`{name}`" not in text] == []
-    for requirement, (passed, left_out) in RESULTS.items():
-        assert f"| {requirement.replace('==', ' ')} | {passed} | {left_out} |" in text
