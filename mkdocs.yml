@@ -1,5 +1,6 @@
 site_name: etcd-pinwheel
 site_description: A Python client for etcd v3 with pluggable load balancing, and a bundled server
+site_url: !ENV DOCS_SITE_URL
 site_dir: build/site
 exclude_docs: |
   *.py
@@ -25,6 +26,10 @@ theme:
       toggle: {icon: material/weather-sunny, name: Light}
 
 extra_css: [site.css]
+
+hooks: [docs/repository_links.py]
+extra:
+  source_url: !ENV DOCS_SOURCE_URL # set by .github/workflows/pages.yml
 
 markdown_extensions:
   - tables
@@ -153,6 +158,7 @@ nav:
       - Simulation: benchmarks/simulation.md
   - Reference:
       - reference/index.md
+      - API index: reference/api.md
       - Client API: reference/client.md
       - AsyncClient API: reference/async-client.md
       - Recipes API: reference/recipes.md

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+import runpy
+from importlib import import_module
 from types import ModuleType
 
 import pytest
@@ -12,9 +14,12 @@ from etcd_pinwheel import testing
 from etcd_pinwheel.client import interceptors
 from tests.support.paths import ROOT
 
-PAGES = (ROOT / "docs" / "reference").glob("*.md")
+REFERENCE = ROOT / "docs" / "reference"
+PAGES = sorted(REFERENCE.glob("*.md"))
 SHOWN = {name for page in PAGES for name in re.findall(r"^::: (\S+)", page.read_text(), re.M)}
-UPGRADE_GUIDE = (ROOT / "docs" / "reference" / "upgrading.md").read_text()
+UPGRADE_GUIDE = (REFERENCE / "upgrading.md").read_text()
+INDEX = (REFERENCE / "api.md").read_text()
+GENERATOR = runpy.run_path(str(REFERENCE / "api_index.py"))
 
 
 def is_alias(package: ModuleType, name: str) -> bool:
@@ -45,3 +50,20 @@ def test_aliases_are_only_in_the_upgrade_guide() -> None:
     for name in aliases:
         assert f"etcd_pinwheel.{name}" not in SHOWN
         assert f"`{name}`" in UPGRADE_GUIDE
+
+
+def test_the_index_is_up_to_date() -> None:
+    assert GENERATOR["render"]() == INDEX, "run python docs/reference/api_index.py"
+
+
+@pytest.mark.parametrize("module", sorted(set(GENERATOR["PAGES"].values())))
+def test_every_public_name_is_in_the_index_or_renamed(module: str) -> None:
+    linked = re.findall(r"(?:^- |, )\[\**`(\w+)", INDEX, re.M)
+    old_names = " ".join(re.findall(r"^\| (.*?) \|", UPGRADE_GUIDE, re.M))
+    assert not set(import_module(module).__all__) - {*linked, *re.findall(r"`(\w+)", old_names)}
+
+
+def test_every_page_of_directives_leads_to_the_index() -> None:
+    for page in PAGES:
+        introduction, directive, _ = page.read_text().partition("\n::: ")
+        assert not directive or "](api.md#" in introduction, page.name
