@@ -412,7 +412,34 @@ OPEN_SEEDS = {
     **dict.fromkeys([44125, 47077, 47861, 53799], "holding"),
     **dict.fromkeys([41036, 46673, 47354, 47717], "draining"),
     **dict.fromkeys([47249, 84401], "bulky_failover"),
-    **dict.fromkeys([38288, 45983, 47134, 57085, 73016, 82178, 83082, 83467, 84877, 85638, 89655]),
+    # liveness.call: At a peer round trip of 0.5 s, a new client's login and first call take over 3
+    # s through a follower.
+    38288: None,
+    # regret.calls: Client links are slow, and the connection to the leader is reset while it has
+    # all writes in flight.
+    45983: None,
+    # regret.calls: All members resume from a pause, and are killed 2 ms later.
+    47134: None,
+    # recovery.call: At a peer round trip of 60 ms, a new client's large exactly-once write succeeds
+    # in just over 1 s behind a size limit.
+    57085: None,
+    # liveness.call: A load balancer sends a new client to a stray with a slow disk, which passes
+    # every quorum check.
+    73016: None,
+    # liveness.call: At a peer round trip of 0.5 s, a login through a follower leaves too little
+    # time for the first write.
+    82178: None,
+    83082: None,
+    # liveness.call: Three of four members behind a load balancer have narrow links, and a large
+    # write tries two of those.
+    83467: None,
+    # regret.calls: The password changes just as an outage ends, and the calls that round_robin has
+    # queued run just before that.
+    84877: None,
+    85638: None,
+    # liveness.call, liveness.watch: All five members behind a DNS name fall silent as a sixth
+    # joins, and the next lookup comes too late.
+    89655: None,
 }
 """The seeds that still break a rule, and the trade-off that causes it, if any."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.simulation.mutant_seeds import Detection, detections, documented, table
+from tests.support.simulation.mutant_seeds import Detection, detections
 from tests.support.simulation.mutants import MUTANTS, mutated
 from tests.support.simulation.run import run
 
@@ -30,5 +30,5 @@ def test_without_the_bug_the_seed_passes(seed: int) -> None:
     assert not outcome.failed, str(outcome)
 
 
-def test_the_document_is_up_to_date() -> None:
-    assert documented() == table(), FIND
+def test_every_planted_bug_is_described() -> None:
+    assert not [name for name, mutant in MUTANTS.items() if not mutant.detail]

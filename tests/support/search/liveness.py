@@ -1,4 +1,13 @@
-"""Property 2: ``health_aware`` finds a usable member within the detection time."""
+"""Property 2: ``health_aware`` finds a usable member within the detection time.
+
+A rolling restart or leader transfer may fail only writes in flight. The exemptions are:
+
+- A write with ``retry="safe"`` may be lost on a silent member until the detection time after the
+  client's first failed call there.
+- ``WrongCluster`` is not a failure while the client cannot reach a majority of its cluster.
+- No member is usable while the password is stale or an interceptor raises, and for 2 s of backoff
+  afterward.
+"""
 
 from math import inf
 

@@ -1,4 +1,9 @@
-"""Property 3: after the last repair, clients behave as if there had been no fault."""
+"""Property 3: after the last repair, clients behave as if there had been no fault.
+
+Under ``health_aware``, calls recover after the detection time. After the recovery time, busy
+clients use every endpoint and write to the leader, and a watch leaves a newly silent member within
+the detection time. That failover is not timed behind a load balancer.
+"""
 
 from .ledger import SMALL
 from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, RECOVERY_SECONDS

@@ -1,4 +1,7 @@
-"""Property 4: on the same schedule, ``health_aware`` fails no more calls than ``round_robin``."""
+"""Property 4: on the same schedule, ``health_aware`` fails no more calls than ``round_robin``.
+
+Small and large reads and writes are compared separately.
+"""
 
 from collections import defaultdict
 from dataclasses import replace

@@ -1,4 +1,16 @@
-"""Property 1: nothing that a client reports is wrong, under any policy."""
+"""Property 1: nothing that a client reports is wrong, under any policy.
+
+Histories are linearizable. Rejected writes were not applied, and only ``at_least_once`` applies a
+write twice. Watches are complete, caches converge, a lock has one holder, and jobs are neither lost
+nor run after ``done()``. No task, timer or socket outlives ``close()``.
+
+A stray is a wiped member that runs as its own cluster. Under ``health_aware``, it serves no call
+once a majority has been reachable for the detection time. A client's recipes are exempt from safety
+and liveness if it could not outvote a stray, as with other policies or a load balancer.
+
+A restore may lose jobs and leases, and a lock may have two holders for one TTL. Without a revision
+bump, an open watch's later events are not checked.
+"""
 
 from collections import Counter
 from itertools import combinations

@@ -2,6 +2,10 @@
 
 Disabling one shows whether it causes a violation. That is a diagnosis only, because a bug in the
 feature would disappear too.
+
+- ``holding`` loses if the quorum check has a very slow link, or the member serves only briefly.
+- ``draining`` loses if open streams would delay the stop of a member that the quorum still needs.
+- ``bulky_failover`` loses if all peer links are narrow, so that a copy of a write only adds load.
 """
 
 from contextlib import ExitStack

@@ -1,4 +1,18 @@
-"""Startup of a simulated member from its disk, following the server's boot sequence."""
+"""Startup of a simulated member from its disk, following the server's boot sequence.
+
+These crash recovery cases are easy to break in the WAL and the startup code:
+
+- A member that is killed during a save can read back data that is not on disk yet. A later power
+  failure would lose a vote or an acknowledged entry, so the WAL is synced when it is opened.
+- The commit index that is saved with a received snapshot must cover that snapshot.
+- A restart can lose the commit index, and the member must not campaign with a configuration that is
+  two changes old. A second membership change in the log therefore counts as proof that the first is
+  committed.
+- A log can be truncated at a snapshot, among entries that a later leader replaced. It must still
+  open, and must not return those entries.
+- A hard state that is saved late must not lower the commit index in the WAL, because the next start
+  would treat that as corruption.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The seeds that detect each planted bug: how to find and store them.
-
-The tests use ``mutant_seeds.json``, which also generates docs/development/simulation.md's table.
-"""
+"""The seeds that detect each planted bug: how to find and store them."""
 
 from __future__ import annotations
 
@@ -10,14 +7,10 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from tests.support.paths import ROOT
-
 from .mutants import MUTANTS, mutated
 from .run import run
 
 SEEDS_PATH = Path(__file__).with_name("mutant_seeds.json")
-DOCUMENT = ROOT / "docs" / "development" / "simulation.md"
-_BEGIN, _END = "<!-- mutants: begin -->\n", "<!-- mutants: end -->\n"
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,30 +61,4 @@ def find(names: list[str], seeds: int, processes: int) -> list[str]:
             print(f"{name}: {detection or f'not in {seeds} seeds'}", flush=True)
     lines = {name: asdict(known[name]) for name in MUTANTS if name in known}
     SEEDS_PATH.write_text(json.dumps(lines, indent=2) + "\n")
-    write_document()
     return missed
-
-
-def write_document() -> None:
-    """Write the table of mutants to the document."""
-    text = DOCUMENT.read_text()
-    before, rest = text.split(_BEGIN)
-    _, after = rest.split(_END)
-    DOCUMENT.write_text(before + _BEGIN + table() + _END + after)
-
-
-def documented() -> str:
-    """Return the table in the document."""
-    return DOCUMENT.read_text().split(_BEGIN)[1].split(_END)[0]
-
-
-def table() -> str:
-    """Return the table of mutants and their detections, in Markdown."""
-    lines = ["| Planted bug | Description and precedent | Violated rule | Seed |"]
-    lines.append("| --- | --- | --- | --- |")
-    for name, detection in detections().items():
-        detail = " ".join(MUTANTS[name].detail.split())
-        lines.append(
-            f"| {name.replace('_', ' ')} | {detail} | {detection.rule} | {detection.seed} |"
-        )
-    return "\n".join(lines) + "\n"

@@ -1,7 +1,6 @@
 """Known bugs of other implementations, planted one at a time to check that the rules detect them.
 
-Each mutant patches functions of the product during one run. Its docstring describes the bug in
-docs/development/simulation.md.
+Each mutant patches functions of the product during one run. Its docstring describes the bug.
 """
 
 from __future__ import annotations
