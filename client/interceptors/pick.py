@@ -100,7 +100,9 @@ class PickInterceptor(Interceptor):
             headers = call.headers
             # A read is served the moment that a leader is elected, so it waits if it can be raced
             if self._requires_leader and (
-                (kind is _WRITE and rpc is not CLUSTER_MEMBER_PROMOTE)  # its rejection is ambiguous
+                # etcd checks hasleader before the handler (v3rpc/interceptor.go). A promotion can
+                # get the same error after it was forwarded (waitLeader in v3_server.go).
+                (kind is _WRITE and rpc is not CLUSTER_MEMBER_PROMOTE)
                 or rpc is AUTH_AUTHENTICATE
                 or (self._timeouts.is_strained and kind is RequestKind.LINEARIZABLE_READ)
             ):

@@ -133,7 +133,7 @@ def test_the_page_shows_how_to_register(server: LocalMember, tmp_path: Path) -> 
     )
     given = [f"--{name}" for name in re.findall(r"^(\S*thread\S*) = true$", options, re.MULTILINE)]
     with Client([server.endpoint]) as client:
-        client.put("colour", "0")
+        client.put("color", "0")
         with (
             serving(program, server, tmp_path, *given),
             client.services("billing") as instances,
