@@ -18,17 +18,17 @@ public class Main {
     public static void main(String[] arguments) throws Exception {
         endpoint = arguments[0];
 
-        put("colour", "blue", "0");
-        String request = "{\"key\": \"%s\"}".formatted(encoded("colour"));
+        put("color", "blue", "0");
+        String request = "{\"key\": \"%s\"}".formatted(encoded("color"));
         String found = call("kv/range", request, BodyHandlers.ofString());
-        System.out.println("colour is " + decoded(field("value", found)));
+        System.out.println("color is " + decoded(field("value", found)));
 
-        String watch = "{\"create_request\": {\"key\": \"%s\"}}".formatted(encoded("colour"));
+        String watch = "{\"create_request\": {\"key\": \"%s\"}}".formatted(encoded("color"));
         try (var lines = call("watch", watch, BodyHandlers.ofLines())) {
             var events = lines.iterator();
             events.next(); // the watch is there, and sees every change from here on
-            put("colour", "green", "0");
-            System.out.println("colour became " + decoded(field("value", events.next())));
+            put("color", "green", "0");
+            System.out.println("color became " + decoded(field("value", events.next())));
         }
 
         String lease = field("ID", call("lease/grant", "{\"TTL\": 60}", BodyHandlers.ofString()));

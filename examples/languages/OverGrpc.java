@@ -18,7 +18,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
 public class OverGrpc {
-    static final ByteString COLOUR = bytes("colour");
+    static final ByteString COLOUR = bytes("color");
 
     public static void main(String[] arguments) throws Exception {
         var address = URI.create(arguments[0]).getAuthority();
@@ -27,7 +27,7 @@ public class OverGrpc {
 
         kv.put(PutRequest.newBuilder().setKey(COLOUR).setValue(bytes("blue")).build());
         var found = kv.range(RangeRequest.newBuilder().setKey(COLOUR).build());
-        System.out.println("colour is " + found.getKvs(0).getValue().toStringUtf8());
+        System.out.println("color is " + found.getKvs(0).getValue().toStringUtf8());
 
         var changes = new Changes();
         var watch = WatchGrpc.newStub(channel).watch(changes);
@@ -35,7 +35,7 @@ public class OverGrpc {
         watch.onNext(WatchRequest.newBuilder().setCreateRequest(create).build());
         changes.created.get(10, TimeUnit.SECONDS);
         kv.put(PutRequest.newBuilder().setKey(COLOUR).setValue(bytes("green")).build());
-        System.out.println("colour became " + changes.first.get(10, TimeUnit.SECONDS));
+        System.out.println("color became " + changes.first.get(10, TimeUnit.SECONDS));
         watch.onCompleted();
 
         var lease = LeaseGrpc.newBlockingStub(channel).leaseGrant(LeaseGrantRequest.newBuilder().setTTL(60).build());

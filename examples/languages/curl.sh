@@ -8,16 +8,16 @@ value_in() { sed 's/.*"value":"\([^"]*\)".*/\1/' | base64 --decode; }
 number_in() { sed "s/.*\"$1\":\"\([0-9]*\)\".*/\1/"; }
 call() { curl --silent --show-error --fail --max-time 10 "$etcd/v3/$1" --data "$2"; }
 
-colour=$(base64_of colour)
-call kv/put "{\"key\": \"$colour\", \"value\": \"$(base64_of blue)\"}" > /dev/null
-echo "colour is $(call kv/range "{\"key\": \"$colour\"}" | value_in)"
+color=$(base64_of color)
+call kv/put "{\"key\": \"$color\", \"value\": \"$(base64_of blue)\"}" > /dev/null
+echo "color is $(call kv/range "{\"key\": \"$color\"}" | value_in)"
 
-exec 3< <(exec curl --silent --no-buffer --max-time 10 "$etcd/v3/watch" --data "{\"create_request\": {\"key\": \"$colour\"}}")
+exec 3< <(exec curl --silent --no-buffer --max-time 10 "$etcd/v3/watch" --data "{\"create_request\": {\"key\": \"$color\"}}")
 watch=$!
 read -r created <&3 # from here on the watch sees every change
-call kv/put "{\"key\": \"$colour\", \"value\": \"$(base64_of green)\"}" > /dev/null
+call kv/put "{\"key\": \"$color\", \"value\": \"$(base64_of green)\"}" > /dev/null
 read -r event <&3
-echo "colour became $(value_in <<< "$event")"
+echo "color became $(value_in <<< "$event")"
 kill "$watch"
 
 lease=$(call lease/grant '{"TTL": 60}' | number_in ID)

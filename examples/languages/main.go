@@ -24,16 +24,16 @@ func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 
-	written, err := etcd.Put(ctx, "colour", "blue")
+	written, err := etcd.Put(ctx, "color", "blue")
 	must(err)
-	found, err := etcd.Get(ctx, "colour")
+	found, err := etcd.Get(ctx, "color")
 	must(err)
-	fmt.Printf("colour is %s\n", found.Kvs[0].Value)
+	fmt.Printf("color is %s\n", found.Kvs[0].Value)
 
-	changes := etcd.Watch(ctx, "colour", clientv3.WithRev(written.Header.Revision+1))
-	_, err = etcd.Put(ctx, "colour", "green")
+	changes := etcd.Watch(ctx, "color", clientv3.WithRev(written.Header.Revision+1))
+	_, err = etcd.Put(ctx, "color", "green")
 	must(err)
-	fmt.Printf("colour became %s\n", (<-changes).Events[0].Kv.Value)
+	fmt.Printf("color became %s\n", (<-changes).Events[0].Kv.Value)
 
 	lease, err := etcd.Grant(ctx, 60)
 	must(err)

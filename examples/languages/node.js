@@ -5,13 +5,13 @@ const { Etcd3 } = require("etcd3");
 async function main(endpoint) {
   const etcd = new Etcd3({ hosts: endpoint });
 
-  await etcd.put("colour").value("blue");
-  console.log("colour is", await etcd.get("colour").string());
+  await etcd.put("color").value("blue");
+  console.log("color is", await etcd.get("color").string());
 
-  const watch = await etcd.watch().key("colour").create();
+  const watch = await etcd.watch().key("color").create();
   const changed = new Promise((resolve) => watch.once("put", resolve));
-  await etcd.put("colour").value("green");
-  console.log("colour became", (await changed).value.toString());
+  await etcd.put("color").value("green");
+  console.log("color became", (await changed).value.toString());
   await watch.cancel();
 
   await etcd.lease(60, { autoKeepAlive: false }).put("online/node").value("yes");
