@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final
 
-from benchmarks.support.pages import replace_measured, section
+from benchmarks.support.pages import excerpt, replace_measured, section
 from benchmarks.support.real_etcd import etcd_binary
 from benchmarks.support.report import ROOT, console, machine_with_etcd, save_tables, show
 from etcd_pinwheel import Client
@@ -165,7 +165,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     show(console(), tables)
     console().print(f"results: {save_tables('sites', facts, tables)}")
     if options.write_docs:
-        PAGE.write_text(replace_measured(PAGE.read_text(), section(facts, tables)))
+        latency, mirror = tables
+        shown = [excerpt(latency, where=lambda distance: "40 ms" in distance), mirror]
+        PAGE.write_text(replace_measured(PAGE.read_text(), section(facts, shown)))
     return 0
 
 

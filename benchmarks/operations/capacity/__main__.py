@@ -91,7 +91,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     report.show(console, sections)
     console.print(f"results: {report.save_tables('capacity', facts, sections)}")
     if options.write_docs:
-        console.print(f"page: {pages.write(PAGE, pages.section(facts, sections)).resolve()}")
+        shown = [pages.excerpt(table, "etcd (req/s)") for table in sections]
+        console.print(f"page: {pages.write(PAGE, pages.section(facts, shown)).resolve()}")
     return 0
 
 

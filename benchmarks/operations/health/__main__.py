@@ -1,4 +1,9 @@
-"""Record the metrics of a cluster during faults, and chart them or save them as test data."""
+"""Record the metrics of a cluster during faults, and chart them or save them as test data.
+
+Set TMPDIR=/dev/shm to keep real disk latency out of the recording. The chart takes about two
+minutes, and --for-rules about five. Check the alert rules against the test data with
+"promtool test rules tests/data/recorded-faults/*.yml".
+"""
 
 from __future__ import annotations
 

@@ -41,7 +41,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     console.print(f"results: {report.save_tables('parameters', facts, sections)}")
     chart = report.RESULTS / "setup.svg"
     if options.write_docs:
-        path = pages.write(PAGE, pages.section(facts, sections))
+        shown = pages.excerpt(elections.table(outages), "etcd median", "etcd max")
+        path = pages.write(PAGE, pages.section(facts, [shown]))
         chart = path.with_suffix(".svg")
         console.print(f"page: {path.resolve()}")
     history.draw(chart, sizes)

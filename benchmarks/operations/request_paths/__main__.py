@@ -53,7 +53,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         console.print(f"chart: {drawn}")
     if options.write_docs:
         page = OPERATIONS / "request-paths.md"
-        measured = pages.section(facts, tables)
+        measured = pages.section(facts, [replacement_table({"etcd": replaced["etcd"]})])
         page.write_text(pages.replace_measured(page.read_text(), measured))
     return 0
 

@@ -79,7 +79,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     results = {"machine": facts, "coordination": measured, "failover": failover}
     console.print(f"results: {report.save_json('zookeeper', results)}")
     if options.write_docs:
-        texts = pages.blocks("zookeeper", facts, sections)
+        shown = [pages.excerpt(table, "etcd", "ZooKeeper") for table in sections]
+        texts = pages.blocks("zookeeper", facts, shown)
         console.print(f"page: {pages.write_blocks('../operations/comparison', texts)}")
     return 0
 
