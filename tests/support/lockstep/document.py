@@ -14,9 +14,7 @@ DOCUMENT = ROOT / "docs" / "server" / "differences.md"
 INTRODUCTION = """\
 # Differences from etcd
 
-The bundled server implements etcd 3.7, and differential tests compare its responses with those of
-a real etcd. The table below lists every difference that those tests find. An unlisted difference
-fails a test, and so does a row that no longer applies.
+This page lists every known difference between the responses of the bundled server and etcd 3.7.
 
 ## Unsupported features
 
@@ -31,15 +29,29 @@ fails a test, and so does a row that no longer applies.
 | --- | --- | --- | --- |
 """
 
+CRASHES = """
+## Crashes
+
+These requests crash etcd, but not the bundled server.
+
+| Request | etcd 3.7 | Bundled server |
+| --- | --- | --- |
+"""
+CRASH_REASON = "A request must not crash the server."
+
 
 def text() -> str:
     """Return the whole page."""
-    lines = (
-        f"| {row.what} | {row.etcd_does} | {row.ours_does} | {row.reason} |\n"
-        for row in rows()
-        if row.until is None
-    )
-    return INTRODUCTION + "".join(lines)
+    behavior, crashes = INTRODUCTION, CRASHES
+    for row in rows():
+        if row.until is not None:
+            continue
+        cells = f"| {row.what} | {row.etcd_does} | {row.ours_does} |"
+        if row.reason == CRASH_REASON:
+            crashes += f"{cells}\n"
+        else:
+            behavior += f"{cells} {row.reason} |\n"
+    return behavior + crashes
 
 
 if __name__ == "__main__":
