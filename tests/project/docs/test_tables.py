@@ -6,6 +6,8 @@
 from __future__ import annotations
 
 import re
+import subprocess
+import sys
 from collections.abc import Iterable
 from dataclasses import fields
 from pathlib import Path
@@ -21,7 +23,7 @@ from etcd_pinwheel.client.error_handler.decision import ROUND_ROBIN_TABLE, Retry
 from etcd_pinwheel.client.error_handler.health_aware import HEALTH_AWARE_TABLE
 from etcd_pinwheel.client.error_handler.pinned_tables import PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE
 from etcd_pinwheel.client.interceptors import CallOptions
-from etcd_pinwheel.server_stub.config.flag import Support
+from etcd_pinwheel.server_stub.config.flag import BEYOND_ETCD, Support
 from etcd_pinwheel.server_stub.config.flags import FLAGS
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.markdown import rows_under
@@ -173,15 +175,15 @@ def test_every_public_name_is_on_the_page() -> None:
 
 
 def flag_tables() -> str:
-    """Return tables of all flags, in Markdown."""
-    return "\n".join([*_served(), "", *_others(Support.IGNORED), "", *_others(Support.REJECTED)])
+    """Return tables of the flags that differ from etcd's, in Markdown."""
+    return "\n".join([*_added(), "", *_others(Support.IGNORED), "", *_others(Support.REJECTED)])
 
 
-def _served() -> Iterable[str]:
+def _added() -> Iterable[str]:
     yield "| Flag | Meaning | Default |"
     yield "| --- | --- | --- |"
     for flag in FLAGS.values():
-        if flag.support is Support.SUPPORTED:
+        if flag.section == BEYOND_ETCD:
             default = flag.default or "''"
             yield f"| `{flag.name}` | {flag.help.replace('<', '&lt;')} | `{default}` |"
 
@@ -206,8 +208,20 @@ def test_flags() -> None:
 
 
 def test_no_flag_is_left_out() -> None:
-    """The tables group flags; each must still be there once."""
-    assert sorted(re.findall(r"`([a-z0-9-]+)`(?=[ ,])", _first_cells())) == sorted(FLAGS)
+    """The tables group flags; each that differs from etcd's must still be there once."""
+    differing = [
+        name
+        for name, flag in FLAGS.items()
+        if flag.section == BEYOND_ETCD or flag.support is not Support.SUPPORTED
+    ]
+    assert sorted(re.findall(r"`([a-z0-9-]+)`(?=[ ,])", _first_cells())) == sorted(differing)
+
+
+@pytest.mark.process
+def test_the_help_has_every_flag() -> None:
+    command = [sys.executable, "-m", "etcd_pinwheel.server_stub", "--help"]
+    shown = subprocess.check_output(command, text=True, stderr=subprocess.STDOUT, timeout=60)
+    assert set(re.findall(r"^  --([a-z0-9-]+)", shown, re.M)) >= set(FLAGS)
 
 
 def _first_cells() -> str:
@@ -227,8 +241,8 @@ def test_metrics() -> None:
 
     with LocalMember() as member, urlopen(f"{member.client_url}/metrics") as reply:
         exposed = set(re.findall(r"^# TYPE (etcd_\w+)", reply.read().decode(), re.M))
-    told = set(re.findall(r"`(etcd_\w+)`", (DOCS / "server" / "security.md").read_text()))
-    assert told == {name for name in exposed if not name.endswith("_created")}
+    expected = set((ROOT / "tests" / "data" / "server_metrics.txt").read_text().split())
+    assert expected == {name for name in exposed if not name.endswith("_created")}
 
 
 # All pages
