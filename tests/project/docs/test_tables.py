@@ -110,10 +110,10 @@ def test_events() -> None:
 
 
 def test_causes_that_are_logged_under_another_name() -> None:
-    text = (DOCS / "client" / "monitoring.md").read_text()
-    renamed = {(cause.label, cause.name.lower()) for cause in Cause}
-    renamed = {(label, name) for label, name in renamed if label != name}
-    assert renamed <= set(re.findall(r"`(\w+)`\s+for\s+`(\w+)`", text))
+    text = (DOCS / "client" / "retries.md").read_text()
+    renamed = {(cause.name.lower(), cause.label) for cause in Cause}
+    renamed = {(name, label) for name, label in renamed if label != name}
+    assert renamed == set(re.findall(r"^\| `(\w+)` .*Logged as `(\w+)`", text, re.M))
 
 
 def test_per_call_options() -> None:
