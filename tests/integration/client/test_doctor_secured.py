@@ -79,7 +79,9 @@ def test_wrong_client_settings(make, transport):
             assert expected in diagnose(cluster, endpoint, **settings)
 
 
-@pytest.mark.parametrize(("age_days", "advice"), [(5, "Renew"), (-5, "Compare the clocks")])
+@pytest.mark.parametrize(
+    ("age_days", "advice"), [(5, "Renew the member's"), (-5, "Compare the clocks")]
+)
 def test_a_certificate_outside_its_validity(make, tmp_path, age_days, advice):
     ca = sign(tmp_path, "ca")
     server = sign(tmp_path, "server", ca)
@@ -87,8 +89,13 @@ def test_a_certificate_outside_its_validity(make, tmp_path, age_days, advice):
     binary = ETCD if make == "etcd" else None
     with LocalMember(*flags, binary=binary, client_scheme="https") as member:
         sign(tmp_path, "server", ca, age_days=age_days)  # the member reloads it
-        with Client(member.client_url, ca=ca.certificate_file, username="a", password="b") as etcd:
-            eventually(lambda: advice in text_of(examine(etcd).findings))
+        settings = {"ca": ca.certificate_file, "username": "ann", "password": "secret"}
+
+        def is_advised():
+            with Client(member.client_url, **settings) as etcd:
+                return advice in text_of(examine(etcd).findings)
+
+        eventually(is_advised)
 
 
 def test_a_missing_client_certificate(make):

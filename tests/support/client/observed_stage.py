@@ -6,8 +6,8 @@ from typing import Any
 
 from etcd_pinwheel.client.channel.credentials import Credentials
 from etcd_pinwheel.client.interceptors.telemetry import TelemetryInterceptor
-from etcd_pinwheel.client.telemetry.observer import Observer
-from etcd_pinwheel.client.telemetry.record import CallRecord, code_of
+from etcd_pinwheel.client.telemetry.observer import Observer, code_of
+from etcd_pinwheel.client.telemetry.record import CallRecord
 from etcd_pinwheel.protos.errors import Code
 from tests.support.client.call_stage import Stage
 

@@ -12,8 +12,8 @@ from etcd_pinwheel.client.channel.credentials import Credentials
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.interceptors.telemetry import TelemetryInterceptor
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
-from etcd_pinwheel.client.telemetry.observer import Observer
-from etcd_pinwheel.client.telemetry.record import AttemptRecord, CallRecord, WaitRecord, code_of
+from etcd_pinwheel.client.telemetry.observer import Observer, code_of
+from etcd_pinwheel.client.telemetry.record import AttemptRecord, CallRecord, WaitRecord
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateResponse, RangeRequest, RangeResponse
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE

@@ -17,7 +17,7 @@ from opentelemetry.semconv.attributes import error_attributes, rpc_attributes, s
 from opentelemetry.semconv.schemas import Schemas
 from opentelemetry.trace import SpanKind, StatusCode
 
-from etcd_pinwheel import Client, EtcdError, TimedOut
+from etcd_pinwheel import Client, EtcdError, NotSent, TimedOut
 from etcd_pinwheel.client.channel.credentials import Credentials
 from etcd_pinwheel.client.runtime.flow import Send
 from etcd_pinwheel.client.telemetry import spans
