@@ -33,7 +33,7 @@ def parse(
 ) -> tuple[Sequence[Any], Sequence[str]]:
     """Return a file's documents and any warnings. Raises ValueError or ImportError."""
     match file_format:
-        case "json":
+        case "json" | "jsonc":
             return [read_json(text)], ()
         case "toml":
             return [parse_toml(text)], ()
@@ -55,7 +55,7 @@ def parse(
 def serialize(values: Mapping[str, Any], file_format: Format) -> str:
     """Serialize JSON values. Raises ValueError or ImportError."""
     match file_format:
-        case "json":
+        case "json" | "jsonc":
             return json.dumps(values, ensure_ascii=False, indent=2) + "\n"
         case "toml":
             from tomli_w import dumps

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-Format: TypeAlias = Literal["toml", "yaml", "json", "env", "properties"]
+Format: TypeAlias = Literal["toml", "yaml", "json", "env", "properties", "jsonc"]
 DottedNames: TypeAlias = Literal["nest", "keep"]
 Option: TypeAlias = Literal["encoding", "format", "profile", "dotted_names"]
 

@@ -26,6 +26,7 @@ from .file_formats import FORMATS, format_of, parse, serialize
 from .file_options import DottedNames, FileOptions, Format, OptionNeeded
 from .limits import MAX_FILE_BYTES
 from .profiles import select_documents
+from .quarkus import unapplied_profiles
 from .release import check_size, stored_form
 from .values import differences, same_names
 
@@ -51,15 +52,17 @@ def load_settings(
 
     YAML is parsed as YAML 1.2. A warning is logged for values that YAML 1.1 parsers read
     differently, such as ``off`` or ``0644``. All values in ``.env`` and ``.properties`` files are
-    strings. In a ``.env`` file, names are lowercased, and ``__`` separates nested names.
+    strings. In a ``.env`` file, names are lowercased, and ``__`` separates nested names. JSON may
+    have comments and trailing commas if the ``settings`` extra is installed.
 
     Args:
         path: The file.
         encoding: The encoding of a file without a byte-order mark. The default is UTF-8.
         format: The file format. By default the file name selects it, as in ``app.yml`` or
             ``.env.production``.
-        profile: The active Spring profiles, as a list or a comma-separated string. ``"default"``
-            selects the shared settings. Required if the file has documents for several profiles.
+        profile: The active Spring or Quarkus profiles, as a list or a comma-separated string.
+            ``"default"`` selects the shared settings. Required if the file has documents for
+            several profiles. Without it, names such as ``%prod.port`` are kept, with a warning.
         dotted_names: ``"nest"`` reads ``db.pool_size`` as ``pool_size`` inside ``db``, and
             ``"keep"`` reads it as one name. By default, only ``.properties`` files are nested.
 
@@ -163,7 +166,10 @@ def decode_settings(
         raise TooDeep from None
     except Exception as error:  # The libraries raise many types for malformed input.
         raise ValueError(_with_hint(str(error), text)) from None
-    return _combine(documents, file_format, options), _truncated(warnings)
+    values = _combine(documents, file_format, options)
+    if options.profile is None and file_format in ("yaml", "properties"):
+        warnings = [*unapplied_profiles(documents, options), *warnings]
+    return values, _truncated(warnings)
 
 
 def encode_settings(values: Mapping[str, Any], file_format: Format) -> tuple[str, list[str]]:

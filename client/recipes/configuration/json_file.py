@@ -1,4 +1,4 @@
-"""Reading of settings as JSON, with explanations for the most common mistakes."""
+"""Reading of settings as JSON, which may have comments and trailing commas (JSONC)."""
 
 from __future__ import annotations
 
@@ -7,17 +7,49 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from ....nesting import parse_json
+from ....extras import install
+from ....nesting import check_depth, parse_json
 
 
 def read_json(text: str) -> Any:
-    """Parse JSON, treating an empty file as an empty object. Raises ValueError."""
+    """Parse JSON or JSONC, treating an empty file as an empty object. Raises ValueError."""
     if not text.strip():
         return {}
     try:
         return parse_json(text, object_pairs_hook=_without_duplicates)
     except json.JSONDecodeError as error:
-        raise ValueError(json_problem(error) or str(error)) from None
+        problem = json_problem(error)
+        if not problem or text.startswith("#", error.pos):
+            raise ValueError(problem or str(error)) from None
+    try:
+        return _read_jsonc(text)
+    except ImportError:
+        raise ValueError(f"{problem}, or install JSONC support: {install('settings')}") from None
+
+
+def _read_jsonc(text: str) -> Any:
+    """Parse JSONC. Unlike a JSON5 parser, RapidJSON still rejects unquoted names and the like."""
+    import rapidjson
+
+    class Decoder(rapidjson.Decoder):
+        def start_object(self) -> Any:
+            return []  # Collect pairs, because a dict would hide duplicate keys.
+
+        def end_object(self, pairs: Any) -> Any:
+            return _without_duplicates(pairs)
+
+    if "\0" in text:  # Older versions of RapidJSON would ignore the rest of the file.
+        raise json.JSONDecodeError("Invalid control character", text, text.index("\0"))
+    try:
+        value = Decoder(parse_mode=rapidjson.PM_COMMENTS | rapidjson.PM_TRAILING_COMMAS)(text)
+    except rapidjson.JSONDecodeError as error:
+        found = re.search(r"offset (\d+): (.*?)\.?$", str(error))
+        if found is None:
+            raise
+        position = len(text.encode()[: int(found[1])].decode(errors="ignore"))  # It counts bytes.
+        raise json.JSONDecodeError(found[2], text, position) from None
+    check_depth(value)
+    return value
 
 
 def json_problem(error: json.JSONDecodeError) -> str:

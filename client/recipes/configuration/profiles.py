@@ -1,6 +1,10 @@
-"""The selection of documents from a file that has Spring profiles.
+"""The selection of documents from a file that has Spring or Quarkus profiles.
 
-The rules are those of https://docs.spring.io/spring-boot/reference/features/profiles.html.
+Spring's rules are those of https://docs.spring.io/spring-boot/reference/features/profiles.html:
+
+- Later documents override earlier ones. Lists are replaced whole, and empty sections are ignored.
+- The value of ``on-cloud-platform`` counts as a profile. Selectors are removed from the result.
+- ``spring.profiles.active`` selects nothing here, because it usually names the developer's profile.
 """
 
 from __future__ import annotations
@@ -12,6 +16,7 @@ from typing import Any, Final
 
 from .dotted_names import Index, nest, split_name
 from .file_options import FileOptions, OptionNeeded
+from .quarkus import BUILT_IN_PROFILES, Override, in_merge_order, profiles_of, split_overrides
 from .values import below
 
 DEFAULT_PROFILE: Final = "default"
@@ -78,12 +83,21 @@ def select_documents(
     wanted = _names(options.profile)
     if not wanted:  # probably an unset variable in a deployment script
         raise OptionNeeded("profile", "the profile name is empty", for_shared)
+    split = [split_overrides(each.values) for each in parsed]
+    prefixes = profiles_of(each for _, overrides in split for each in overrides)
+    known = list(dict.fromkeys([*known, *prefixes]))
+    accepted = {*known, DEFAULT_PROFILE, *(BUILT_IN_PROFILES if prefixes else ())}
     for name in wanted if known else ():
-        if name not in (*known, DEFAULT_PROFILE) and not _group(parsed, name):
+        if name not in accepted and not _group(parsed, name):
             problem = f"the file has no profile {name!r}, only {', '.join(known)}"
             raise OptionNeeded("profile", problem, for_shared)
     active = _with_included(parsed, set(wanted))
-    return [each.values for each in parsed if each.applies(active)]
+    applying = [parts for each, parts in zip(parsed, split, strict=True) if each.applies(active)]
+    shared = [values for values, _ in applying]
+    overrides = [each for _, found in applying for each in found]
+    if not overrides:
+        return shared
+    return [*shared, *in_merge_order(overrides, _with_parents(shared, overrides, wanted))]
 
 
 def matches(expression: str, active: Container[str]) -> bool:
@@ -131,6 +145,30 @@ def _with_included(documents: Sequence[_Document], wanted: set[str]) -> set[str]
         for name in added:
             wanted.update(_group(applying, name))
     return active
+
+
+def _with_parents(
+    shared: Sequence[Mapping[Any, Any]], overrides: Sequence[Override], wanted: Sequence[str]
+) -> list[str]:
+    """Return the Quarkus profiles and their ancestors, lowest priority first."""
+    parents: dict[str, list[str]] = {}
+    for override in sorted(overrides, key=lambda each: -len(each.profiles)):
+        if names := _parents(override.values):
+            parents.update(dict.fromkeys(override.profiles, names))
+    pending = [*(name for each in shared for name in _parents(each)), *wanted]
+    found: dict[str, None] = {}
+    while pending:
+        if (name := pending.pop()) not in found:
+            found[name] = None
+            names = parents.get(name, [])
+            pending += names
+            names.clear()  # Profiles may share the list, and rereading it would be quadratic.
+    return list(reversed(found))
+
+
+def _parents(values: Mapping[Any, Any]) -> list[str]:
+    paths = ((root, "config", "profile", "parent") for root in ("smallrye", "quarkus"))
+    return [name for path in paths for name in _take(values, path)[0]]
 
 
 def _group(documents: Sequence[_Document], name: str) -> list[str]:

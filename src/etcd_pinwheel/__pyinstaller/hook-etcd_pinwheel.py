@@ -6,7 +6,7 @@ from PyInstaller.utils.hooks import collect_data_files, collect_entry_point
 
 from etcd_pinwheel.client.balancing import ENTRY_POINT_GROUP
 
-OPTIONAL = ("ruamel.yaml", "dotenv.parser", "tomli_w", "javaproperties")
+OPTIONAL = ("ruamel.yaml", "dotenv.parser", "tomli_w", "javaproperties", "rapidjson")
 """Libraries that read and write settings files."""
 
 policies, modules = collect_entry_point(ENTRY_POINT_GROUP)

@@ -133,10 +133,8 @@ def test_a_spring_file_from_windows_is_imported_and_undone(open_page, etcd, axe)
     page = open_page("settings/spring/default")
     dialog = open_dialog(page, "Import…")
     choose_file(dialog, "application.yml", SPRING.encode("utf-16"))
-    expect(preview(dialog)).to_contain_text(
-        "the file has the profiles prod. Under “Spring profiles”"
-    )
-    dialog.get_by_label("Spring profiles").fill("prod")
+    expect(preview(dialog)).to_contain_text("the file has the profiles prod. Under “Profiles”")
+    dialog.get_by_label("Profiles").fill("prod")
     expect(preview(dialog)).to_contain_text("Under “Dotted names”")
     dialog.get_by_label("Dotted names").select_option("Nest")
     expect(preview(dialog)).to_contain_text("3 changes from the active release (1).")

@@ -60,7 +60,7 @@ def test_an_upload_is_parsed_like_the_file_on_disk(tmp_path, name, data, options
         ("app.yaml", b"a: 1\n---\na: 2", "profile", "a has different values in two documents"),
         ("app.yaml", b"db.size: 1", "dotted_names", '"db.size" could be one name with dots'),
         ("app.properties", b"a=1\na.b=2", "dotted_names", "a has a value, and a.b is under it"),
-        ("app.json", b'{"a": 1,}', "content", "line 1 has a trailing comma"),
+        ("app.json", b'{"a": 1,,}', "content", "line 1 column 9"),
         ("app.yaml", b"- 1", "content", "the top level must be a mapping"),
         ("app.yaml", b"a: .nan", "content", "a is nan"),
         ("app.json", b"[" * 1000 + b"]" * 1000, "content", "nesting exceeds the limit"),

@@ -15,6 +15,7 @@ const ENCODINGS = [
   ['cp1251', 'Windows-1251'],
 ];
 const OPTIONS = ['encoding', 'profile', 'dotted_names'];
+const READABLE = [...FORMATS, ['jsonc', 'JSONC']];
 const DEFAULTS = { name: '', file: '', format: 'yaml', encoding: '', profile: '', dotted_names: '' };
 
 /** The state of an `UploadForm`. `fields` is what the server needs to parse it. */
@@ -56,7 +57,7 @@ export function UploadForm({ upload, invalid, children = null }) {
       if (picker.current) picker.current.value = ''; // so that a corrected file can be chosen again
     }
   };
-  const formats = name ? [['', t('manage.format-from-name')], ...FORMATS] : FORMATS;
+  const formats = name ? [['', t('manage.format-from-name')], ...READABLE] : READABLE;
   return html`<div class="manage-row">
       <${Select} label=${t('manage.format')} value=${format} options=${formats} isInvalid=${invalid === 'format'}
         onChange=${(chosen) => update({ format: chosen })} />

@@ -48,7 +48,7 @@ export default {
   'manage.choose-file': 'Choose file…',
   'manage.remove-file': 'Remove file',
   'manage.options': 'Parsing options',
-  'manage.option.profile': 'Spring profiles',
+  'manage.option.profile': 'Profiles',
   'manage.option.dotted_names': 'Dotted names',
   'manage.option.encoding': 'Encoding',
   'manage.dots.auto': 'Automatic',
@@ -60,7 +60,7 @@ export default {
   'manage.needs-format': (why) => `Unknown format: ${why}. Select one under “Format”.`,
   'manage.needs-encoding': (why) => `Cannot decode the file: ${why}. Save it as UTF-8, or select its “Encoding”.`,
   'manage.needs-profile': (why) =>
-    `Cannot choose the documents to import: ${why}. Under “Spring profiles”, enter the profiles to activate, or “default” for only the shared settings.`,
+    `Cannot choose the documents to import: ${why}. Under “Profiles”, enter the profiles to activate, or “default” for only the shared settings.`,
   'manage.needs-dotted-names': (why) => `Ambiguous name: ${why}. Under “Dotted names”, select how to read it.`,
   'manage.no-settings': 'No settings found. To publish an empty release, enter {} as YAML or JSON.',
   'manage.unstorable': (why) => `The settings do not fit in a release: ${sentence(why)}`,

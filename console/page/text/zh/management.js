@@ -41,7 +41,7 @@ export default {
   'manage.choose-file': '选择文件…',
   'manage.remove-file': '移除文件',
   'manage.options': '解析选项',
-  'manage.option.profile': 'Spring Profile',
+  'manage.option.profile': 'Profile',
   'manage.option.dotted_names': '带点的名称',
   'manage.option.encoding': '编码',
   'manage.dots.auto': '自动',
@@ -53,7 +53,7 @@ export default {
   'manage.needs-format': (why) => `无法识别文件格式（${why}）。请在“格式”中选择。`,
   'manage.needs-encoding': (why) => `文件解码失败（${why}）。请另存为 UTF-8，或在“编码”中选择。`,
   'manage.needs-profile': (why) =>
-    `无法确定要导入哪些文档（${why}）。请在“Spring Profile”中填写要激活的 Profile；填写 default 则只导入公共配置。`,
+    `无法确定要导入哪些文档（${why}）。请在“Profile”中填写要激活的 Profile；填写 default 则只导入公共配置。`,
   'manage.needs-dotted-names': (why) => `名称有歧义（${why}）。请在“带点的名称”中选择解析方式。`,
   'manage.no-settings': '没有找到配置项。如需发布空配置，请以 YAML 或 JSON 格式输入 {}。',
   'manage.unstorable': (why) => `配置超出单个版本的限制：${why}`,

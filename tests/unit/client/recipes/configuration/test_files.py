@@ -140,11 +140,7 @@ def test_an_invalid_option_is_rejected(option, tmp_path):
     [
         ("s.json", '{"a": 1, "a": 2}', "duplicate key 'a'"),
         ("s.json", "[1]", "must be a mapping"),
-        ("s.json", '{\n"a": 1 // more load\n}', "line 2 has a comment, .*; remove it$"),
         ("s.json", '{\n# more load\n"a": 1}', "line 2 has a comment"),
-        ("s.json", '/* more load */ {"a": 1}', "line 1 has a comment"),
-        ("s.json", '{\n"a": [1, 2],\n}', "line 2 has a trailing comma"),
-        ("s.json", '{"a": [\n1,\n2,\n\n]}', "line 3 has a trailing comma"),
         ("s.json", '{"a": {{ size }}}', "line 1 has {{ size }}: fill in the template"),
         ("s.toml", "a = 1\nb = {{ size }}", "line 2 has {{ size }}: fill in the template"),
         ("s.json", "{“a”: 1}", "typographic quotes"),

@@ -34,6 +34,7 @@ def exactly(values):
 
 REPRESENTABLE = {
     "json": settings_with(TEXTS, SCALARS | st.none()),
+    "jsonc": settings_with(TEXTS, SCALARS | st.none()),
     "yaml": settings_with(TEXTS, SCALARS | st.none()),
     "toml": settings_with(TEXTS, SCALARS),
     "properties": settings_with(WORDS | st.sampled_from(["0", "a b", "/**"]), TEXTS, min_size=1),

@@ -1,0 +1,60 @@
+"""Settings files with Quarkus profiles."""
+
+import pytest
+
+from etcd_pinwheel.client.recipes.configuration.file_options import FileOptions, OptionNeeded
+from etcd_pinwheel.client.recipes.configuration.files import decode_settings
+
+FILES = {
+    "properties": "%prod.db.host=p\n%dev.db.host=d\n%dev,test.db.host=t\ndb.host=s\ndb.user=u",
+    "yaml": """
+"%prod": {db: {host: p}}
+"%dev": {db: {host: d}}
+"%dev,test": {db: {host: t}}
+"%test":
+db: {host: s, user: u}
+""",
+}
+
+
+def load(text, profile, file_format="properties"):
+    return decode_settings(text.encode(), file_format, FileOptions(profile=profile))
+
+
+@pytest.mark.parametrize("file_format", FILES)
+@pytest.mark.parametrize(
+    ("profile", "host"),
+    [
+        ("prod", "p"),
+        ("dev", "d"),
+        ("test", "t"),
+        ("default", "s"),
+        ("dev,prod", "p"),
+        ("prod,dev", "d"),
+    ],
+)
+def test_precedence(file_format, profile, host):
+    expected = {"db": {"host": host, "user": "u"}}
+    assert load(FILES[file_format], profile, file_format) == (expected, ())
+
+
+@pytest.mark.parametrize("file_format", FILES)
+def test_a_missing_or_misspelled_profile_is_reported(file_format):
+    values, [warning] = load(FILES[file_format], None, file_format)
+    assert values["%prod"] == {"db": {"host": "p"}}
+    assert "profiles prod, dev, test were not applied" in warning
+    with pytest.raises(OptionNeeded, match="no profile 'production', only prod, dev, test"):
+        load(FILES[file_format], "production", file_format)
+
+
+def test_a_built_in_profile_needs_no_overrides():
+    assert load("a=1\n%dev.a=2\n%cpu=3", "prod") == ({"a": "1", "%cpu": "3"}, ())
+
+
+def test_parent_profiles_apply_even_in_a_cycle():
+    parent = "quarkus.config.profile.parent"
+    text = f"{parent}=base\n%eu.{parent}=prod\n%prod.{parent}=eu\n"
+    values, _ = load(
+        text + "%eu.a=eu\n%prod.a=prod\n%prod.b=prod\n%base.b=base\n%base.c=base", "eu"
+    )
+    assert [values[name] for name in "abc"] == ["eu", "prod", "base"]
