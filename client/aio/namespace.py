@@ -259,6 +259,7 @@ class AsyncNamespace(AsyncKV):
         resolve: Callable[[str], object] | None = None,
         check_interval: Duration = 300.0,
         report: bool = True,
+        require_env: bool = False,
     ) -> lazy.AsyncLiveSettings[Any]:
         """Load an application's dynamic configuration and keep it up to date.
 
@@ -276,6 +277,9 @@ class AsyncNamespace(AsyncKV):
             resolve: Called with ``name`` to resolve each value of the form ``secret://name``.
             check_interval: Seconds between polls that back up the watch, with 50% jitter.
             report: Whether to report in etcd which releases this instance runs.
+            require_env: Whether opening raises ``SettingsError``, instead of logging a warning, if
+                neither this application nor an inherited one has a release in ``env``. Starting
+                while etcd is down then needs a cache file with such a release.
 
         Returns:
             Settings that load on entering ``async with``.
@@ -301,6 +305,7 @@ class AsyncNamespace(AsyncKV):
             None if resolve is None else check_callback("resolve", resolve),
             required_seconds("check_interval", check_interval),
             flag("report", report),
+            flag("require_env", require_env),
         )
         return lazy.AsyncLiveSettings(self._core, options)
 

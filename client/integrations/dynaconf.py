@@ -12,6 +12,8 @@
 ``resolve`` arguments of ``client.settings``. The lowercased dynaconf environment selects the
 environment of the releases. ``settings.reload()`` reads them again.
 
+With ``"require_env": True``, loading fails if the environment has no release or etcd is down.
+
 Releases override files, and environment variables override releases.
 
 Published values are literal. With ``"interpret_releases": True``, dynaconf evaluates their tokens,
@@ -83,8 +85,10 @@ def load(
     Raises:
         InvalidArgument: ``ETCD_FOR_DYNACONF`` has no ``app``, or a name or option is invalid.
         ConfigError: The client configuration is invalid.
-        SettingsError: A release is malformed, or refers to a secret and ``resolve`` is not set.
-        EtcdError: The read failed. Temporary errors are raised only if ``silent`` is false.
+        SettingsError: A release is malformed, or refers to a secret and ``resolve`` is not set,
+            or the environment has no release and ``require_env`` is set.
+        EtcdError: The read failed. Temporary errors are raised only if ``silent`` is false or
+            ``require_env`` is set.
     """
     if options := obj.get(OPTIONS):
         _load_releases(obj, dict(options), (env or obj.current_env).lower(), silent, key, validate)
@@ -101,13 +105,17 @@ def _load_releases(
     interpret = client.pop(_INTERPRET, None)
     if not isinstance(interpret, bool | None):
         raise InvalidArgument(f"{_INTERPRET} in {OPTIONS} must be True or False; got {interpret!r}")
+    require_env = client.pop("require_env", False)
+    implicit_env = env == str(obj.get("MAIN_ENV_FOR_DYNACONF")).lower()  # environments=False
     try:
-        values = read_stored(app, env, inherits or (), client)
+        values = read_stored(
+            app, env, inherits or (), client, require_env=require_env, implicit_env=implicit_env
+        )
         if not interpret:
             values = _as_data(obj, app, values, warn_of_syntax=interpret is None)
         values = with_secrets(values, resolve and (lambda name: literal(call(resolve, name))))
     except EtcdError as error:
-        if silent and is_temporary(error):
+        if silent and not require_env and is_temporary(error):
             return
         raise
     if key is not None:

@@ -42,12 +42,13 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         inherits: Applications to inherit settings from. Later ones override earlier ones.
         resolve: A function that returns the secret for the name in a ``secret://<name>``
             reference. Required only if the settings contain such references.
+        require_env: Whether an ``env`` without a release is an error instead of a warning.
 
     Raises:
         InvalidArgument: An application or environment name is invalid.
         ConfigError: The client configuration is invalid.
         SettingsError: A release is malformed, or refers to a secret and ``resolve`` is None, or
-            the value for an ``AliasPath`` is not JSON.
+            the value for an ``AliasPath`` is not JSON, or a required ``env`` has no release.
         EtcdError: The releases could not be read from etcd.
     """
 
@@ -60,9 +61,11 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
         env: str = DEFAULT_ENV,
         inherits: str | Iterable[str] = (),
         resolve: Callable[[str], object] | None = None,
+        require_env: bool = False,
     ) -> None:
         super().__init__(settings_cls)
-        values = with_secrets(read_stored(app, env, inherits, client), resolve)
+        stored = read_stored(app, env, inherits, client, require_env=require_env)
+        values = with_secrets(stored, resolve)
         self._values = model_input(settings_cls, values)
 
     def get_field_value(self, field: FieldInfo, field_name: str) -> tuple[Any, str, bool]:

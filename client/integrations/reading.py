@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from ..arguments import flag
 from ..config import Config
 from ..errors import SettingsError
+from ..recipes.configuration.environments import lacks_env
 from ..recipes.configuration.release import layers, unpublished
-from ..recipes.configuration.values import merged, references, resolved
+from ..recipes.configuration.values import DEFAULT_ENV, merged, references, resolved
 from ..runtime import events
 from ..runtime.waiting import call
 from ..sync.client import Client
@@ -17,15 +19,29 @@ from ..sync.recipes.settings import ReleaseReader
 
 
 def read_stored(
-    app: str, env: str, inherits: str | Iterable[str], client: Mapping[str, Any] | Config
+    app: str,
+    env: str,
+    inherits: str | Iterable[str],
+    client: Mapping[str, Any] | Config,
+    *,
+    require_env: bool = False,
+    implicit_env: bool = False,
 ) -> dict[str, Any]:
     """Return the merged values of the active releases, with their secret references.
 
-    ``client`` is the configuration of the temporary client that reads them.
+    ``client`` is the configuration of the temporary client that reads them. ``implicit_env``
+    means that the user did not choose ``env``, so it cannot be misspelled.
     """
+    require_env = flag("require_env", require_env)
     with Client(config=client) as etcd:
         parts = layers(app, env, inherits)
-        releases = ReleaseReader(KV(etcd._core), parts).read_active()
+        reader = ReleaseReader(KV(etcd._core), parts)
+        releases = reader.read_active()
+        if lacks_env(parts, releases):
+            if require_env:
+                raise SettingsError(str(reader.missing_env()))
+            if env != DEFAULT_ENV and not implicit_env:
+                reader.missing_env().warn()
     if warning := unpublished(parts, releases):
         events.settings_doubtful(f"settings of {parts[-1]}", warning)
     return merged(releases[each][1] for each in parts if each in releases)

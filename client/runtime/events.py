@@ -335,6 +335,13 @@ def settings_doubtful(what: str, reason: str) -> None:
         _log("warning", "settings_doubtful", what=what, reason=reason)
 
 
+def settings_env_unknown(app: str, env: str, environments: Sequence[str], reason: str) -> None:
+    """Warn that an environment has no release. Without logging, Python writes this to stderr."""
+    if _admit(("settings_env_unknown", reason)) is not None:
+        fields = {"app": app, "env": env, "environments": list(environments), "reason": reason}
+        _log("warning", "settings_env_unknown", **fields)
+
+
 def background_error(event: str, error: Exception) -> None:
     """Log an exception from a balancer or an interceptor that has no caller to go to.
 

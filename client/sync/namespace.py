@@ -258,6 +258,7 @@ class Namespace(KV):
         resolve: Callable[[str], object] | None = None,
         check_interval: Duration = 300.0,
         report: bool = True,
+        require_env: bool = False,
     ) -> lazy.LiveSettings[Any]:
         """Load an application's dynamic configuration and keep it up to date.
 
@@ -275,6 +276,9 @@ class Namespace(KV):
             resolve: Called with ``name`` to resolve each value of the form ``secret://name``.
             check_interval: Seconds between polls that back up the watch, with 50% jitter.
             report: Whether to report in etcd which releases this instance runs.
+            require_env: Whether opening raises ``SettingsError``, instead of logging a warning, if
+                neither this application nor an inherited one has a release in ``env``. Starting
+                while etcd is down then needs a cache file with such a release.
 
         Returns:
             Settings that load on entering ``with``.
@@ -300,6 +304,7 @@ class Namespace(KV):
             None if resolve is None else check_callback("resolve", resolve),
             required_seconds("check_interval", check_interval),
             flag("report", report),
+            flag("require_env", require_env),
         )
         return lazy.LiveSettings(self._core, options)
 

@@ -6,10 +6,12 @@ from typing import Final
 
 import click
 
-from ....client.recipes.configuration.release import Release
+from ....client.recipes.configuration.release import Release, layers
 from ....client.recipes.configuration.values import DEFAULT_ENV
 from ....client.sync.recipes.releases import Releases
+from ....client.sync.recipes.settings import ReleaseReader
 from ...exits import Failure
+from ...output import stderr
 from ...session import Session
 from ..screen import wants_json
 
@@ -21,6 +23,9 @@ env_option: Final = click.option(
     default=DEFAULT_ENV,
     show_default=True,
     help="The environment. All others inherit from 'default'.",
+)
+require_env_option: Final = click.option(
+    "--require-env", is_flag=True, help="Fail if the environment does not exist yet."
 )
 comment_option: Final = click.option("-m", "--comment", help="Describe the change in the history.")
 author_option: Final = click.option("--author", help="The author to record.  [default: your login]")
@@ -37,4 +42,18 @@ def find_release(session: Session, app: str, env: str, number: int | None) -> Re
     releases = releases_of(session, app, env)
     if found := releases.current() if number is None else releases.get(number):
         return found
-    raise Failure(f"{app!r} has no active release in {env!r}; see 'pinwheel settings list'")
+    missing = ReleaseReader(session.etcd, layers(app, env, ())).missing_env()
+    raise Failure(str(missing) if missing.others else f"{missing}; see 'pinwheel settings list'")
+
+
+def check_env(session: Session, app: str, env: str, *, required: bool = False) -> None:
+    """Warn if nothing was ever published to an environment, or fail if it is ``required``."""
+    wants_json(session.out)
+    layer = layers(app, env, ())[-1]
+    if (env == DEFAULT_ENV and not required) or session.etcd.get(layer.pointer):
+        return
+    missing = ReleaseReader(session.etcd, [layer]).missing_env()
+    if required:
+        raise Failure(str(missing))
+    if missing.may_be_misspelled:
+        stderr.warning(str(missing))

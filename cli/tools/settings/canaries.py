@@ -14,10 +14,12 @@ from ...session import Session, with_session
 from .arguments import (
     app_argument,
     author_option,
+    check_env,
     comment_option,
     env_option,
     number_argument,
     releases_of,
+    require_env_option,
 )
 from .files import read_for_publishing, with_file_options
 from .reports import ACTIVE_STATE, canary_scope, report_ended, report_state
@@ -53,6 +55,7 @@ _percent_option: Final = click.option(
 @app_argument
 @click.argument("file")
 @env_option
+@require_env_option
 @_label_option
 @_percent_option
 @comment_option
@@ -64,6 +67,7 @@ def trial(
     app: str,
     file: str,
     env: str,
+    require_env: bool,
     labels: Mapping[str, str],
     percent: float,
     comment: str | None,
@@ -71,8 +75,11 @@ def trial(
     options: FileOptions,
 ) -> None:
     """Publish the settings in FILE to a fixed subset of the instances of APP."""
-    release = releases_of(session, app, env).start_trial(
-        read_for_publishing(file, options),
+    releases = releases_of(session, app, env)
+    values = read_for_publishing(file, options)
+    check_env(session, app, env, required=require_env)
+    release = releases.start_trial(
+        values,
         labels=labels,
         percent=percent,
         author=author,
@@ -127,6 +134,7 @@ def end_trial(session: Session, app: str, number: int, env: str) -> None:
         releases.end_trial(number)
         sentence = f"Ended the canary of release {number}."
     else:
+        check_env(session, app, env)
         sentence = f"Nothing changed: {app!r} has no canary of release {number} in {env!r}."
     report_state(session.out, number, "not on trial any more", sentence)
 

@@ -46,7 +46,7 @@ _READING_OPTIONS: Final = (
         "profiles",
         metavar="NAME",
         multiple=True,
-        help="Select a Spring or Quarkus profile, or 'default' for the shared settings. Repeatable.",
+        help="Select a Spring or Quarkus profile, or 'default' for shared settings. Repeatable.",
     ),
     click.option(
         "--nest-dotted-names", is_flag=True, help="Read db.pool_size as pool_size inside db."

@@ -22,7 +22,14 @@ from ...output import stderr
 from ...output.quoting import one_line
 from ...session import Session, with_session
 from ..screen import table, wants_json
-from .arguments import app_argument, env_option, find_release, releases_of
+from .arguments import (
+    app_argument,
+    check_env,
+    env_option,
+    find_release,
+    releases_of,
+    require_env_option,
+)
 from .files import format_option, read_file, save_file, with_file_options
 from .lines import value_lines
 from .reports import ACTIVE_STATE, report_differences
@@ -98,11 +105,13 @@ def show(
 @app_argument
 @env_option
 @click.option("--limit", default=20, show_default=True, help="The maximum number of releases.")
+@require_env_option
 @with_session
-def history(session: Session, app: str, env: str, limit: int) -> None:
+def history(session: Session, app: str, env: str, limit: int, require_env: bool) -> None:
     """List the releases of APP, including canaries, newest first."""
     if limit < 0:
         raise BadArguments(f"--limit must not be negative; got {limit}")
+    check_env(session, app, env, required=require_env)
     is_json = wants_json(session.out)
     layer = layers(app, env, ())[-1]
     found, unreadable = _read_history(session.etcd, layer, limit)
@@ -209,9 +218,11 @@ def _release_named(word: str, env: str, options: FileOptions) -> tuple[str, int 
 @click.command(cls=Verb, short_help="List the running instances and their releases.")
 @app_argument
 @env_option
+@require_env_option
 @with_session
-def users(session: Session, app: str, env: str) -> None:
+def users(session: Session, app: str, env: str, require_env: bool) -> None:
     """List the running instances of APP, with the releases that each one uses."""
+    check_env(session, app, env, required=require_env)
     found = releases_of(session, app, env).users()
     if wants_json(session.out):
         session.out.json([asdict(each) for each in found])

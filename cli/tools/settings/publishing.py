@@ -9,17 +9,21 @@ import click
 
 from ....client.errors import SettingsError
 from ....client.recipes.configuration.file_options import FileOptions
+from ....client.recipes.configuration.release import Layer
 from ....client.sync.recipes.releases import Releases
+from ....client.sync.recipes.settings import ReleaseReader
 from ...flags import Verb
 from ...output import stderr
 from ...session import Session, with_session
 from .arguments import (
     app_argument,
     author_option,
+    check_env,
     comment_option,
     env_option,
     number_argument,
     releases_of,
+    require_env_option,
 )
 from .files import read_for_publishing, with_file_options
 from .reports import report_published
@@ -36,6 +40,7 @@ _based_on_option: Final = click.option(
 @app_argument
 @click.argument("file")
 @env_option
+@require_env_option
 @comment_option
 @author_option
 @_based_on_option
@@ -46,6 +51,7 @@ def publish(
     app: str,
     file: str,
     env: str,
+    require_env: bool,
     comment: str | None,
     author: str | None,
     based_on: int | None,
@@ -57,6 +63,7 @@ def publish(
     """
     releases = releases_of(session, app, env)
     values = read_for_publishing(file, options)
+    check_env(session, app, env, required=require_env)
     before = _active_values(releases)
     release = releases.publish(values, author=author, comment=comment or "", based_on=based_on)
     report_published(session.out, before, release)
@@ -76,12 +83,14 @@ def publish(
 @comment_option
 @author_option
 @_based_on_option
+@require_env_option
 @with_session
 def copy(
     session: Session,
     app: str,
     source: str,
     target: str,
+    require_env: bool,
     number: int | None,
     comment: str | None,
     author: str | None,
@@ -96,10 +105,14 @@ def copy(
       pinwheel settings copy billing --from staging --to prod
     """
     releases = releases_of(session, app, target)
+    if require_env:
+        check_env(session, app, target, required=True)
     before = _active_values(releases)
     release = releases.copy_from(source, number, author=author, comment=comment, based_on=based_on)
     if release.number == 1:  # A misspelled target would otherwise look like a deployment.
-        stderr.warning(f"{app!r} had no releases in {target!r}, so this created the environment")
+        created = f"{app!r} had no releases in {target!r}, so this created the environment"
+        missing = ReleaseReader(session.etcd, [Layer(app, target)]).missing_env()
+        stderr.warning(f"{created}; other {missing.hint}")
     report_published(session.out, before, release)
 
 

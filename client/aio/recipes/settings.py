@@ -18,13 +18,17 @@ from ...errors import (
     Compacted,
     EtcdError,
     InvalidArgument,
+    PermissionDenied,
     SettingsError,
     WaitTimedOut,
 )
+from ...keys import prefix_end, text_of
 from ...recipes.configuration.cache_file import ReleaseCacheFile, Releases
-from ...recipes.configuration.release import Layer, Pointer, Release, to_json, unpublished
+from ...recipes.configuration.environments import EnvironmentRequired, MissingEnvironment, lacks_env
+from ...recipes.configuration.release import ROOT, Layer, Pointer, Release, to_json, unpublished
 from ...recipes.configuration.resolved_secrets import RESOLVED, private_copy
 from ...recipes.configuration.values import (
+    DEFAULT_ENV,
     Section,
     find,
     merged,
@@ -60,6 +64,8 @@ INVALID_RETRY_SECONDS: Final = 30.0
 REPORT_TTL_SECONDS: Final = 30
 REPORT_AFTER_SECONDS: Final = 1.0
 """Delay before the first status report, so that short-lived processes write none."""
+MAX_LISTED_ENVS: Final = 50
+"""The number of environments per application that a message names. Each costs one read."""
 
 Source: TypeAlias = Literal["etcd", "copy", "defaults"]
 """The origin of the current settings. ``"copy"`` is the cache file."""
@@ -79,6 +85,7 @@ class SettingsArguments(TypedDict, total=False):
     resolve: Callable[[str], object] | None
     check_interval: Duration
     report: bool
+    require_env: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +101,7 @@ class SettingsOptions(Generic[M]):
     resolve: Callable[[str], object] | None
     check_interval_seconds: float
     report: bool
+    require_env: bool = False
 
     @property
     def has_defaults(self) -> bool:
@@ -135,6 +143,10 @@ class ReleaseReader:
                     revision = revision or found.revision
             except Compacted:
                 continue
+            except PermissionDenied as error:
+                prefix = self._layers[len(stored)].prefix
+                error.add_note(f"check the names in {prefix!r}, or grant read access to the prefix")
+                raise
             return stored, revision
 
     async def read(self, chosen: Mapping[Layer, int]) -> Releases:
@@ -152,6 +164,35 @@ class ReleaseReader:
                 raise SettingsError(f"release {number} of {layer} is missing")
             found[layer] = number, Release.from_json(number, kv.value).values
         return found
+
+    async def missing_env(self) -> MissingEnvironment:
+        """Look up the alternatives to the last layer's environment. Failed reads do not raise."""
+        own, incomplete = self._layers[-1], ""
+        found: set[str] = set()
+        for app in dict.fromkeys(layer.app for layer in self._layers):
+            prefix = f"{ROOT}/{app}/"
+            try:
+                if not await self._collect_envs(prefix.encode(), found):
+                    incomplete = "there may be more"
+            except PermissionDenied:
+                incomplete = f"no permission to list {prefix!r}"
+            except EtcdError as error:
+                incomplete = f"cannot list {prefix!r}: {type(error).__name__}"
+                break
+        return MissingEnvironment(own, sorted(found - {own.env}), incomplete)
+
+    async def _collect_envs(self, prefix: bytes, found: set[str]) -> bool:
+        """Add an application's environments to ``found``, and return whether those are all."""
+        position, end = prefix, prefix_end(prefix)
+        for _ in range(MAX_LISTED_ENVS):
+            kvs = (await self._kv.range(position, end, limit=1, keys_only=True)).kvs
+            if not kvs:
+                return True
+            env, slash, name = kvs[0].key.removeprefix(prefix).partition(b"/")
+            if name == b"current":  # It sorts first. A misspelled environment has only reports.
+                found.add(text_of(env))
+            position = prefix_end(prefix + env + slash) if slash else kvs[0].key + b"\0"
+        return False
 
 
 class AsyncLiveSettings(Generic[M]):
@@ -292,7 +333,8 @@ class AsyncLiveSettings(Generic[M]):
             This object.
 
         Raises:
-            SettingsError: The release is invalid and there is no usable cache file.
+            SettingsError: The release is invalid, or is missing although ``require_env`` is set,
+                and there is no usable cache file.
             CallError: etcd rejected the read, or is unreachable and there is no usable fallback.
             InvalidArgument: The settings have already been opened or closed, or an
                 :meth:`on_change` path is not in the model.
@@ -320,6 +362,8 @@ class AsyncLiveSettings(Generic[M]):
         try:
             await self._refresh()
         except SettingsError as error:  # the last valid settings are better than none
+            if isinstance(error, EnvironmentRequired) and self._options.cache_file is None:
+                raise SettingsError(str(error)) from None
             if cache_problem := await self._use_cache_file():
                 raise SettingsError(f"settings of {self._own}: {error}; {cache_problem}") from None
             self._report_problem(error)
@@ -328,10 +372,9 @@ class AsyncLiveSettings(Generic[M]):
                 raise
             cache_problem = await self._use_cache_file()
             if cache_problem and not await self._use_defaults():
-                note = (
-                    f"settings of {self._own}: {cache_problem}, and the defaults are insufficient"
-                )
-                error.add_note(note)
+                note = f"{cache_problem}, and the defaults are insufficient"
+                because = " with require_env=True" if self._options.require_env else ""
+                error.add_note(f"settings of {self._own}: {note}{because}")
                 raise
             self._report_problem(f"{error}; {cache_problem}" if cache_problem else error)
             self._poll_in_seconds = self._watch_loop.backoff.next_seconds()
@@ -373,6 +416,11 @@ class AsyncLiveSettings(Generic[M]):
         releases = await self._reader.read(chosen)
         if releases == self._seen and not self.last_error:
             return
+        if lacks_env(self._options.layers, releases):
+            if self._options.require_env:
+                raise EnvironmentRequired(str(await self._reader.missing_env()))
+            if self._seen is None and self._own.env != DEFAULT_ENV:
+                (await self._reader.missing_env()).warn()
         if self._seen is None and not self._options.has_defaults:
             self._warn(unpublished(self._options.layers, releases))
         self._seen = releases
@@ -403,6 +451,11 @@ class AsyncLiveSettings(Generic[M]):
             if cached is None:
                 return f"cache file {cache_file.path} does not exist yet"
             releases, warning = cached
+            if lacks_env(self._options.layers, releases):
+                if self._options.require_env:
+                    return f"cache file {cache_file.path} has no release of {self._own.env!r}"
+                if self._seen is None:  # Otherwise, the name was checked against etcd.
+                    MissingEnvironment(self._own, incomplete="starting from the cache file").warn()
             await self._use(releases, "copy")
         except SettingsError as error:
             return f"cache file {cache_file.path} cannot be used: {error}"
@@ -411,6 +464,8 @@ class AsyncLiveSettings(Generic[M]):
 
     async def _use_defaults(self) -> bool:
         """Apply the defaults, and return whether they are sufficient on their own."""
+        if self._options.require_env:
+            return False
         if self._options.check is Section and not self._options.defaults:
             return False
         try:

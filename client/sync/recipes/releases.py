@@ -349,11 +349,18 @@ class Releases:
             pointer = self._kv.get(layer.pointer)
             number = Pointer.from_json(pointer.value if pointer else None).release
             if not number:
-                raise SettingsError(f"{layer} has no active release")
+                raise SettingsError(f"{layer} has no active release{self._env_hint(layer)}")
         found = self._kv.get(layer.release(number))
         if found is None:
-            raise SettingsError(f"{layer} has no release {number}")
+            raise SettingsError(f"{layer} has no release {number}{self._env_hint(layer)}")
         return Release.from_json(number, found.value)
+
+    def _env_hint(self, layer: Layer) -> str:
+        """Name the other environments for an error message, if this one does not exist."""
+        if self._kv.get(layer.pointer):
+            return ""
+        missing = ReleaseReader(self._kv, [layer]).missing_env()
+        return f"; {missing.hint}" if missing.others else ""
 
     def _pointer(self) -> tuple[Pointer, int]:
         """Read the pointer and its mod_revision, which is 0 if nothing has been published."""

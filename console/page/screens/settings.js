@@ -37,8 +37,18 @@ function Problem({ problem: [name, instances, count, error], masked }) {
 const Unreadable = ({ title, error, children }) => html`<div class="stuck"><p><b>${title}</b> ${children}</p>
   <p class="quiet"><${Plain} text=${error} /></p></div>`;
 
+/** The warning for an environment without a release, whose name may be a misspelling of another. */
+function UnknownEnvironment({ view: { thing, apps, release, present, trials, trouble } }) {
+  const [app, env] = thing.split('/');
+  if (release || present || trials.length || trouble || env === 'default') return null;
+  const others = apps.filter((each) => each.app === app && each.release).map((each) => each.thing.split('/')[1]);
+  if (others.every((each) => each === 'default')) return null;
+  return html`<p class="stuck"><${Plain} text=${t('settings.unknown-env', env, names(others))} /></p>`;
+}
+
 /** The state of the rollout: the release bar, the canaries, and any problems. */
 const Rollout = ({ view, canWrite, showInstances }) => html`
+  <${UnknownEnvironment} view=${view} />
   <${ReleaseBar} groups=${view.groups} select=${showInstances} />
   ${view.trials.map(
     (each, i) =>

@@ -256,3 +256,9 @@ def test_the_reviewed_staging_release_is_copied_to_production(open_page, etcd, a
         button(page, "Undo").click()
     assert prod.current().values == {"size": 1}
     assert [(each.release, each.percent) for each in prod.trials()] == [(2, 10)]
+
+
+def test_a_misspelled_environment_names_the_published_ones(open_page, etcd):
+    etcd.releases("typo", env="prod").publish({"size": 1})
+    page = open_page("settings/typo/production")
+    expect(page.locator(".stuck")).to_contain_text("This application has releases in prod.")

@@ -18,6 +18,8 @@ export default {
   'settings.uses': (app, env, n) => `${scope(app, env)} uses release ${n}.`,
   'settings.no-release': (app, env) => `${scope(app, env)} has no release yet.`,
   'settings.unknown': (app, env) => `The active release of ${scope(app, env)} is unknown.`,
+  'settings.unknown-env': (env, others) =>
+    `Check the environment name “${env}”. This application has releases in ${others}.`,
   'settings.without': (total, inheriting) =>
     !total
       ? ''

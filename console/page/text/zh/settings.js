@@ -8,6 +8,7 @@ export default {
   'settings.uses': (app, env, n) => `${scope(app, env)}当前生效版本 ${n}。`,
   'settings.no-release': (app, env) => `${scope(app, env)}尚未发布。`,
   'settings.unknown': (app, env) => `无法确定 ${scope(app, env)}的生效版本。`,
+  'settings.unknown-env': (env, others) => `请检查环境名称“${env}”是否正确。该应用已发布的环境：${others}。`,
   'settings.without': (total, inheriting) =>
     total ? `${total} 个实例使用${inheriting ? '继承的配置' : '默认值'}。` : '',
   'settings.tried': (n, count, total) => `版本 ${n} 灰度中${total ? `，覆盖 ${count}/${total} 个实例` : ''}。`,

@@ -141,7 +141,9 @@ def through_source(monkeypatch):
     """Return a function that builds a model whose only source is a release."""
 
     def build(model, release, resolve=None):
-        monkeypatch.setattr(integration, "read_stored", lambda *_: json.loads(json.dumps(release)))
+        monkeypatch.setattr(
+            integration, "read_stored", lambda *_, **__: json.loads(json.dumps(release))
+        )
 
         class FromEtcd(model):
             @classmethod

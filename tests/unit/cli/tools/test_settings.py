@@ -290,3 +290,36 @@ def test_a_wrong_environment_does_not_look_like_success(pinwheel, etcd_client):
 def test_an_empty_object_is_published_however_it_is_written(pinwheel, tmp_path, encoding):
     (tmp_path / "billing.json").write_text("{\n  \n}", encoding=encoding)
     assert pinwheel("settings", "publish", "billing", tmp_path / "billing.json").code == 0
+
+
+@pytest.mark.parametrize(
+    ("command", "code"),
+    [
+        ("show shop --env", 1),
+        ("diff shop prod", 1),
+        ("rollback shop 1 --env", 1),
+        ("promote shop 1 --env", 1),
+        ("widen shop 1 --env", 1),
+        ("copy shop --to prod --from", 1),
+        ("end-trial shop 1 --env", 0),
+        ("history shop --env", 0),
+        ("users shop --env", 0),
+        ("publish shop a.json --env", 0),
+        ("trial shop a.json --env", 0),
+        ("copy shop --from prod --to", 0),
+        ("history shop --require-env --env", 1),
+        ("users shop --require-env --env", 1),
+        ("publish shop a.json --require-env --env", 1),
+        ("trial shop a.json --require-env --env", 1),
+        ("copy shop --require-env --from prod --to", 1),
+    ],
+)
+def test_a_misspelled_environment_is_reported(pinwheel, tmp_path, monkeypatch, command, code):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "a.json").write_text('{"a": 1,} // JSONC')
+    assert pinwheel("settings", "publish", "shop", "a.json", "--env", "prod").err == ""
+    result = pinwheel("settings", *command.split(), "production")
+    assert "published environments: 'prod'" in result.err
+    assert result.code == code
+    if code:
+        assert "production" not in pinwheel("settings", "list").out

@@ -1,0 +1,51 @@
+"""Detection of an environment without a release, whose name is probably misspelled."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Sequence
+from dataclasses import dataclass
+
+from ...errors import SettingsError
+from ...runtime import events
+from .release import Layer
+from .values import DEFAULT_ENV
+
+
+class EnvironmentRequired(SettingsError):
+    """An environment that has no release although ``require_env`` is set."""
+
+
+def lacks_env(wanted: Sequence[Layer], found: Container[Layer]) -> bool:
+    """Return whether no application, own or inherited, has a release in the chosen environment."""
+    return not any(layer.env == wanted[-1].env and layer in found for layer in wanted)
+
+
+@dataclass(frozen=True, slots=True)
+class MissingEnvironment:
+    """An environment without a release, and the environments that may have been meant."""
+
+    layer: Layer
+    others: Sequence[str] = ()
+    incomplete: str = ""
+    """The reason why ``others`` may be incomplete, if any."""
+
+    @property
+    def may_be_misspelled(self) -> bool:
+        """Whether to warn. An application with only ``default`` settings runs under any name."""
+        has_others = any(env != DEFAULT_ENV for env in self.others)
+        return self.layer.env != DEFAULT_ENV and (has_others or bool(self.incomplete))
+
+    @property
+    def hint(self) -> str:
+        """The part of a message that names the other environments."""
+        names = ", ".join(map(repr, self.others)) or ("unknown" if self.incomplete else "none")
+        caveat = f" ({self.incomplete})" if self.incomplete else ""
+        return f"published environments: {names}{caveat}"
+
+    def warn(self) -> None:
+        """Log a warning if the name may be misspelled."""
+        if self.may_be_misspelled:
+            events.settings_env_unknown(self.layer.app, self.layer.env, self.others, str(self))
+
+    def __str__(self) -> str:
+        return f"{self.layer.app!r} has no active release in {self.layer.env!r}; {self.hint}"
