@@ -106,12 +106,16 @@ function Application({ view, at, isPast, place, canWrite, options, setOptions, g
   const showInstances = (selection) => setOptions({ instances: String(selection), filter: '' });
   const canRepublish = mayWrite && !isEditing && (selected || isPast) && shown > 0 && shown !== present && !trouble;
   const canEdit = mayWrite && canWrite && !isEditing && !selected && !view.trouble;
-  const title = isEditing ? t('settings.edit') : selected ? t('settings.compared', selected, compared) : t('settings');
+  const title = isEditing
+    ? t('settings.editing', ...thing.split('/'))
+    : selected
+      ? t('settings.compared', selected, compared)
+      : t('settings');
 
   return html`<div class="stage settings"><${Title} title=${view.title} />
     <${Rollout} view=${view} canWrite=${mayWrite && canWrite} showInstances=${showInstances} />
     <div class="columns"><section class="values">
-        <div class="bar wrap"><h2 ref=${heading} tabindex="-1">${title}</h2>
+        <div class="bar wrap"><h2 ref=${heading} tabindex="-1"><${Plain} text=${title} /></h2>
           ${selected > 0 && html`<button onClick=${() => setOptions({ release: '' })}>${t('settings.close')}</button>`}
           ${!isEditing && html`<${Tools} view=${view} release=${shown} place=${place} at=${at} canWrite=${mayWrite && canWrite} go=${go} />`}
           ${canRepublish && html`<button class="main" onClick=${() => republish(shown)}>${t(republishVerb(shown, present))}</button>`}

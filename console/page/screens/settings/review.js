@@ -82,6 +82,7 @@ export function Review({ view, draft, setDraft, preview, isCurrent, canWrite }) 
     ${canaries.length > 0 && html`<p class="quiet">${t('settings.ends-canaries', canaries.map((each) => each.release).join(', '))}</p>`}
     <label class="comment">${t('settings.comment')}<textarea rows="2" value=${draft.comment} placeholder=${t('settings.comment-hint')}
       onInput=${(event) => setDraft({ ...draft, comment: event.target.value })}></textarea></label>
+    <p class="publish-target"><${Plain} text=${t('settings.target', thing.split('/')[1])} /></p>
     <div class="buttons"><button class="main" disabled=${!isReady} onClick=${() => publish(0)}>${t(to ? 'settings.roll-back-all' : 'settings.publish', total)}</button>
       <button onClick=${discard}>${t('cancel')}</button></div>
     ${!canaries.length && total >= MIN_CANARY_FLEET && html`<${StartCanary} total=${total} isReady=${isReady} start=${publish} />`}

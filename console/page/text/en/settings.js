@@ -90,6 +90,8 @@ export default {
 
   // Rows and fields
   'settings.edit': 'Edit settings',
+  'settings.editing': (app, env) => `Edit ${scope(app, env)}`,
+  'settings.target': (env) => `Environment: ${env}`,
   'settings.compared': (n, active) => (active ? `Release ${n} compared with ${active}` : `Release ${n}`),
   'settings.close': 'Close',
   'settings.unreadable': 'This release cannot be read.',

@@ -74,6 +74,8 @@ export default {
 
   // Rows and fields
   'settings.edit': '编辑配置',
+  'settings.editing': (app, env) => `编辑 ${scope(app, env)}`,
+  'settings.target': (env) => `发布环境：${env}`,
   'settings.compared': (n, active) => (active ? `版本 ${n} 与版本 ${active} 对比` : `版本 ${n}`),
   'settings.close': '关闭',
   'settings.unreadable': '无法读取此版本。',
