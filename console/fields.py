@@ -30,6 +30,9 @@ class Fields:
     def __init__(self, fields: Mapping[str, Any]) -> None:
         self._fields = fields
 
+    def __contains__(self, name: str) -> bool:
+        return name in self._fields
+
     def text(self, name: str, default: str | None = None) -> str:
         found: str = self._get(str, name, default)
         return found

@@ -239,3 +239,16 @@ def test_trouble_is_an_alias_of_last_error(etcd):
         etcd.releases("app").publish({"size": "large", "name": "a"})
         eventually(lambda: "size" in settings.last_error)
         assert settings.trouble == settings.last_error
+
+
+def test_copy_selected_settings(etcd):
+    etcd.releases("app", env="staging").publish({"size": 2, "name": "staging"})
+    prod = etcd.releases("app", Pool, env="prod")
+    with pytest.raises(SettingsError, match="validation failed"):
+        prod.copy_from("staging", only="size")
+    with pytest.raises(InvalidArgument, match="at least one setting"):
+        prod.copy_from("staging", only=[])
+    prod.publish({"size": 1, "name": "prod"})
+    assert prod.copy_from("staging", exclude=["name"]).values == {"size": 2, "name": "prod"}
+    with pytest.raises(SettingsError, match="is 2, not 1"):
+        prod.copy_from("staging", only="size", based_on=1)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import click
@@ -80,6 +80,15 @@ def publish(
     metavar="NUMBER",
     help="The release to copy.  [default: the active one]",
 )
+@click.option(
+    "--only", metavar="PATH", multiple=True, help="Copy only this setting or section. Repeatable."
+)
+@click.option(
+    "--exclude",
+    metavar="PATH",
+    multiple=True,
+    help="Leave this setting or section unchanged. Repeatable.",
+)
 @comment_option
 @author_option
 @_based_on_option
@@ -92,23 +101,34 @@ def copy(
     target: str,
     require_env: bool,
     number: int | None,
+    only: Sequence[str],
+    exclude: Sequence[str],
     comment: str | None,
     author: str | None,
     based_on: int | None,
 ) -> None:
     """Publish the settings of APP from one environment as a new release in another.
 
-    The target's earlier releases stay in its history. Preview the change with diff:
+    Without --only or --exclude, the copy replaces all settings of the target. Its earlier releases
+    stay in its history. Use diff to see the paths that differ:
 
     \b
       pinwheel settings diff billing prod staging
-      pinwheel settings copy billing --from staging --to prod
+      pinwheel settings copy billing --from staging --to prod --exclude db.host
     """
     releases = releases_of(session, app, target)
     if require_env:
         check_env(session, app, target, required=True)
     before = _active_values(releases)
-    release = releases.copy_from(source, number, author=author, comment=comment, based_on=based_on)
+    release = releases.copy_from(
+        source,
+        number,
+        only=only or None,
+        exclude=exclude,
+        author=author,
+        comment=comment,
+        based_on=based_on,
+    )
     if release.number == 1:  # A misspelled target would otherwise look like a deployment.
         created = f"{app!r} had no releases in {target!r}, so this created the environment"
         missing = ReleaseReader(session.etcd, [Layer(app, target)]).missing_env()

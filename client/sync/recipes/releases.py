@@ -24,6 +24,7 @@ from ...recipes.configuration.release import (
     stored_form,
 )
 from ...recipes.configuration.resolved_secrets import RESOLVED
+from ...recipes.configuration.selection import Selection
 from ...recipes.configuration.values import DEFAULT_ENV, Difference, differences, merged
 from ..drivers.core import SyncCore
 from ..kv import KV
@@ -302,19 +303,25 @@ class Releases:
         env: str,
         number: int | None = None,
         *,
+        only: str | Iterable[str] | None = None,
+        exclude: str | Iterable[str] = (),
         author: str | None = None,
         comment: str | None = None,
         based_on: int | None = None,
     ) -> Release:
         """Publish the values of another environment's release as a new release in this one.
 
-        The copy replaces all of this environment's own settings and ends its canaries, like
-        :meth:`publish`. Earlier releases stay in the history. Secret references are copied as they
-        are.
+        By default, the copy replaces all of this environment's own settings. With ``only`` or
+        ``exclude``, the settings that are not selected stay as they are. A selected setting that
+        the source lacks is removed. Lists are copied whole, and secret references unchanged. Like
+        :meth:`publish`, a copy ends all canaries.
 
         Args:
             env: The environment to copy from.
             number: The number of the release to copy. None copies the active release.
+            only: The settings or sections to copy, as :meth:`diff` names them, such as
+                ``["features", "db.pool_size"]``. None copies all of them.
+            exclude: The settings or sections to leave unchanged, even if ``only`` covers them.
             author: The author to record. None uses this process's user name.
             comment: A description of the change. None records the source environment and release.
             based_on: The number of the release that must be active in this environment. None skips
@@ -326,19 +333,47 @@ class Releases:
         Raises:
             SettingsError: The release does not exist, its values fail validation in this
                 environment, or ``based_on`` is not the active release.
-            InvalidArgument: ``env`` is invalid or is this environment.
+            InvalidArgument: ``env`` is invalid or is this environment, ``only`` is empty, a path is
+                in neither release, or the selection would make a name both a value and a section.
         """
+        selection = Selection.of(only, exclude)
+        if selection.only is not None and not selection.only:
+            raise InvalidArgument("only must name at least one setting; pass None to copy all")
         source = self._in_env(env)
         if source == self._layer:
             raise InvalidArgument(f"the source and target environments must differ; got {env!r}")
         copied = self._read(source, number)
-        why = f"copied from {env} release {copied.number}" if comment is None else comment
+        verb = "copied" if selection.is_everything else "copied selected settings"
+        why = f"{verb} from {env} release {copied.number}" if comment is None else comment
+        if not selection.is_everything:
+            return self._copy_part(copied, selection, author, why, based_on)
         return self._add(copied.values, author, why, based_on, Pointer.publish, is_new=False)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self._layer}>"
 
     # Internals
+
+    def _copy_part(
+        self,
+        copied: Release,
+        selection: Selection,
+        author: str | None,
+        why: str,
+        based_on: int | None,
+    ) -> Release:
+        """Publish a partial copy. Start over after a concurrent release, which it would undo."""
+        pointer, _ = self._pointer()
+        while True:
+            self._check_base(pointer, based_on)
+            base = pointer.release
+            values = selection.apply(copied.values, (self.get(base)).values if base else {})
+            try:
+                return self._add(values, author, why, base, Pointer.publish, is_new=False)
+            except SettingsError:
+                pointer, _ = self._pointer()
+                if pointer.release == base:
+                    raise
 
     def _in_env(self, env: str | None) -> Layer:
         return self._layer if env is None else layers(self._layer.app, env, ())[-1]

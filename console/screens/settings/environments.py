@@ -6,15 +6,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from ....client.errors import InvalidArgument
 from ....client.recipes.configuration.release import Layer
+from ....client.recipes.configuration.selection import Selection
 from ....client.recipes.configuration.values import differences, merged
 from ...fields import Fields
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...view_context import ViewContext
 from .described import NOTHING, Description, description_of
-from .forms import in_worker, reporting_problems
-from .merging import applications, inherited, parse_layer
+from .forms import FieldRejected, in_worker, reporting_problems
+from .merging import applications, inherited, parse_layer, values_or_empty
 from .permissions import unreadable_parents
 from .redaction import is_secret
 from .replacing import (
@@ -25,6 +27,7 @@ from .replacing import (
     read_values,
     review,
 )
+from .rows import changes
 from .typed import Typed, leaves
 
 MAX_ROWS: Final = 500
@@ -106,7 +109,10 @@ def _cell(
 
 @reporting_problems
 async def preview_copy(context: ViewContext, fields: Fields) -> Mapping[str, Any]:
-    """Review the release that copying the active release of ``source`` would publish."""
+    """Review the release that copying the active release of ``source`` would publish.
+
+    ``choices`` lists the differences that match ``filter``, whether they are selected or not.
+    """
     layer = parse_layer(fields.text("thing"))
     source = _sibling(layer, fields.text("source"))
     await check_writable(context, layer)
@@ -114,11 +120,40 @@ async def preview_copy(context: ViewContext, fields: Fields) -> Mapping[str, Any
     if not copied.release:
         raise ActionRejected(say("manage.no-source-release", source.env))
     values = await read_values(context, source, copied.release)
-    return {
+    pointer = await read_pointer(context, layer)
+    before = await values_or_empty(context, layer, pointer.release)
+    description = description_of(context.models.get(layer.app))
+    different = await in_worker(changes, before, values, description)
+    query = fields.text("filter", "").strip().casefold()
+    choices = [each for each in different if query in f"{each.path} {each.label}".casefold()]
+    listing = {
+        "thing": str(layer),
+        "source": source.env,
         "release": copied.release,
         "source_canaries": canaries_of(copied),
-        **await review(context, layer, await read_pointer(context, layer), values),
+        "choices": choices[:MAX_ROWS],
+        "matching": len(choices),
+        "different": len(different),
     }
+    try:
+        values = await _selected(context, layer, pointer.release, values, fields)
+    except FieldRejected as rejection:  # The user needs the choices to correct the selection.
+        return {**listing, "conflict": rejection.why}
+    return {**listing, **await review(context, layer, pointer, values)}
+
+
+async def _selected(
+    context: ViewContext, layer: Layer, base: int, copied: Mapping[str, Any], fields: Fields
+) -> Mapping[str, Any]:
+    """Return the values to publish. ``only`` and ``exclude`` work as in ``copy_from``."""
+    only = fields.list("only") if "only" in fields else None
+    selection = Selection.of(only, fields.list("exclude", []))
+    if selection.is_everything:
+        return copied
+    try:
+        return await in_worker(selection.apply, copied, await read_values(context, layer, base))
+    except InvalidArgument as error:
+        raise FieldRejected("selection", say("manage.bad-selection", str(error))) from None
 
 
 async def copy(writer: Writer, fields: Fields) -> ActionResult:
@@ -132,7 +167,9 @@ async def copy(writer: Writer, fields: Fields) -> ActionResult:
         raise ActionRejected(say("manage.no-source-release", source.env))
     # Unlike copy_from, this rejects names that the model does not have, as the preview does.
     values = await read_values(writer.context, source, number)
-    return await publish_reviewed(writer, layer, values, fields, base=fields.number("base"))
+    base = fields.number("base")
+    values = await _selected(writer.context, layer, base, values, fields)
+    return await publish_reviewed(writer, layer, values, fields, base=base)
 
 
 def _sibling(layer: Layer, env: str) -> Layer:

@@ -262,3 +262,67 @@ def test_a_misspelled_environment_names_the_published_ones(open_page, etcd):
     etcd.releases("typo", env="prod").publish({"size": 1})
     page = open_page("settings/typo/production")
     expect(page.locator(".stuck")).to_contain_text("This application has releases in prod.")
+
+
+def open_copy(open_page, etcd, app, source, target):
+    etcd.releases(app, env="staging").publish(source)
+    prod = etcd.releases(app, env="prod")
+    prod.publish(target)
+    return prod, open_dialog(open_page(f"settings/{app}/prod"), "Copy between environments…")
+
+
+def test_deselected_settings_survive_a_copy_and_a_conflict(open_page, etcd, axe):
+    open_page.expects("409 (Conflict)")
+    db = {"host": "prod-db", "password": "hunter2"}
+    source = {"db": {"host": "test-db", "password": "test"}, "size": 2}
+    prod, dialog = open_copy(open_page, etcd, "part", source, {"db": db, "size": 1})
+    for path in ("db.host", "db.password"):
+        dialog.get_by_role("checkbox", name=path).uncheck()
+    expect(preview(dialog)).to_contain_text("1 change from the active release (1).")
+    expect(preview(dialog)).to_contain_text("Unchanged: prod-db")
+    assert "hunter2" not in dialog.page.content()
+    assert axe(dialog.page) == []
+    db["password"] = "rotated"
+    prod.publish({"db": db, "size": 1})
+    button(dialog, "Publish to prod").click()
+    expect(preview(dialog)).to_contain_text("1 change from the active release (2).")
+    button(dialog, "Publish to prod").click()
+    expect(dialog).to_be_hidden()
+    assert prod.current().values == {"db": db, "size": 2}
+
+
+def test_the_filter_reaches_settings_beyond_the_list(open_page, etcd):
+    prod, dialog = open_copy(open_page, etcd, "many", {f"k{n:03}": n for n in range(600)}, {})
+    button(dialog, "Select none").click()
+    expect(preview(dialog)).to_contain_text("There is nothing to publish.")
+    dialog.get_by_label("Filter by name").fill("k599")
+    dialog.get_by_role("checkbox", name="k599").check()
+    button(dialog, "Publish to prod").click()
+    expect(dialog).to_be_hidden()
+    assert prod.current().values == {"k599": 599}
+
+
+def test_an_impossible_selection_can_be_corrected(open_page, etcd):
+    _, dialog = open_copy(open_page, etcd, "shape", {"db": "url", "a": 1}, {"db": {"host": "h"}})
+    dialog.get_by_role("checkbox", name="db.host").uncheck()
+    expect(preview(dialog)).to_contain_text("'db' is a section in only one environment")
+    expect(button(dialog, "Publish to prod")).to_be_disabled()
+    dialog.get_by_role("checkbox", name="db", exact=True).uncheck()
+    expect(button(dialog, "Publish to prod")).to_be_enabled()
+
+
+@pytest.mark.parametrize(
+    ("env", "language", "edit", "heading"),
+    [
+        ("prod", "en", "Edit settings", "in prod"),
+        ("default", "en", "Edit settings", "in the default environment"),
+        ("prod", "zh", "编辑配置", "prod 环境"),
+    ],
+)
+def test_the_edit_page_names_the_only_environment(open_page, etcd, env, language, edit, heading):
+    app = f"solo-{env[0]}{language}"
+    etcd.releases(app, env=env).publish({"size": 1})
+    page = open_page(f"settings/{app}", language=language)
+    button(page, edit).click()
+    expect(page.locator(".values h2")).to_contain_text(heading)
+    expect(page.locator(".publish-target")).to_contain_text(env)

@@ -2,7 +2,8 @@
 import { html, useState } from '../../ui.js';
 import { address, read } from '../../connection.js';
 import { Plain } from '../../parts.js';
-import { names, t } from '../../text/text.js';
+import { names, t, tell } from '../../text/text.js';
+import { ALL, Choices } from './choices.js';
 import { FormDialog, Problem, Select, useLiveResult } from './forms.js';
 import { PublishDialog, useReview } from './replacing.js';
 import { Value, needQuotes } from './value.js';
@@ -63,11 +64,26 @@ export function Copy({ app, envs, pair: initial, close, go }) {
   const [pair, setPair] = useState(initial);
   const [source, target] = pair;
   const thing = `${app}/${target}`;
-  const review = useReview('copy', { thing, source });
-  const copied = review.isCurrent ? review.result : null;
-  return html`<${PublishDialog} title=${t('manage.copy-title', app)} verb=${t('manage.publish-to', target)} size="medium" review=${review}
-      defaultComment=${copied ? t('manage.copy-comment', source, copied.release) : ''} close=${close} done=${() => go('settings', thing, null)}>
-    <${Pair} envs=${envs} labels=${[t('manage.from'), t('manage.to')]} pair=${pair} setPair=${setPair} />
+  const [selection, select] = useState(ALL);
+  const [filter, setFilter] = useState('');
+  const live = useReview('copy', { thing, source, filter, [selection.mode]: selection.paths });
+  // The list stays in place while a selection is previewed, but not after the environments have changed
+  const copied = live.result?.thing === thing && live.result.source === source ? live.result : null;
+  const problem = copied?.conflict ? { field: 'selection', text: tell(copied.conflict) } : live.problem;
+  const review = { ...live, problem, result: problem ? null : copied };
+  const isPartial = selection.mode === 'only' || selection.paths.length > 0;
+  const list =
+    copied &&
+    (copied.different > 0 || isPartial) &&
+    html`<${Choices} listing=${copied} selection=${selection} select=${select} filter=${filter} setFilter=${setFilter} />`;
+  const changePair = (chosen) => {
+    setPair(chosen);
+    select(ALL);
+    setFilter('');
+  };
+  return html`<${PublishDialog} title=${t('manage.copy-title', app)} verb=${t('manage.publish-to', target)} size="medium" review=${review} list=${list}
+      defaultComment=${copied ? t('manage.copy-comment', source, copied.release, isPartial) : ''} close=${close} done=${() => go('settings', thing, null)}>
+    <${Pair} envs=${envs} labels=${[t('manage.from'), t('manage.to')]} pair=${pair} setPair=${changePair} />
     <p class="quiet"><${Plain} text=${t('manage.about-copy', source, target, copied?.release)} /></p>
     ${copied?.source_canaries.length > 0 && html`<p class="is-warn">${t('manage.canaries-not-copied', ...canariesOf(copied.source_canaries))}</p>`}<//>`;
 }

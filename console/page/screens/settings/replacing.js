@@ -15,7 +15,7 @@ export const useReview = (action, fields) => ({
 
 /**
  * Show the form in `children` next to its `review`, and publish exactly what was reviewed. `hint` is shown until there
- * is a review. `done` is called after the release was published.
+ * is a review. `done` is called after the release was published. `list` replaces the list of changes.
  */
 export function PublishDialog({
   title,
@@ -23,6 +23,7 @@ export function PublishDialog({
   size = 'wide',
   review,
   hint = '',
+  list = null,
   defaultComment,
   close,
   done,
@@ -49,10 +50,10 @@ export function PublishDialog({
     <div class="buttons"><button class="main" disabled=${!isReady}>${verb}</button>
       <button type="button" onClick=${close}>${t('cancel')}</button></div>`;
   return html`<${FormDialog} title=${title} size=${size} close=${close} submit=${publish} footer=${footer}>
-    <div class="manage-form">${children}</div><${Review} review=${review} hint=${hint} /><//>`;
+    <div class="manage-form">${children}</div><${Review} review=${review} hint=${hint} list=${list} /><//>`;
 }
 
-function Review({ review, hint }) {
+function Review({ review, hint, list }) {
   const { result, problem, isPending } = review;
   return html`<section class="manage-review" aria-labelledby="manage-review-title" aria-busy=${isPending || undefined} tabindex="0">
     <h4 id="manage-review-title">${t('manage.preview')}</h4>
@@ -60,8 +61,9 @@ function Review({ review, hint }) {
       ${!result && !problem && html`<p class="quiet">${isPending ? t('manage.loading') : hint}</p>`}
       <${Problem} live=${review} />
       ${result && html`<${Summary} result=${result} />`}</div>
-    ${result && html`<ul class="diff">${result.changes.map((each) => html`<${Change} key=${each.path} change=${each} />`)}</ul>`}
-    ${result?.count > result?.changes.length && html`<p class="quiet">${t('manage.more-changes', result.count - result.changes.length)}</p>`}
+    ${list}
+    ${!list && result && html`<ul class="diff">${result.changes.map((each) => html`<${Change} key=${each.path} change=${each} />`)}</ul>`}
+    ${!list && result?.count > result?.changes.length && html`<p class="quiet">${t('manage.more-changes', result.count - result.changes.length)}</p>`}
   </section>`;
 }
 

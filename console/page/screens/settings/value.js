@@ -51,7 +51,7 @@ export function BeforeAndAfter({ change: { path, label, unit, before, after, sec
   return html`<${Secret} isSecret=${secret && [before, after].some(isMaskable)} name=${label || path} masked=${both(true)}>${both(false)}<//>`;
 }
 
-const Name = ({ change: { path, label } }) =>
+export const Name = ({ change: { path, label } }) =>
   label ? html`<b>${label}</b>` : html`<b class="mono"><${Plain} text=${path} /></b>`;
 
 /** A changed setting as a list item. */

@@ -117,9 +117,18 @@ export default {
   'manage.from': 'From',
   'manage.to': 'To',
   'manage.about-copy': (source, target, n) =>
-    `Publishes ${n ? `release ${n}` : 'the active release'} of ${source} as a new release of ${target}, replacing all settings defined there. Inherited settings are not copied.`,
+    `Copies the selected settings from ${n ? `release ${n}` : 'the active release'} of ${source} to a new release of ${target}. Deselect those that ${target} must keep, such as hosts and passwords. Inherited settings are not copied.`,
   'manage.canaries-not-copied': (releases, n) => `The copy does not include ${canary(releases, n)}.`,
   'manage.no-source-release': (env) => `${env} has no active release to copy.`,
   'manage.publish-to': (env) => `Publish to ${env}`,
-  'manage.copy-comment': (env, n) => `Copied from ${env} release ${n}`,
+  'manage.copy-comment': (env, n, isPartial) =>
+    `Copied ${isPartial ? 'selected settings ' : ''}from ${env} release ${n}`,
+  'manage.choices': 'Settings to copy',
+  'manage.filter': 'Filter by name',
+  'manage.select-all': (n) => `Select all (${n})`,
+  'manage.select-none': 'Select none',
+  'manage.unchanged': 'Unchanged:',
+  'manage.choices-hidden': (n, isCut) =>
+    `${many(n, 'more difference')} not shown.${isCut ? ' Use the filter to find them.' : ''} Hidden settings are copied too if they are selected.`,
+  'manage.bad-selection': (why) => `Cannot copy this selection: ${why}.`,
 };

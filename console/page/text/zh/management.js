@@ -106,9 +106,17 @@ export default {
   'manage.from': '源环境',
   'manage.to': '目标环境',
   'manage.about-copy': (source, target, n) =>
-    `将 ${source} 的${n ? `版本 ${n} ` : '当前版本'}发布为 ${target} 的新版本，并替换其全部自有配置。继承的配置项不会被复制。`,
+    `将 ${source} 的${n ? `版本 ${n} ` : '当前版本'}中勾选的配置项复制到 ${target} 并发布新版本。请取消勾选需要保留的配置项，如主机地址和密码。继承的配置项不会被复制。`,
   'manage.canaries-not-copied': (releases) => `不会复制灰度版本 ${releases}。`,
   'manage.no-source-release': (env) => `${env} 没有可复制的生效版本。`,
   'manage.publish-to': (env) => `发布到 ${env}`,
-  'manage.copy-comment': (env, n) => `复制自 ${env} 的版本 ${n}`,
+  'manage.copy-comment': (env, n, isPartial) => `${isPartial ? '部分配置' : ''}复制自 ${env} 的版本 ${n}`,
+  'manage.choices': '要复制的配置项',
+  'manage.filter': '按名称筛选',
+  'manage.select-all': (n) => `全选（${n}）`,
+  'manage.select-none': '全不选',
+  'manage.unchanged': '保持不变：',
+  'manage.choices-hidden': (n, isCut) =>
+    `另有 ${n} 项差异未显示${isCut ? '，请通过筛选查找' : ''}。其中已勾选的配置项也会被复制。`,
+  'manage.bad-selection': (why) => `无法复制所选配置项：${why}`,
 };

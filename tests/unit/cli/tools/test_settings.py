@@ -323,3 +323,14 @@ def test_a_misspelled_environment_is_reported(pinwheel, tmp_path, monkeypatch, c
     assert result.code == code
     if code:
         assert "production" not in pinwheel("settings", "list").out
+
+
+def test_a_partial_copy(pinwheel, tmp_path):
+    for env in ("test", "prod"):
+        (tmp_path / "a.json").write_text(json.dumps({"db": {"host": env, "mode": env}, "a": env}))
+        pinwheel("settings", "publish", "shop", tmp_path / "a.json", "--env", env)
+    copy = ("settings", "copy", "shop", "--from", "test", "--to", "prod")
+    assert "neither environment defines 'db.hots'" in pinwheel(*copy, "--exclude", "db.hots").err
+    assert pinwheel(*copy, "--only", "db", "--exclude", "db.host").code == 0
+    shown = pinwheel("settings", "show", "shop", "--env", "prod", "-w", "json").json
+    assert shown["values"] == {"db": {"host": "prod", "mode": "test"}, "a": "prod"}

@@ -1,4 +1,4 @@
-"""The warning and the error for a misspelled environment."""
+"""Misspelled environments, and copies between environments."""
 
 import pytest
 from dynaconf import Dynaconf
@@ -6,6 +6,7 @@ from pydantic_settings import BaseSettings
 
 from etcd_pinwheel import CallError, Client, PermissionDenied, SettingsError
 from etcd_pinwheel.client.integrations.pydantic_settings import EtcdSettingsSource
+from etcd_pinwheel.client.recipes.configuration.selection import Selection
 from etcd_pinwheel.client.sync.recipes.settings import ReleaseReader
 from etcd_pinwheel.testing import LocalMember
 
@@ -112,3 +113,17 @@ def test_dynaconf(server, direct, proxy, logged):
     proxy.refuse()
     with pytest.raises(CallError):
         read("prod", require_env=True, endpoints=[proxy.endpoint], timeout=0.2)
+
+
+def test_a_partial_copy_keeps_a_concurrent_change(direct, monkeypatch):
+    direct.releases("shop", env="staging").publish({"size": 2})
+    prod, apply = direct.releases("shop", env="prod"), Selection.apply
+    prod.publish({"password": "old"})
+
+    def rotate_meanwhile(selection, source, target):
+        if target["password"] == "old":
+            prod.publish({"password": "new"})
+        return apply(selection, source, target)
+
+    monkeypatch.setattr(Selection, "apply", rotate_meanwhile)
+    assert prod.copy_from("staging", only="size").values == {"size": 2, "password": "new"}
