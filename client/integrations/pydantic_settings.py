@@ -34,6 +34,18 @@ class EtcdSettingsSource(PydanticBaseSettingsSource):
     Settings that were published from a ``.env`` file are read as pydantic-settings reads that file,
     with the options in ``model_config``, such as ``env_prefix`` and ``env_nested_delimiter``.
 
+    A YAML file or model instance with only lowercase names and strings is read the same way.
+    ``env_ignore_empty``, ``env_parse_none_str`` and ``env_parse_enums`` then apply, and JSON text
+    is decoded before validators run unless the field has ``NoDecode``. Where the formats would
+    disagree, the YAML reading wins:
+
+    - ``DB__HOST`` is nested even without ``env_nested_delimiter``, and so is an extra ``A__B``.
+    - ``DB_HOST`` sets only the field ``db_host`` if there is one, even if the delimiter is ``_``.
+    - An empty extra is kept with ``extra="allow"``.
+    - ``OPTIONS__SIZE=1`` is the string ``"1"`` in a field ``options: dict``.
+    - A field's name works without ``env_prefix``. If other variables have the prefix, the name is
+      ignored instead, with a warning.
+
     Args:
         settings_cls: The settings class to populate.
         app: The name of the application.

@@ -93,7 +93,12 @@ def save_settings(
     """Save settings to a UTF-8 file, replacing its contents.
 
     A warning is logged for settings that :func:`load_settings` will read differently, such as
-    numbers in a ``.env`` file. A ``.env`` file is safe to source in a shell.
+    numbers in a ``.env`` file. A ``.env`` file is safe to source in a shell, so it cannot hold:
+
+    - A name with ``__``, or with characters other than ASCII letters, digits and ``_``.
+    - A name that is special in shells, such as ``IFS``, ``UID`` or ``PS1``.
+    - A value with ``${...}``, a carriage return, a NUL or a trailing backslash.
+    - A value with a single quote or two backslashes, together with a backtick or ``$name``.
 
     Args:
         values: The settings. They must be JSON-serializable, except that dates and times are

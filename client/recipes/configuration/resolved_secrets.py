@@ -8,6 +8,14 @@ kinds of evidence are recorded whenever live settings load:
 - A hash of each secret with its path, for values that lose their identity, and for those that
   Python shares, such as ``1``. This does not apply to plain mappings, which may deliberately
   replace a reference with plaintext.
+
+The following are not detected:
+
+- A derived value, such as a connection string, or a boolean secret.
+- A secret that the pydantic-settings or dynaconf integration resolved.
+- In a plain mapping, which includes the settings of a ``TypedDict`` or ``dict`` model: a secret
+  that was serialized, a single character, an integer up to 1,024, an enum member, or a string below
+  ``MIN_REBUILT_LENGTH`` that passed through a validator or a constraint.
 """
 
 from __future__ import annotations
