@@ -163,9 +163,10 @@ class AsyncReleases:
 
         An instance of the model is stored as JSON, under the aliases that the model reads. Fields
         that were never set on a pydantic model are left out, so inherited settings still apply. A
-        dataclass has all of its fields stored. Secrets must be ``secret://`` references. An instance
-        is rejected if it replaces an active reference with plaintext, sets a field that only its
-        subclass declares, or would load as different values. Publish a mapping instead.
+        dataclass has all of its fields stored. Secrets must be ``secret://`` references.
+
+        An instance is rejected if it replaces an active reference with plaintext, sets a field that
+        only its subclass declares, or would load as different values. Publish a mapping instead.
 
         To change one setting, edit the values of :meth:`current`. An application's live settings
         also hold inherited values and resolved secrets.

@@ -80,4 +80,4 @@ def _paths(argument: str, given: object) -> frozenset[str]:
     paths = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
     if not all(isinstance(each, str) for each in paths):
         raise InvalidArgument(f"{argument} must be a path or a list of paths; got {given!r:.100}")
-    return frozenset(paths)
+    return frozenset(map(str, paths))
