@@ -18,6 +18,7 @@ class ConnectCause(StrEnum):
     """The server accepted the connection, but did not complete the handshakes."""
     CLOSED = auto()
     """The server closed the connection during the handshakes."""
+    PROXY = auto()
     NOT_HTTP2 = auto()
     PEER_PORT = auto()
     """Only the doctor's probe can tell this from ``CLOSED`` and ``NOT_HTTP2``."""

@@ -48,7 +48,7 @@ def _leader(seen: Observations) -> Iterator[Finding]:
             "There is no leader.",
             "The cluster has lost its quorum, or an election is in progress. "
             "Writes, linearizable reads and logins fail.",
-            "Bring back a majority of the voters. If they are lost for good, restore a snapshot.",
+            "Bring back a majority of the voters. If their data is lost, restore a snapshot.",
         )
     elif leaderless:
         yield problem(

@@ -61,6 +61,8 @@ class EndpointFacts:
     """Whether the member responded but requires valid credentials."""
     is_for_root: bool = False
     """Whether the member responded but reports its status only to root, as some releases do."""
+    is_learner: bool = False
+    """Whether a member that withholds its status has rejected a request as a learner."""
     page_version: str = ""
     """The version reported by ``/version``. Empty if unknown."""
     status: Status | None = None
@@ -144,11 +146,20 @@ class Observations:
 
     @property
     def leaders_seen(self) -> dict[str, bool]:
-        """Whether each responsive endpoint has a leader, by address."""
-        return {each.name: bool(status.leader) for each, status in self.answering} | {
+        """Whether each responsive endpoint has a leader, by address.
+
+        A learner keeps reporting a dead leader, so it counts only if it reports none.
+        """
+        return {
+            each.name: bool(status.leader)
+            for each, status in self.answering
+            if not (status.learner and status.leader)
+        } | {
             each.name: not each.is_leaderless
             for each in self.endpoints
-            if each.status is None and (each.is_leaderless or each.is_for_root or each.auth_failed)
+            if each.status is None
+            and not each.is_learner
+            and (each.is_leaderless or each.is_for_root or each.auth_failed)
         }
 
     @property

@@ -12,6 +12,8 @@ from statistics import median
 from typing import Final, TypeVar
 from urllib.parse import urlsplit
 
+from ...protos.etcdserverpb import TxnRequest
+from ...protos.rpcs import KV_TXN
 from ..channel.failure_reason import ConnectCause
 from ..config import Config
 from ..endpoints import Endpoint, is_local
@@ -19,6 +21,7 @@ from ..errors import (
     CallError,
     ConfigError,
     EtcdError,
+    LearnerCannotServe,
     NoLeader,
     NotEtcd,
     PermissionDenied,
@@ -132,22 +135,25 @@ class Examination:
         except CallError as error:
             facts = _diagnose(error, self._config, endpoint)
         if facts.status is None and not isinstance(facts.cause, ConnectCause):
-            facts = self._root_cause(facts)
+            facts = self._root_cause(facts, endpoint)
         if facts.cause or self._config.proxy or endpoint.url.startswith("unix"):
             return facts
         return self._port(facts, endpoint)
 
-    def _root_cause(self, facts: EndpointFacts) -> EndpointFacts:
+    def _root_cause(self, facts: EndpointFacts, endpoint: Endpoint) -> EndpointFacts:
         """Look for the faults that show up as a failed login, a rejected token or a timeout."""
         if reason := self._etcd._core.caller.channel.exclusions().get(facts.url):
             return EndpointFacts(facts.url, reason, RequestCause.WRONG_CLUSTER)
-        try:  # etcd checks this header before it looks at any token
-            self._etcd.with_options(metadata=dict(REQUIRE_LEADER)).maintenance.status(facts.url)
+        # A learner or a member without a leader rejects this before it asks for a token
+        metadata = {**(self._config.metadata or {}), **dict(REQUIRE_LEADER)}
+        try:
+            with Client(config=replace(self._anonymous(endpoint), metadata=metadata)) as etcd:
+                etcd._core.run(etcd._core.caller.at(endpoint.url, KV_TXN, TxnRequest()))
         except NoLeader as error:
             cause = RequestCause.NO_LEADER
             return replace(facts, trouble=error.text, cause=cause, auth_failed=False)
-        except CallError:
-            pass
+        except CallError as error:
+            return replace(facts, is_learner=isinstance(error, LearnerCannotServe))
         return facts
 
     def _port(self, facts: EndpointFacts, endpoint: Endpoint) -> EndpointFacts:
@@ -208,8 +214,12 @@ class Examination:
     def _config_for(self, url: str) -> Config:
         """Return the config for an advertised URL, without credentials: the URL is untrusted."""
         own = next((each.tls for each in self._config.endpoints if each.tls), None)
+        return self._anonymous(Endpoint(url, own if url.startswith("https") else None))
+
+    def _anonymous(self, endpoint: Endpoint) -> Config:
+        """Return the config for one endpoint, without a password or a token."""
         return Config(
-            endpoints=(Endpoint(url, own if url.startswith("https") else None),),
+            endpoints=(endpoint,),
             ca=self._config.ca,
             cert=self._config.cert,
             key=self._config.key,
@@ -273,12 +283,12 @@ def _diagnose(error: CallError, config: Config, endpoint: Endpoint) -> EndpointF
     url = endpoint.url
     if isinstance(error, Unauthenticated):
         return EndpointFacts(url, error.text, auth_failed=True)
-    if is_login_failure(error):  # the client logs in only after the member has asked for a token
-        return EndpointFacts(url, error.text, RequestCause.LOGIN_FAILED)
     seconds = min(config.connect_timeout, config.timeout)
     setup = replace(connection_setup(config, endpoint), connect_seconds=seconds)
     if failure := probe.connect_failure(setup):
         reason = str(failure).removeprefix(f"{address_of(url)}: ")
         is_hung = failure.cause is ConnectCause.HUNG
         return EndpointFacts(url, HANGS if is_hung else reason, failure.cause)
+    if is_login_failure(error):
+        return EndpointFacts(url, error.text, RequestCause.LOGIN_FAILED)
     return EndpointFacts(url, error.reasons.get(url, error.text), _REQUEST_CAUSES.get(type(error)))

@@ -100,11 +100,15 @@ def connect_failure(setup: ConnectionSetup) -> ConnectFailed | None:
 
 def _identify_port(setup: ConnectionSetup) -> ConnectCause | None:
     """Find out whether a port that rejects the client is for peers, or has the other scheme."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # no secret is sent
+    context = setup.tls  # a peer port may require its client certificate
+    if context is None:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # no secret is sent
+    context.set_alpn_protocols(["http/1.1"])
+    secure = partial(context.wrap_socket, server_hostname=setup.server_name or None)
     dial = partial(socket.create_connection, setup.host_and_port, setup.connect_seconds)
     uses_tls, is_peer = None, False
-    with suppress(OSError, HTTPException), dial() as plain, context.wrap_socket(plain) as secured:
+    with suppress(OSError, HTTPException), dial() as plain, secure(plain) as secured:
         uses_tls = True  # even if the request fails for lack of a client certificate
         is_peer = _serves_peers(setup, secured)
     if not uses_tls:

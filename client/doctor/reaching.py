@@ -20,6 +20,7 @@ _WILDCARD_HOSTS: Final = ("0.0.0.0", "::")
 """Wildcard listen addresses. Clients treat them as localhost, if they accept them at all."""
 
 _OTHER_SERVICE: Final = Text("Another service is listening on that port. Correct the address.")
+_NEEDS_VOTER: Final = Text("It is a learner. Add a running voter to the endpoints.")
 _DEFAULT_ADVICE: Final = Text("Check the address and the member's log.")
 _ADVICE: Final[Mapping[ConnectCause | RequestCause | None, Text]] = {
     ConnectCause.UNRESOLVED: Text("Correct the hostname, or contact your DNS administrator."),
@@ -34,6 +35,7 @@ _ADVICE: Final[Mapping[ConnectCause | RequestCause | None, Text]] = {
     ConnectCause.CLOSED: Text(
         "Check the TLS settings. If this is a load balancer, check its backends."
     ),
+    ConnectCause.PROXY: Text("Check the proxy setting and the proxy's log."),
     ConnectCause.NOT_HTTP2: _OTHER_SERVICE,
     ConnectCause.CERTIFICATE_NAME: Text(
         "Correct the address, or set server_name in a --config file."
@@ -81,13 +83,10 @@ def _connection(endpoint: EndpointFacts, seen: Observations) -> Iterator[Finding
         what = Text("{name} cannot be used: the server does not use TLS.", name=name)
         yield problem(what, advice="Use http://{name}.", name=name)
     elif endpoint.cause is RequestCause.LOGIN_FAILED:
-        yield problem(
-            "{name} responds, but logging in failed.",
-            "{reason}",
-            "Check that the endpoints include a voter, and increase --command-timeout.",
-            name=name,
-            reason=reason,
-        )
+        if not seen.is_leaderless:  # health.py reports that
+            what = Text("{name} responds, but logging in failed.", name=name)
+            advice = _NEEDS_VOTER if endpoint.is_learner else _ADVICE[RequestCause.TIMED_OUT]
+            yield problem(what, "{reason}", advice, reason=reason)
     elif endpoint.cause is RequestCause.WRONG_CLUSTER:
         what = Text("{name} failed the cluster ID check.", name=name)
         yield problem(what, "{reason}", "Use the endpoints of only one cluster.", reason=reason)

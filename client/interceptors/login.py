@@ -49,7 +49,8 @@ class NoToken(Exception):
         if cause is None:
             text, code = "nothing was sent: no token came in time", Code.DEADLINE_EXCEEDED
         else:
-            text, code = f"nothing was sent: no token: {cause.text}", cause.code
+            reason = cause.text.removeprefix("nothing was sent: ")
+            text, code = f"nothing was sent: no token: {reason}", cause.code
         error = NotSent(
             text,
             code=code,

@@ -71,7 +71,7 @@ def _classify(error: BaseException, session: Http2Session) -> tuple[ConnectCause
         return ConnectCause.CLOSED, f"{SERVER_CLOSED}; {_hints_after_close(session)}"
     if isinstance(error, OSError) and error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH):
         return ConnectCause.NO_ROUTE, cause(error)
-    return ConnectCause.OTHER, cause(error)
+    return ConnectCause.PROXY if session.stage is Stage.PROXY else ConnectCause.OTHER, cause(error)
 
 
 def _hints_after_close(session: Http2Session) -> str:

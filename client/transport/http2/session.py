@@ -89,8 +89,11 @@ class Http2Session:
             self.http2.receive(received)  # bytes that arrived with the end of the last handshake
             while not self.http2.is_ready:
                 received = yield self.take()
+                self.received_at = self._clock()
+                if self._tls is not None:
+                    received = self._tls.decrypt(received)
                 started = (started + received)[:8]
-                self.receive(received)
+                self.http2.receive(received)
         except ConnectionFailed as failed:
             raise _wrong_protocol(started) from failed
 

@@ -22,8 +22,8 @@ export default {
   'Use the client port, 2379 by default.': '请使用客户端端口，默认为 2379。',
   '{name} failed the cluster ID check.': '{name} 未通过集群 ID 检查。',
   '{name} responds, but logging in failed.': '{name} 有响应，但登录失败。',
-  'Check that the endpoints include a voter, and increase --command-timeout.':
-    '请确认端点中包含投票成员，并调大 --command-timeout。',
+  'It is a learner. Add a running voter to the endpoints.': '它是 learner。请将运行中的投票成员加入端点列表。',
+  "Check the proxy setting and the proxy's log.": '请检查 proxy 设置和代理的日志。',
   '{reason}': '{reason}',
   '{name} cannot be used: the server requires TLS.': '无法使用 {name}：服务端要求使用 TLS。',
   'Use https://{name}.': '请使用 https://{name}。',
@@ -70,8 +70,8 @@ export default {
   'There is no leader.': '集群没有领导者。',
   'The cluster has lost its quorum, or an election is in progress. Writes, linearizable reads and logins fail.':
     '集群已失去法定人数，或正在选举。写入、线性一致读和登录都会失败。',
-  'Bring back a majority of the voters. If they are lost for good, restore a snapshot.':
-    '请恢复多数投票成员。如果它们已永久丢失，请从快照恢复。',
+  'Bring back a majority of the voters. If their data is lost, restore a snapshot.':
+    '请恢复多数投票成员。如果它们的数据已丢失，请从快照恢复。',
   'Start the missing members, or repair the network. Membership cannot change without a quorum.':
     '请启动缺失的成员，或修复网络。没有法定人数时无法变更成员。',
   '{names} has no leader; others do.': '{names} 没有领导者，而其他成员有。',

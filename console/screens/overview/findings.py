@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from ....client.channel.endpoint_view import NO_REASON
+from ....client.channel.failure_reason import ConnectCause
 from ....client.doctor.findings import Finding
 from ....client.doctor.observations import EndpointFacts, Observations, address_of
 from ....client.doctor.text import Text, Value
@@ -60,16 +61,13 @@ def _facts(
     if report.reason == "pending":
         return facts
     if report.reason == "unreachable":
-        if facts.cause and not facts.is_leaderless:
+        if isinstance(facts.cause, ConnectCause):
             return facts
         return EndpointFacts(report.endpoint, report.error)
     if has_leader or not facts.is_leaderless:
         facts = replace(facts, trouble="", cause=None)
     if report.status is None:
         return replace(facts, is_for_root=True)
-    if report.status.learner and not has_leader:
-        # A learner keeps reporting a dead leader, which the doctor would take for a partition
-        return replace(facts, status=replace(report.status, leader=0))
     return replace(facts, status=report.status)
 
 

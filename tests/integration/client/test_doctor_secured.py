@@ -44,6 +44,23 @@ def test_a_lost_quorum_is_found_by_every_user_and_balancer(make, transport):
 
 
 @pytest.mark.slow
+@pytest.mark.timing
+def test_a_learner_does_not_hide_a_lost_quorum(make):
+    with secured_cluster(make) as cluster:
+        cluster.add_learner()
+        lose_quorum(cluster)
+        for user in ({}, ANONYMOUS):
+            text = diagnose(cluster, timeout=3, **user)
+            assert "There is no leader." in text
+            assert "--command-timeout" not in text
+
+
+def test_a_peer_port_with_mutual_tls(make):
+    with secured_cluster(make, "--client-cert-auth", size=1, peer_scheme="https") as cluster:
+        assert "is a peer address" in diagnose(cluster, cluster[0].peer_url)
+
+
+@pytest.mark.slow
 def test_a_member_that_is_partitioned_then_hung_then_dead(make):
     with secured_cluster(make, STABLE_LEADER, partitions=True, processes=True) as cluster:
         leader = cluster.wait_for_leader()
@@ -84,18 +101,14 @@ def test_wrong_client_settings(make, transport):
 )
 def test_a_certificate_outside_its_validity(make, tmp_path, age_days, advice):
     ca = sign(tmp_path, "ca")
-    server = sign(tmp_path, "server", ca)
+    server = sign(tmp_path, "server", ca, age_days=age_days)
     flags = (f"--cert-file={server.certificate_file}", f"--key-file={server.key_file}")
     binary = ETCD if make == "etcd" else None
-    with LocalMember(*flags, binary=binary, client_scheme="https") as member:
-        sign(tmp_path, "server", ca, age_days=age_days)  # the member reloads it
-        settings = {"ca": ca.certificate_file, "username": "ann", "password": "secret"}
-
-        def is_advised():
-            with Client(member.client_url, **settings) as etcd:
-                return advice in text_of(examine(etcd).findings)
-
-        eventually(is_advised)
+    with (
+        LocalMember(*flags, binary=binary, client_scheme="https") as member,
+        Client(member.client_url, ca=ca.certificate_file, username="ann", password="x") as etcd,
+    ):
+        assert advice in text_of(examine(etcd).findings)
 
 
 def test_a_missing_client_certificate(make):

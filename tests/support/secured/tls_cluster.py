@@ -33,9 +33,9 @@ def client_of(cluster, endpoints=None, **settings):
 
 
 def lose_quorum(cluster):
-    """Kill all members but the first, and wait until it has noticed."""
+    """Kill two of three voters, and wait until the first has noticed."""
     with client_of(cluster, cluster[0].client_url) as etcd:
         etcd.get("k")  # logs in while that is possible
-        for member in cluster.members[1:]:
+        for member in cluster.members[1:3]:
             member.kill()
         eventually(lambda: not etcd.maintenance.status(cluster[0].client_url).leader, 60)

@@ -49,6 +49,7 @@ def test_a_healthy_cluster():
         (ConnectCause.UNRESOLVED, "Correct the hostname"),
         (ConnectCause.NOT_HTTP2, "Another service is listening"),
         (RequestCause.TIMED_OUT, "--command-timeout"),
+        (ConnectCause.PROXY, "the proxy setting"),
         (None, "the member's log"),
     ],
 )
