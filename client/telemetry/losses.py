@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from ..errors import CallError
 from ..runtime import events
 from .observer import Observer
 
@@ -32,4 +33,6 @@ def lock_lost(observer: Observer, key: bytes, reason: str, error: BaseException 
 
 def _cause_of_loss(reason: str, error: BaseException | None) -> str:
     cause = LOSS_CAUSES[reason]
+    if isinstance(error, CallError):  # its statistics describe only the last attempt
+        return f"{cause}: {error.text}"
     return cause if error is None else f"{cause}: {events.describe(error)}"

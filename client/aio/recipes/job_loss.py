@@ -31,6 +31,7 @@ class AsyncJobLoss(AsyncLeaseLoss):
         )
         self._is_checked = True
         self._checks.add(self._held)
+        self.add_callback(self._report)
         lease.lost._followers[id(self)] = self
         if lease.lost:
             self.notify()
@@ -63,11 +64,15 @@ class AsyncJobLoss(AsyncLeaseLoss):
         """
         self._is_checked = False
         self._checks.remove(self._held)
+        self.remove_callback(self._report)
 
     def _end(self, reason: LossReason, cause: Exception | None) -> None:
         was_checked = self._is_checked
         self.stop_checks()
         if was_checked and self.reason is None:
             self._own_cause, self._own_reason = cause, reason
+            self._report(reason)
             self.notify()
-            losses.lock_lost(self._observer, self._held.key, reason, cause)
+
+    def _report(self, reason: LossReason) -> None:
+        losses.lock_lost(self._observer, self._held.key, reason, self.cause)

@@ -93,6 +93,23 @@ async def test_a_deleted_claim_in_a_namespace(cluster, connect, logged, registry
     assert total(registry, "locks_lost", reason="deleted") == 1
 
 
+@pytest.mark.parametrize("reason", ["expired", "deleted"])
+async def test_a_lost_job_is_logged_and_a_finished_one_is_not(etcd, direct, logged, reason):
+    queue = etcd.queue("mail")
+    for body in ("finished", "lost"):
+        await queue.put(body)
+    async with etcd.lease(6) as lease:
+        async with queue.take(lease=lease):
+            pass
+        job = await queue.take(lease=lease).open()
+        await (
+            direct.leases.revoke(lease.id) if reason == "expired" else direct.delete_prefix("mail")
+        )
+        await job.lost.wait(10)
+    (event,) = named(logged, "lock_lost")
+    assert event["lock"].startswith("mail")
+
+
 @pytest.mark.parametrize("retry", ["safe", "exactly_once"])
 async def test_a_write_that_is_held_until_its_timeout(cluster, etcd, logged, registry, retry):
     await warm(etcd)
