@@ -17,6 +17,10 @@ class WarnsIfUnopened:
     """Set once the arguments have been accepted, and cleared on first use."""
     _warns_at_exit = True
 
+    def __bool__(self) -> bool:
+        """Return True even before it is opened, so that ``with lock or nullcontext():`` works."""
+        return True
+
     def __del__(self) -> None:
         if self._is_unused and (self._warns_at_exit or not sys.is_finalizing()):
             text = f"{self!r} was never opened, so it had no effect; use it in a `with` block"

@@ -121,6 +121,7 @@ class Lock(WarnsIfUnopened):
                 same name, or the caller would wait forever inside its own block for this lock.
             CallError: A request failed, for example because etcd was unreachable at the start.
         """
+        self._is_unused = False
         if not flag("blocking", blocking):
             if timeout not in (None, -1):
                 raise InvalidArgument(

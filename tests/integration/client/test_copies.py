@@ -48,6 +48,7 @@ BOUND = {
 @pytest.mark.parametrize("client_class", [Client, AsyncClient])
 @pytest.mark.parametrize("duplicate", [pickle.dumps, copy.deepcopy])
 @pytest.mark.parametrize("kind", BOUND)
+@pytest.mark.filterwarnings("ignore:.* was never opened")
 def test_objects_of_a_client_cannot_be_pickled(client_class, duplicate, kind):
     with pytest.raises(TypeError, match=r"belongs to an etcd client.* pass its name instead"):
         duplicate(BOUND[kind](client_class("127.0.0.1:1")))

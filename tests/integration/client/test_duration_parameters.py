@@ -141,6 +141,7 @@ def unwrapped(target):
 
 
 @pytest.mark.parametrize("kind", OBJECTS)
+@pytest.mark.filterwarnings("ignore:.* was never opened")
 def test_methods_accept_timedeltas(kind, connect, server):
     with connect([server.endpoint]) as etcd:
         methods = list(duration_parameters(type(unwrapped(OBJECTS[kind](etcd)))))

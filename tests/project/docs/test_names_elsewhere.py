@@ -56,6 +56,7 @@ def test_the_page_has_all_clients() -> None:
 
 
 @pytest.mark.process
+@pytest.mark.filterwarnings("ignore:.* was never opened")
 def test_our_names_run(tmp_path: Path) -> None:
     with LocalMember() as member, Client(member.endpoint) as etcd, etcd.lease(60) as lease:
         names: dict[str, object] = {"etcd": etcd}
