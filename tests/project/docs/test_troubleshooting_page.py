@@ -82,6 +82,11 @@ async def unopened_registration(cluster, etcd):
     etcd.register("shop", "10.0.0.1:80")
 
 
+async def misspelled_environment(cluster, etcd):
+    await etcd.releases("shop", env="prod").publish({"db": "prod-db"})
+    await etcd.settings("shop", env="production", require_env=True).open()
+
+
 SIMULATED = {
     "no endpoint could be reached": stopped_cluster,
     "Connection refused": stopped_cluster,
@@ -99,6 +104,7 @@ SIMULATED = {
     "could not acquire": data_under_a_lock,
     "on lease 0": data_under_a_lock,
     "was never opened, so it had no effect": unopened_registration,
+    "published environments": misspelled_environment,
 }
 CONNECTIONS = {
     "use https://": ("http://{tls}", {}),
