@@ -9,17 +9,16 @@ import os
 import shutil
 import subprocess
 import sys
-import sysconfig
 from pathlib import Path
 
 from benchmarks.support.third_party_clients import ENVIRONMENTS, install, reason
 from tests.support.paths import ROOT
 
 HOME = ENVIRONMENTS / "torch"
-PACKAGES = ("pytorch=2.13=cpu_generic*", f"python={sysconfig.get_python_version()}")
-"""The Python version matches ours, so that it can import the tests' packages."""
-REQUIREMENTS = ["python-etcd==0.4.5"]
-"""The dependencies of PyTorch's built-in etcd backends."""
+PACKAGES = ("pytorch=2.13=cpu_generic*", "python=3.12")
+"""PyTorch has no build for the newest Python, on which the tests may run."""
+REQUIREMENTS = ["python-etcd==0.4.5", f"--editable={ROOT}"]
+"""The dependency of PyTorch's built-in etcd backends, and this package."""
 
 
 class TorchUnavailable(Exception):
@@ -51,11 +50,9 @@ def _create() -> None:
 
 
 def variables(bin_directory: Path) -> dict[str, str]:
-    """Return environment variables with which torch finds this package and uses only loopback."""
-    ours = ROOT / "src", sysconfig.get_path("purelib")
+    """Return environment variables with which torch uses only loopback."""
     return os.environ | {
         "PATH": os.pathsep.join([str(bin_directory), os.environ["PATH"]]),
-        "PYTHONPATH": os.pathsep.join(map(str, ours)),
         "PET_LOCAL_ADDR": "127.0.0.1",
         "GLOO_SOCKET_IFNAME": "lo0" if sys.platform == "darwin" else "lo",
     }
