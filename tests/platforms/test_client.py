@@ -55,7 +55,7 @@ def test_the_clock_resolves_a_fast_request():
 def test_a_wait_in_slices_adds_up_to_its_timeout(monkeypatch):
     slices = []
     lock = Mock(acquire=lambda timeout: slices.append(timeout))
-    monkeypatch.setattr(waiting, "MAX_WAIT_SECONDS", 2)
+    monkeypatch.setattr(waiting, "max_wait_seconds", lambda: 2)
     monkeypatch.setattr(waiting, "monotonic", lambda: sum(slices))
     assert not waiting._acquire(lock, 5)
     assert slices == [2, 2, 1]
