@@ -345,7 +345,7 @@ async def test_the_report_after_asyncio_timeout(server):
         with pytest.raises(TimeoutError) as raised:
             async with asyncio.timeout(None) as limit:
                 await etcd.put_many(items())
-    assert raised.value.__cause__.__cause__.not_written == (b"a",)
+    assert raised.value.__context__.__cause__.not_written == (b"a",)
 
 
 @pytest.mark.release_independent
