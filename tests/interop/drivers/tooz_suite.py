@@ -5,6 +5,7 @@ A program of its own, since these tests leave coordinators running.
 
 from __future__ import annotations
 
+import faulthandler
 import json
 import socket
 import time
@@ -21,6 +22,7 @@ CLASSES = ("tooz.tests.test_coordination.TestAPI", "tooz.tests.test_partitioner.
 
 
 def main() -> None:
+    faulthandler.dump_traceback_later(230, exit=True)  # shows a hang before the test kills it
     ThreadWorker.MAX_IDLE_FOR = 0.01  # tooz's executor takes this long to stop: else a second
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
