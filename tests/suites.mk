@@ -127,10 +127,15 @@ prove-pythons:  ## make test on each of PYTHONS, from conda-forge
 		make test PYTHON=$$home/bin/python TEST=.venvs/test-$$version; \
 	done
 
+# Under Wine, a benchmark that shares two cores with other tests rejects its run as overloaded
+BENCHMARK_RUNS = tests/platforms/test_benchmark_and_demo.py
 prove-windows:  ## the contract and platform tests under Wine
 	$(PYTEST) tests/platforms
-	$(WINE) --python 3.12 -- $(PYTEST_OPTIONS) tests/contract tests/platforms
-	$(WINE) --python 3.14 -- $(PYTEST_OPTIONS) tests/contract tests/platforms
+	set -e; for version in 3.12 3.14; do \
+		$(WINE) --python $$version -- $(BENCHMARK_RUNS); \
+		$(WINE) --python $$version -- $(PYTEST_OPTIONS) tests/contract tests/platforms \
+			--ignore $(BENCHMARK_RUNS); \
+	done
 
 prove-macos:  ## make test with the restrictions of macOS, on Linux
 	$(BIN)/mypy --platform darwin
