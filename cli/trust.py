@@ -81,6 +81,8 @@ def _fetch_fields(endpoint: Endpoint, tls: Tls, certificate: bytes, timeout_seco
 def _context(tls: Tls) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
+    # Older Pythons set this option, which makes a closed connection look like a TLS alert
+    context.options &= ~getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
     context.set_alpn_protocols(["h2"])
     with suppress(ConfigError, OSError):  # the client reports what is wrong with the files
         pems = read_certificates(replace(tls, ca=None))
@@ -111,7 +113,8 @@ def _connect(endpoint: Endpoint, context: ssl.SSLContext, timeout_seconds: float
 def _suggests_plaintext(error: BaseException) -> bool:
     """Return whether a handshake error suggests a plaintext server. A TLS alert never does."""
     if isinstance(error, ssl.SSLError):
-        return isinstance(error, ssl.SSLEOFError) or error.reason == "WRONG_VERSION_NUMBER"
+        reasons = ("UNEXPECTED_EOF_WHILE_READING", "WRONG_VERSION_NUMBER")
+        return isinstance(error, ssl.SSLEOFError) or error.reason in reasons
     return isinstance(error, ConnectionError | TimeoutError)
 
 
