@@ -157,7 +157,8 @@ class PickInterceptor(Interceptor):
                 now = call.clock()
                 # Checked before the pick, or an endpoint that connects in between looks like a hold
                 is_held = channel.holds(request)
-                subchannel = None if is_late else channel.pick(request, now, state.tried)
+                with call.waiting("connect"):  # a pick may load certificates and dial
+                    subchannel = None if is_late else channel.pick(request, now, state.tried)
                 if subchannel is not None:
                     return subchannel
                 if is_held and not is_counted:
