@@ -148,7 +148,7 @@ class Examination:
         metadata = {**(self._config.metadata or {}), **dict(REQUIRE_LEADER)}
         try:
             with Client(config=replace(self._anonymous(endpoint), metadata=metadata)) as etcd:
-                etcd._core.run(etcd._core.caller.at(endpoint.url, KV_TXN, TxnRequest()))
+                etcd.call(KV_TXN, TxnRequest(), endpoint=endpoint.url)
         except NoLeader as error:
             cause = RequestCause.NO_LEADER
             return replace(facts, trouble=error.text, cause=cause, auth_failed=False)
