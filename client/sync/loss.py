@@ -6,17 +6,12 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final
 
 from ..arguments import Duration, patience, plain_function
 from ..runtime.callbacks import call_all
 from ..runtime.waiting import Event, shielded
 from ..streams.keep_alive import LossReason
-
-_REPORTED: Final = frozenset(
-    {LossReason.EXPIRED, LossReason.UNANSWERED, LossReason.DENIED, LossReason.DELETED}
-)
-"""The reasons that trigger callbacks. The application itself causes the others."""
+from ..telemetry.losses import LOSS_CAUSES
 
 
 class LossSignal:
@@ -95,5 +90,5 @@ class LossSignal:
         """
         self._event.set()
         self._is_notified = True
-        if self.reason in _REPORTED:
+        if self.reason in LOSS_CAUSES:
             call_all(self._callbacks, self.reason)
