@@ -27,7 +27,7 @@ if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
 T = TypeVar("T")
 
 WaitCause: TypeAlias = Literal["connect", "login", "held", "backoff", "interceptor"]
-"""What a call can wait for, other than the server."""
+"""The causes of a call's waits, other than the server."""
 
 
 class Call:

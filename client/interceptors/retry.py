@@ -33,7 +33,7 @@ _DEFAULT_POLICY: Final = RetryPolicy()
 _AWAITS_LEADER: Final = frozenset({Cause.NO_LEADER, Cause.LEARNER})
 
 LONE_LEARNER_SECONDS: Final = 3.0
-"""How long a call is retried on a learner that is the only endpoint. The endpoint may be a load
+"""The retry period of a call on a learner that is the only endpoint. The endpoint may be a load
 balancer, behind which the channel needs this time to find a voting member."""
 
 
