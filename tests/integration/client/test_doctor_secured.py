@@ -1,16 +1,21 @@
 """The doctor's diagnoses on clusters with TLS and authentication."""
 
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
 
 from etcd_pinwheel import Client, Endpoint, NoSpace, Tls
 from etcd_pinwheel.client.doctor import client_settings, examine, health, judge, reaching
+from etcd_pinwheel.protos.etcdserverpb import AlarmRequest
+from etcd_pinwheel.protos.rpcs import MAINTENANCE_ALARM
+from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from etcd_pinwheel.testing import LocalMember
 from tests.support.certificates import sign
+from tests.support.client.intermediaries import Tunnel
 from tests.support.faults.staging import POLICIES
-from tests.support.real_etcds import ETCD
+from tests.support.real_etcds import ETCD, since
 from tests.support.secured.tls_cluster import client_of, lose_quorum, secured_cluster
 from tests.support.waiting import eventually
 
@@ -53,6 +58,20 @@ def test_a_learner_does_not_hide_a_lost_quorum(make):
             text = diagnose(cluster, timeout=3, **user)
             assert "There is no leader." in text
             assert "--command-timeout" not in text
+
+
+@pytest.mark.slow
+@pytest.mark.timing
+def test_a_lost_quorum_through_a_proxy(make):
+    with secured_cluster(make) as cluster, closing(Tunnel()) as tunnel:
+        proxy = f"127.0.0.1:{tunnel.port}"
+        assert "cannot be reached" not in diagnose(cluster, proxy=proxy)
+        assert tunnel.asked
+        lose_quorum(cluster)
+        text = diagnose(cluster, proxy=proxy, timeout=3)
+    assert "There is no leader. The cluster has lost its quorum" in text
+    assert f"{cluster[0].endpoint} cannot be reached" not in text
+    assert f"{cluster[1].endpoint} cannot be reached" in text
 
 
 def test_a_peer_port_with_mutual_tls(make):
@@ -133,6 +152,53 @@ def test_a_learner_and_a_full_database(make):
         with client_of(cluster) as etcd, pytest.raises(NoSpace):
             etcd.put("k", bytes(1 << 20))
         assert "pinwheel alarm disarm" in diagnose(cluster)
+
+
+@pytest.mark.slow
+def test_an_advertised_url_that_clients_cannot_use(make):
+    ports = ReservedPorts(2)
+    port, closed = ports.numbers
+    plaintext = f"http://127.0.0.1:{port}"
+    for url, expected in (
+        (f"https://0.0.0.0:{port}", "a wildcard address."),
+        (f"https://127.0.0.1:{closed}", "which cannot be reached."),
+        (plaintext, f"which clients cannot use. {plaintext} is plaintext"),
+    ):
+        flag = f"--advertise-client-urls={url}"
+        with secured_cluster(make, flag, size=1, client_ports=[port]) as cluster:
+            assert f"advertises {url}, {expected}" in diagnose(cluster)
+
+
+@pytest.mark.slow
+def test_a_corruption_alarm(make):
+    with secured_cluster(make, size=1) as cluster, client_of(cluster) as etcd:
+        (member,) = etcd.members.list()
+        alarm = AlarmRequest(action="ACTIVATE", memberID=member.id, alarm="CORRUPT")
+        etcd.call(MAINTENANCE_ALARM, alarm)
+        for policy in POLICIES:
+            assert f"The data of {member.name} is corrupt." in diagnose(cluster, balancer=policy)
+
+
+@pytest.mark.slow
+def test_a_fragmented_database(make, monkeypatch):
+    monkeypatch.setattr(health, "WASTED_BYTES", 1 << 20)
+    with secured_cluster(make, size=1) as cluster, client_of(cluster) as etcd:
+        for _ in range(4):
+            etcd.put("k", bytes(1 << 20))
+        etcd.compact(etcd.put("k", "").header.revision, physical=True)
+        # etcd counts the freed pages only after a later commit
+        eventually(lambda: etcd.put("k", "") and "pinwheel defrag" in diagnose(cluster), 30)
+        etcd.maintenance.defragment(cluster[0].client_url)
+        assert "pinwheel defrag" not in diagnose(cluster)
+
+
+@since("3.7")
+@pytest.mark.slow
+def test_a_downgrade_in_progress(make):
+    with secured_cluster(make, size=1) as cluster, client_of(cluster) as etcd:
+        eventually(lambda: etcd.maintenance.status().storage_version == "3.7.0")
+        etcd.maintenance.enable_downgrade("3.6")
+        assert "The cluster is being downgraded to 3.6.0." in diagnose(cluster)
 
 
 @pytest.mark.slow
