@@ -104,6 +104,7 @@ def test_a_former_example_prints_what_it_did(name: str, release: str, tmp_path: 
 
 
 @pytest.mark.process
+@pytest.mark.slow
 @pytest.mark.timeout(0)  # the nested run builds programs, and its tests have their own timeouts
 @pytest.mark.parametrize(
     ("tests", "release"),
@@ -116,6 +117,7 @@ def test_a_former_example_passes_its_tests(tests: str, release: str, tmp_path: P
 
 
 @pytest.mark.process
+@pytest.mark.slow
 @pytest.mark.timeout(0)  # the nested run builds programs, and its tests have their own timeouts
 @pytest.mark.parametrize(
     ("tests", "release"),
