@@ -49,6 +49,7 @@ RECIPES = "tests/integration/client/aio/recipes/test_programs.py"
 OPERATIONS = "tests/interop/operations"
 TESTED = {
     "client.toml": "tests/project/docs/test_examples.py::test_the_example_of_a_file",
+    "containers": "tests/interop/frameworks/test_container_pages.py",
     "languages": f"{OPERATIONS}/test_languages.py",
     "monitoring": f"{OPERATIONS}/test_monitoring.py",
     "operations/bulk.py": f"{OPERATIONS}/test_migration.py",

@@ -53,7 +53,7 @@ class Archive:
         return unpack(self._name, directory)
 
 
-ARCHIVES = {release: Archive(release) for release in ("68782b6", "99e7d28")}
+ARCHIVES = {release: Archive(release) for release in ("68782b6", "99e7d28", "9e49142")}
 
 
 @contextmanager

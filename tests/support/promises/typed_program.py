@@ -15,7 +15,7 @@ from .surface import COMPAT, MODULES, OVERLOAD, Table, prefix_of
 
 HEAD: Final = """
 # mypy: disable-error-code=type-arg
-import abc, datetime, enum, os, pathlib, random, signal
+import abc, contextlib, datetime, enum, os, pathlib, random, signal
 import grpc, opentelemetry.trace, prometheus_client.registry
 import starlette.applications, starlette.requests, tenacity
 from collections.abc import *
@@ -73,10 +73,12 @@ def _uses(expression: str, table: Table, kind: str) -> Iterator[str]:
         if name in ("class", "()") or name.startswith("__") or f"{name}{OVERLOAD}1" in table:
             continue
         name = name.partition(OVERLOAD)[0]
+        is_typed_dict = table.get("class") == "dict, object"
+        part = f"{expression}[{name!r}]" if is_typed_dict else f"{expression}.{name}"
         if isinstance(row, dict):
-            yield from _uses(f"{expression}.{name}", row, "Any")
+            yield from _uses(part, row, "Any")
         else:
-            yield from ("    " + line for line in _use(f"{expression}.{name}", row, kind))
+            yield from ("    " + line for line in _use(part, row, kind))
 
 
 _number = itertools.count()
@@ -85,6 +87,8 @@ _number = itertools.count()
 def _use(expression: str, row: str, kind: str) -> Iterator[str]:
     """Assign the expression to a variable of the old type; it is an error if it has become Any."""
     row = re.sub(r"\bSelf\b", kind, row)
+    # The surface has the annotation inside @contextmanager
+    row = row.replace("-> Iterator[None]", "-> contextlib.AbstractContextManager[None]")
     number = next(_number)
     if row.startswith("="):
         yield expression
