@@ -386,10 +386,12 @@ class AsyncReleases:
             pointer = await self._kv.get(layer.pointer)
             number = Pointer.from_json(pointer.value if pointer else None).release
             if not number:
-                raise SettingsError(f"{layer} has no active release{await self._env_hint(layer)}")
+                hint = await self._env_hint(layer)
+                raise SettingsError(f"{layer} has no active release{hint}")
         found = await self._kv.get(layer.release(number))
         if found is None:
-            raise SettingsError(f"{layer} has no release {number}{await self._env_hint(layer)}")
+            hint = await self._env_hint(layer)
+            raise SettingsError(f"{layer} has no release {number}{hint}")
         return Release.from_json(number, found.value)
 
     async def _env_hint(self, layer: Layer) -> str:

@@ -387,10 +387,12 @@ class Releases:
             pointer = self._kv.get(layer.pointer)
             number = Pointer.from_json(pointer.value if pointer else None).release
             if not number:
-                raise SettingsError(f"{layer} has no active release{self._env_hint(layer)}")
+                hint = self._env_hint(layer)
+                raise SettingsError(f"{layer} has no active release{hint}")
         found = self._kv.get(layer.release(number))
         if found is None:
-            raise SettingsError(f"{layer} has no release {number}{self._env_hint(layer)}")
+            hint = self._env_hint(layer)
+            raise SettingsError(f"{layer} has no release {number}{hint}")
         return Release.from_json(number, found.value)
 
     def _env_hint(self, layer: Layer) -> str:
