@@ -12,10 +12,10 @@ import re
 import sys
 from collections.abc import Callable
 from datetime import timedelta
-from functools import wraps
+from functools import partial, wraps
 from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from numbers import Real
-from typing import Any, Final, NoReturn, ParamSpec, TypeAlias, TypeVar
+from typing import Any, Final, NoReturn, ParamSpec, TypeAlias, TypeVar, cast
 
 from google.protobuf.message import Message
 
@@ -46,10 +46,25 @@ def whole_number(field: str, value: Any, minimum: int, maximum: int | None = Non
     return number
 
 
+def _bodies(function: object) -> list[object]:
+    """Return the functions that calling an object may run.
+
+    A mock with a spec passes for a function, but ``inspect`` fails on its code or misreads it.
+    """
+    while issubclass(type(function), partial):
+        function = cast("partial[object]", function).func
+    flags = getattr(getattr(function, "__code__", None), "co_flags", None)
+    return [type(function).__call__, *([function] if type(flags) is int else [])]
+
+
+def yields(function: object) -> bool:
+    """Return whether calling a function or an object only creates a generator."""
+    return any(isgeneratorfunction(each) or isasyncgenfunction(each) for each in _bodies(function))
+
+
 def is_async(function: object) -> bool:
     """Return whether calling a function or an object only creates something to await."""
-    forms = (function, type(function).__call__)
-    return any(iscoroutinefunction(each) or isasyncgenfunction(each) for each in forms)
+    return any(iscoroutinefunction(each) or isasyncgenfunction(each) for each in _bodies(function))
 
 
 def plain_function(field: str, value: T) -> T:
@@ -63,8 +78,7 @@ def callback(field: str, value: T, *, can_await: bool) -> T:
     """Validate a function that the asyncio client awaits, and whose body must run when called."""
     if not callable(value):
         raise InvalidArgument(f"{field} must be a function; got {value!r}")
-    forms = (value, type(value).__call__)
-    if any(isgeneratorfunction(each) or isasyncgenfunction(each) for each in forms):
+    if yields(value):
         raise InvalidArgument(f"{field} must be a function that does not yield; got {value!r}")
     if is_async(value) and not can_await:
         raise InvalidArgument(f"{field}: an async function requires AsyncClient; got {value!r}")

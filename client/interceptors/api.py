@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from inspect import isgeneratorfunction
 from typing import Any, TypeAlias
 
-from ..arguments import is_async
+from ..arguments import is_async, yields
 from ..errors import InvalidArgument
 from ..runtime.flow import Flow
 from .call import Call
@@ -112,6 +111,6 @@ def to_interceptors(value: Iterable[Interceptor]) -> tuple[Interceptor, ...]:
             method, where = getattr(each, name), f"{type(each).__name__}.{name}"
             if is_async(method):
                 raise InvalidArgument(f"{where} must not be async; use 'yield from' in intercept()")
-            if name != "intercept" and isgeneratorfunction(method):
+            if name != "intercept" and yields(method):
                 raise InvalidArgument(f"{where} must not yield; only intercept() can wait")
     return interceptors
