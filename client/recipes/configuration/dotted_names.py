@@ -12,8 +12,10 @@ from ....nesting import MAX_DEPTH, TooDeep
 from .limits import Expansion
 from .values import below
 
-WORD: Final = re.compile(r"[^\s.\[\]/*:@]+")
-"""A part of a name that needs no brackets. URLs, paths and patterns are not paths of settings."""
+WORD: Final = re.compile(r'"[^"]+"(?![^.\[])|[^\s.\[\]/*:@]+')
+"""A part of a name that needs no brackets. URLs, paths and patterns are not paths of settings.
+
+A quoted part keeps its quotes, because Quarkus needs them in a file that is saved again."""
 
 _PART: Final = re.compile(rf"(?:\A(?!\d)|(?!\A)\.)({WORD.pattern})|(?:(?!\A)\.)?\[([^\[\]]+)\]")
 _LOG_LEVELS: Final = (("logging", "level"), ("logging", "loglevel"))

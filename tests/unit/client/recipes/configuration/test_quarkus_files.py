@@ -3,7 +3,7 @@
 import pytest
 
 from etcd_pinwheel.client.recipes.configuration.file_options import FileOptions, OptionNeeded
-from etcd_pinwheel.client.recipes.configuration.files import decode_settings
+from etcd_pinwheel.client.recipes.configuration.files import decode_settings, encode_settings
 
 FILES = {
     "properties": "%prod.db.host=p\n%dev.db.host=d\n%dev,test.db.host=t\ndb.host=s\ndb.user=u",
@@ -58,3 +58,20 @@ def test_parent_profiles_apply_even_in_a_cycle():
         text + "%eu.a=eu\n%prod.a=prod\n%prod.b=prod\n%base.b=base\n%base.c=base", "eu"
     )
     assert [values[name] for name in "abc"] == ["eu", "prod", "base"]
+
+
+@pytest.mark.parametrize("name", ['"com.example"', '"example.com/team"', '"users"', '"a[0].*"'])
+def test_a_quoted_part_is_one_name_and_is_saved_as_written(name):
+    text = f"a.{name}.level=1\nb.{name}=2\nc.{name}[0]=3\n{name}.d=4\n"
+    values, _ = load(f"%prod.{text}", "prod")
+    assert values == {
+        "a": {name: {"level": "1"}},
+        "b": {name: "2"},
+        "c": {name: ["3"]},
+        name: {"d": "4"},
+    }
+    assert set(encode_settings(values, "properties")[0].split()) == set(text.split())
+
+
+def test_an_unmatched_quote_is_an_ordinary_character():
+    assert load('a."b.c=1', None)[0] == {"a": {'"b': {"c": "1"}}}
