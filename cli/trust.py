@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from ..client.config import Config
-from ..client.endpoints import Endpoint, Tls
+from ..client.endpoints import Endpoint, Tls, tls_name
 from ..client.errors import ConfigError
 from ..client.runtime.thread_pool import threads
 from ..client.transport.certificates import read_certificates
@@ -102,7 +102,7 @@ def _connect(endpoint: Endpoint, context: ssl.SSLContext, timeout_seconds: float
     host = host.strip("[]")
     plain = socket.create_connection((host, int(port)), timeout_seconds)
     try:
-        return context.wrap_socket(plain, server_hostname=host)
+        return context.wrap_socket(plain, server_hostname=tls_name(host))
     except BaseException as error:
         plain.close()
         if _suggests_plaintext(error):

@@ -286,6 +286,11 @@ def configured_url(url: str) -> str:
     return url if url.startswith(_UNIX) else url.partition("#")[0]
 
 
+def tls_name(host: str) -> str:
+    """Return the TLS server name of a host. RFC 6066 forbids the final dot of an absolute name."""
+    return host.removesuffix(".") or host
+
+
 def is_local(url: str) -> bool:
     """Return whether a URL refers to the local machine."""
     host = urlsplit(url).hostname or "localhost"

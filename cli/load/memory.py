@@ -8,7 +8,9 @@ from typing import Final
 
 from ...client.config import Config
 from ...client.endpoints import Endpoint
+from ...client.transport.http2.proxy import ProxyRefused
 from ...client.transport.http2.setup import connection_setup
+from ...client.transport.version_page import connect_for_http
 
 _RESIDENT: Final = re.compile(rb"^process_resident_memory_bytes (\S+)", re.MULTILINE)
 _TIMEOUT_SECONDS: Final = 10.0
@@ -19,18 +21,13 @@ def resident_bytes(config: Config, endpoint: Endpoint) -> float | None:
     if endpoint.url.startswith("unix"):
         return None
     setup = connection_setup(config, endpoint)
-    host, port = setup.host_and_port
-    if setup.tls is None:
-        connection = http.client.HTTPConnection(host, port, timeout=_TIMEOUT_SECONDS)
-    else:
-        setup.tls.set_alpn_protocols(["http/1.1"])
-        connection = http.client.HTTPSConnection(
-            host, port, timeout=_TIMEOUT_SECONDS, context=setup.tls
-        )
+    connection = http.client.HTTPConnection(setup.address)
     try:
+        connection.sock = connect_for_http(setup)
+        connection.sock.settimeout(_TIMEOUT_SECONDS)
         connection.request("GET", "/metrics")
         found = _RESIDENT.search(connection.getresponse().read())
-    except (OSError, http.client.HTTPException):
+    except (OSError, ProxyRefused, http.client.HTTPException):
         return None
     finally:
         connection.close()

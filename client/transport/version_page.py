@@ -22,7 +22,7 @@ def read_version(config: Config, endpoint: Endpoint) -> str:
     serves no HTTP (``--listen-client-http-urls``).
     """
     setup = connection_setup(config, endpoint)
-    with _connected(setup) as connection:
+    with connect_for_http(setup) as connection:
         request = f"GET /version HTTP/1.0\r\nHost: {setup.authority}\r\n\r\n"
         connection.sendall(request.encode("latin-1"))
         response = b""
@@ -34,7 +34,7 @@ def read_version(config: Config, endpoint: Endpoint) -> str:
     return str(version)
 
 
-def _connected(setup: ConnectionSetup) -> socket.socket:
+def connect_for_http(setup: ConnectionSetup) -> socket.socket:
     """Return a connected socket, wrapped in TLS if the endpoint uses it."""
     if setup.is_unix:
         connection = socket.socket(unix_family())

@@ -83,9 +83,10 @@ class Dialer:
         if url.scheme in {"https", "unixs"}:
             if self.tls is None:
                 raise ValueError("the URL requires TLS, but TLS is not configured")
+            name = (url.hostname or "").removesuffix(".")  # RFC 6066 forbids a final dot
             options = {
                 "ssl": self.tls,
-                "server_hostname": UNIX_SERVER_NAME if path else url.hostname,
+                "server_hostname": UNIX_SERVER_NAME if path else name,
                 "ssl_handshake_timeout": limits.handshake_seconds,
                 "ssl_shutdown_timeout": limits.close_seconds,
             }

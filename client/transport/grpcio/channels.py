@@ -34,7 +34,7 @@ from ...channel.failure_reason import (
 )
 from ...config import ChannelArgument, Config
 from ...config_sources.proxy import parse_proxy
-from ...endpoints import Endpoint, Tls
+from ...endpoints import Endpoint, Tls, tls_name
 from ...runtime.addresses import Address, format_address
 from ...runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from ..certificates import read_certificates
@@ -82,12 +82,14 @@ def channel_setup(config: Config, endpoint: Endpoint) -> ChannelSetup:
     """Return the setup for an endpoint. Raises ConfigError when a certificate cannot be read."""
     tls = config.tls_of(endpoint)
     options = dict(_options(config))
-    if tls is not None and (name := tls.server_name or _name_of_unix(endpoint)):
-        options["grpc.ssl_target_name_override"] = name
-        options["grpc.default_authority"] = name
+    host = endpoint.target.rpartition(":")[0]
+    absolute_name = host if host.endswith(".") else ""
+    if tls is not None and (name := tls.server_name or _name_of_unix(endpoint) or absolute_name):
+        options["grpc.ssl_target_name_override"] = tls_name(name)
+        options["grpc.default_authority"] = tls_name(name)
     options |= config.grpc_options
     credentials = None if tls is None else credentials_of(tls)
-    asked = options.get("grpc.ssl_target_name_override", endpoint.target.rpartition(":")[0])
+    asked = options.get("grpc.ssl_target_name_override", host)
     server_name = "" if tls is None else str(asked)
     return ChannelSetup(endpoint.target, tuple(options.items()), credentials, server_name)
 

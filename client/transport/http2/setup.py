@@ -15,7 +15,7 @@ from ....protos.rpc import Rpc
 from ...channel.connection import EarlyRequest
 from ...config import Config
 from ...config_sources.proxy import Proxy, parse_proxy
-from ...endpoints import Endpoint
+from ...endpoints import Endpoint, tls_name
 from ...runtime.addresses import Address
 from .request_heads import RequestHeads
 
@@ -81,7 +81,7 @@ def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
         address=address,
         is_unix=is_unix,
         authority=name or ("localhost" if is_unix else address),
-        server_name="" if tls is None else name or host,
+        server_name="" if tls is None else tls_name(name or host),
         tls=None if tls is None else _context(tls),
         proxy=None if config.proxy is None or is_unix else parse_proxy(config.proxy),
         connect_seconds=config.connect_timeout,

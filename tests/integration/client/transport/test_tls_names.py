@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -80,3 +81,15 @@ def test_a_name_is_changed_at_run_time(
         client.put("k", "v")
     client.set_endpoints(endpoints(pair, authority, *NAMES))
     client.put("k", "v", timeout=SOON)
+
+
+@pytest.mark.parametrize("transport_name", ["http2", "grpcio"])
+def test_an_absolute_name_is_verified_without_its_dot(
+    pair, authority, connect, monkeypatch, transport_name
+):
+    look_up, name = socket.getaddrinfo, f"{NAMES[0]}."
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _, *a, **k: look_up("127.0.0.1", *a, **k))
+    port = pair[0].endpoint.rpartition(":")[2]
+    settings = {"ca": authority.certificate_file, "transport": transport_name, "timeout": SOON}
+    connect([f"https://{name}:{port}"], **settings).put("k", "v")
+    assert connect([pair[0].endpoint], server_name=name, **settings).get("k").text == "v"
