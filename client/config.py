@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from numbers import Number
 from typing import (
     TYPE_CHECKING,
@@ -139,7 +139,7 @@ class Config:
     """How many retries may be in flight at once. Further ones wait."""
     max_receive_bytes: int = 2**31 - 1
     """The size limit of a response."""
-    grpc_options: Mapping[str, ChannelArgument] = field(default_factory=dict)
+    grpc_options: Mapping[str, ChannelArgument] = field(default_factory=dict, repr=False)
     """grpcio channel arguments that have no setting here. A value may be a gRPC object, such as a
     TLS session cache."""
     transport: TransportName = "auto"
@@ -305,6 +305,22 @@ class Config:
     @property
     def _tls(self) -> Tls:
         return Tls(self.ca, self.cert, self.key, self.server_name)
+
+
+SECRET_SETTINGS: Final = frozenset(each.name for each in fields(Config) if not each.repr)
+"""The settings that may hold a credential, which no output shows. ``repr=False`` declares one."""
+
+
+def without_secrets(settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Return settings for a report, with secret values masked. A table keeps its names."""
+
+    def masked(value: Any) -> Any:
+        return dict.fromkeys(value, "***") if isinstance(value, Mapping) else value and "***"
+
+    return {
+        name: masked(value) if name in SECRET_SETTINGS else value
+        for name, value in settings.items()
+    }
 
 
 class Settings(TypedDict, total=False):

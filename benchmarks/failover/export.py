@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from ... import __version__
+from ...client.config import without_secrets
 from ...loadgen.stats import figures, percentile_ms
 from ..reporting import hardware
 from .audit import audit_events, audit_writes
@@ -57,7 +58,7 @@ def as_json(
         "scenarios": [asdict(scenario) for scenario in plan.faults if not plan.is_external],
         "repeats": plan.repeats,
         "every_ms": plan.every_ms,
-        "clients": {client.name: client.settings for client in plan.clients},
+        "clients": {client.name: without_secrets(client.settings) for client in plan.clients},
         "comparison": [
             {
                 "fault": fault.name,

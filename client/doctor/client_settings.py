@@ -7,14 +7,13 @@ from dataclasses import fields
 from itertools import combinations
 from typing import Any, Final
 
-from ..config import Config
+from ..config import SECRET_SETTINGS, Config
 from .findings import CERTIFICATE_DAYS, Finding, left, note, problem, warning
 from .observations import Observations
 from .text import Text
 
 MIN_ROUND_TRIPS: Final = 10
 """Number of reads that should fit into the timeout, to allow for retries and latency spikes."""
-_SECRET_SETTINGS: Final = frozenset({"password", "token", "key", "proxy"})
 
 
 def judge(config: Config, seen: Observations) -> Iterator[Finding]:
@@ -52,7 +51,7 @@ def contradictions(sources: Sequence[tuple[str, Mapping[str, Any]]]) -> Iterator
             yield note(
                 "{name} is set in two places: {winner} and {loser}.",
                 "The value from {winner} applies."
-                if name in _SECRET_SETTINGS
+                if name in SECRET_SETTINGS
                 else "The value from {winner} applies: {value}, not {other}.",
                 name=name,
                 winner=winner,
