@@ -47,7 +47,6 @@ from ..recipes.lock_queue import LockQueue, Position
 from ..results import KeyValue
 from ..runtime.async_waiting import cleanup, postponable, shielded, sleep, undone_by
 from ..runtime.clock import monotonic
-from ..runtime.unopened import WarnsIfUnopened
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
 from ..streams import watch_machine as _watch_machine  # noqa: F401
@@ -69,7 +68,7 @@ MAX_SHOWN_BYTES: Final = 100
 """The maximum number of bytes of the holder's value in an error message."""
 
 
-class AsyncClaim(WarnsIfUnopened):
+class AsyncClaim:
     """A place in the queue of a lock or an election. Use it in ``async with``."""
 
     def __init__(
@@ -131,7 +130,7 @@ class AsyncClaim(WarnsIfUnopened):
             raise InvalidArgument(
                 f"{type(self).__name__} can only be opened once; create a new one"
             )
-        self._begun, self._is_unused = True, False
+        self._begun = True
         try:
             if self._has_own_lease:
                 await self._lease.open()
@@ -371,6 +370,10 @@ class AsyncClaim(WarnsIfUnopened):
             self._lost.end(LossReason.RESIGNED)
 
     # Diagnostics
+
+    def __bool__(self) -> bool:
+        """Return True even before it is opened, so that ``with claim or nullcontext():`` works."""
+        return True
 
     def __repr__(self) -> str:
         own = self._key.current

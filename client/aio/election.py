@@ -73,9 +73,7 @@ class AsyncElection:
             InvalidArgument: An argument is invalid, or both ``ttl`` and ``lease`` are given.
         """
         queue = LockQueue.of(self.name)
-        leadership = AsyncLeadership(self._core, queue, value, ttl, lease, timeout)
-        leadership._is_unused = True
-        return leadership
+        return AsyncLeadership(self._core, queue, value, ttl, lease, timeout)
 
     async def lead(
         self,

@@ -16,7 +16,6 @@ from ..recipes.lock_queue import LockQueue
 from ..results import KeyValue
 from ..runtime.async_waiting import Condition, postponable, running, shielded, undone_by
 from ..runtime.clock import monotonic
-from ..runtime.unopened import WarnsIfUnopened
 from ..streams.keep_alive import LossReason
 from .claim import AsyncClaim, AsyncClaimLoss, acquire_timeout_error
 from .drivers.core import AsyncCore
@@ -63,7 +62,7 @@ class AsyncLockClaim(AsyncClaim):
         return AsyncLock.__name__
 
 
-class AsyncLock(WarnsIfUnopened):
+class AsyncLock:
     """A distributed lock. Create it with :meth:`AsyncClient.lock` and use it in ``async with``.
 
     Entering the block acquires the lock and leaving releases it, as do :meth:`acquire` and
@@ -75,8 +74,6 @@ class AsyncLock(WarnsIfUnopened):
     lost lock must also be released first. Each acquisition is a separate claim with its own
     ``key``, ``fence`` and ``lost``.
     """
-
-    _warns_at_exit = False  # not every run needs a module-level lock
 
     def __init__(
         self,
@@ -99,7 +96,6 @@ class AsyncLock(WarnsIfUnopened):
         self._is_in_block = False
         """Whether the owner keeps this object until a ``with`` block ends, even after a release."""
         self._freed = Condition()
-        self._is_unused = True
 
     # Acquiring
 
@@ -120,7 +116,6 @@ class AsyncLock(WarnsIfUnopened):
                 same name, or the caller would wait forever inside its own block for this lock.
             CallError: A request failed, for example because etcd was unreachable at the start.
         """
-        self._is_unused = False
         if not flag("blocking", blocking):
             if timeout not in (None, -1):
                 raise InvalidArgument(
@@ -168,7 +163,6 @@ class AsyncLock(WarnsIfUnopened):
 
     @undone_by(lambda lock, _: lock.__aexit__(None, None, None))
     async def _take(self, owner: object, wait_seconds: float, *, in_block: bool = False) -> Self:
-        self._is_unused = False
         self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
         started = monotonic()
         claim = await self._become_owner(owner, wait_seconds)
@@ -232,7 +226,6 @@ class AsyncLock(WarnsIfUnopened):
         Raises:
             CallError: The read failed.
         """
-        self._is_unused = False
         return await read_holder(self._core, self._queue.prefix, timeout)
 
     async def locked(self, *, timeout: Duration | None = None) -> bool:
@@ -295,6 +288,10 @@ class AsyncLock(WarnsIfUnopened):
             if claim is self._claim and not self._is_in_block:
                 self._owner = None
                 self._freed.notify_all()
+
+    def __bool__(self) -> bool:
+        """Return True even before it is opened, so that ``with lock or nullcontext():`` works."""
+        return True
 
     def __repr__(self) -> str:
         return repr(self._claim)

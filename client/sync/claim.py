@@ -47,7 +47,6 @@ from ..operations.txn import commit
 from ..recipes.lock_queue import LockQueue, Position
 from ..results import KeyValue
 from ..runtime.clock import monotonic
-from ..runtime.unopened import WarnsIfUnopened
 from ..runtime.waiting import cleanup, postponable, shielded, sleep, undone_by
 
 # Loaded with this module, so that an existing lock imports nothing when it opens
@@ -70,7 +69,7 @@ MAX_SHOWN_BYTES: Final = 100
 """The maximum number of bytes of the holder's value in an error message."""
 
 
-class Claim(WarnsIfUnopened):
+class Claim:
     """A place in the queue of a lock or an election. Use it in ``with``."""
 
     def __init__(
@@ -132,7 +131,7 @@ class Claim(WarnsIfUnopened):
             raise InvalidArgument(
                 f"{type(self).__name__} can only be opened once; create a new one"
             )
-        self._begun, self._is_unused = True, False
+        self._begun = True
         try:
             if self._has_own_lease:
                 self._lease.open()
@@ -372,6 +371,10 @@ class Claim(WarnsIfUnopened):
             self._lost.end(LossReason.RESIGNED)
 
     # Diagnostics
+
+    def __bool__(self) -> bool:
+        """Return True even before it is opened, so that ``with claim or nullcontext():`` works."""
+        return True
 
     def __repr__(self) -> str:
         own = self._key.current

@@ -74,9 +74,7 @@ class Election:
             InvalidArgument: An argument is invalid, or both ``ttl`` and ``lease`` are given.
         """
         queue = LockQueue.of(self.name)
-        leadership = Leadership(self._core, queue, value, ttl, lease, timeout)
-        leadership._is_unused = True
-        return leadership
+        return Leadership(self._core, queue, value, ttl, lease, timeout)
 
     def lead(
         self,

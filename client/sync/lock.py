@@ -16,7 +16,6 @@ from ..operations.kv import range_
 from ..recipes.lock_queue import LockQueue
 from ..results import KeyValue
 from ..runtime.clock import monotonic
-from ..runtime.unopened import WarnsIfUnopened
 from ..runtime.waiting import Condition, postponable, running, shielded, undone_by
 from ..streams.keep_alive import LossReason
 from .claim import Claim, ClaimLoss, acquire_timeout_error
@@ -64,7 +63,7 @@ class LockClaim(Claim):
         return Lock.__name__
 
 
-class Lock(WarnsIfUnopened):
+class Lock:
     """A distributed lock. Create it with :meth:`Client.lock` and use it in ``with``.
 
     Entering the block acquires the lock and leaving releases it, as do :meth:`acquire` and
@@ -76,8 +75,6 @@ class Lock(WarnsIfUnopened):
     lost lock must also be released first. Each acquisition is a separate claim with its own
     ``key``, ``fence`` and ``lost``.
     """
-
-    _warns_at_exit = False  # not every run needs a module-level lock
 
     def __init__(
         self,
@@ -100,7 +97,6 @@ class Lock(WarnsIfUnopened):
         self._is_in_block = False
         """Whether the owner keeps this object until a ``with`` block ends, even after a release."""
         self._freed = Condition()
-        self._is_unused = True
 
     # Acquiring
 
@@ -121,7 +117,6 @@ class Lock(WarnsIfUnopened):
                 same name, or the caller would wait forever inside its own block for this lock.
             CallError: A request failed, for example because etcd was unreachable at the start.
         """
-        self._is_unused = False
         if not flag("blocking", blocking):
             if timeout not in (None, -1):
                 raise InvalidArgument(
@@ -169,7 +164,6 @@ class Lock(WarnsIfUnopened):
 
     @undone_by(lambda lock, _: lock.__exit__(None, None, None))
     def _take(self, owner: object, wait_seconds: float, *, in_block: bool = False) -> Self:
-        self._is_unused = False
         self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
         started = monotonic()
         claim = self._become_owner(owner, wait_seconds)
@@ -233,7 +227,6 @@ class Lock(WarnsIfUnopened):
         Raises:
             CallError: The read failed.
         """
-        self._is_unused = False
         return read_holder(self._core, self._queue.prefix, timeout)
 
     def locked(self, *, timeout: Duration | None = None) -> bool:
@@ -296,6 +289,10 @@ class Lock(WarnsIfUnopened):
             if claim is self._claim and not self._is_in_block:
                 self._owner = None
                 self._freed.notify_all()
+
+    def __bool__(self) -> bool:
+        """Return True even before it is opened, so that ``with lock or nullcontext():`` works."""
+        return True
 
     def __repr__(self) -> str:
         return repr(self._claim)

@@ -28,7 +28,6 @@ from ...runtime.async_waiting import (
 )
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
-from ...runtime.unopened import WarnsIfUnopened
 from ..drivers.core import AsyncCore
 from .presence import AsyncPresence, Entries
 
@@ -53,7 +52,7 @@ class RegistrationOptions:
     layout: Layout
 
 
-class AsyncRegistration(WarnsIfUnopened):
+class AsyncRegistration:
     """The registration of a service instance.
 
     Create it with :meth:`AsyncClient.register` and use it in ``async with``. The instance is
@@ -61,6 +60,8 @@ class AsyncRegistration(WarnsIfUnopened):
 
     Its metadata may nest up to 498 levels.
     """
+
+    _is_unused = False
 
     def __init__(self, core: AsyncCore, options: RegistrationOptions) -> None:
         self._core = core
@@ -246,6 +247,15 @@ class AsyncRegistration(WarnsIfUnopened):
         traceback: TracebackType | None,
     ) -> None:
         await self.close()
+
+    def __bool__(self) -> bool:
+        """Return True even before it is opened."""
+        return True
+
+    def __del__(self) -> None:
+        if self._is_unused:
+            text = f"{self!r} was never opened, so it had no effect; use it in a `with` block"
+            warnings.warn(text, RuntimeWarning, stacklevel=2)
 
     def __repr__(self) -> str:
         state = "registered" if self.registered else "not registered"

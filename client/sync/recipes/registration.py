@@ -20,7 +20,6 @@ from ...runtime import events
 from ...runtime.background import Background
 from ...runtime.clock import monotonic
 from ...runtime.stacklevel import caller_stacklevel
-from ...runtime.unopened import WarnsIfUnopened
 from ...runtime.waiting import (
     Event,
     cleanup,
@@ -54,7 +53,7 @@ class RegistrationOptions:
     layout: Layout
 
 
-class Registration(WarnsIfUnopened):
+class Registration:
     """The registration of a service instance.
 
     Create it with :meth:`Client.register` and use it in ``with``. The instance is
@@ -62,6 +61,8 @@ class Registration(WarnsIfUnopened):
 
     Its metadata may nest up to 498 levels.
     """
+
+    _is_unused = False
 
     def __init__(self, core: SyncCore, options: RegistrationOptions) -> None:
         self._core = core
@@ -247,6 +248,15 @@ class Registration(WarnsIfUnopened):
         traceback: TracebackType | None,
     ) -> None:
         self.close()
+
+    def __bool__(self) -> bool:
+        """Return True even before it is opened."""
+        return True
+
+    def __del__(self) -> None:
+        if self._is_unused:
+            text = f"{self!r} was never opened, so it had no effect; use it in a `with` block"
+            warnings.warn(text, RuntimeWarning, stacklevel=2)
 
     def __repr__(self) -> str:
         state = "registered" if self.registered else "not registered"

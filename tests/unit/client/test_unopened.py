@@ -1,4 +1,4 @@
-"""The warning about locks, campaigns and registrations that are never opened."""
+"""The warning about registrations that are never opened."""
 
 import gc
 import subprocess
@@ -6,35 +6,33 @@ import sys
 
 import pytest
 
-from etcd_pinwheel import AsyncClient, Client, InvalidArgument, NotSent
+from etcd_pinwheel import AsyncClient, Client, InvalidArgument
 
 FACTORIES = {
     "lock": lambda etcd: etcd.lock("job"),
     "semaphore": lambda etcd: etcd.semaphore("job", 2),
     "campaign": lambda etcd: etcd.election("job").campaign(),
-    "registration": lambda etcd: etcd.register("job", "10.0.0.1:80"),
 }
 
 
 @pytest.mark.parametrize("client_class", [Client, AsyncClient])
-@pytest.mark.parametrize("kind", FACTORIES)
-def test_dropping_an_unopened_object_warns_at_that_line(client_class, kind):
+def test_dropping_an_unopened_registration_warns_at_that_line(client_class):
     with pytest.warns(RuntimeWarning, match="job.* was never opened") as caught:
-        FACTORIES[kind](client_class())
+        client_class().register("job", "10.0.0.1:80")
     assert [each.filename for each in caught] == [__file__]
 
 
-@pytest.mark.parametrize("method", ["acquire", "open", "holder", "locked"])
-def test_a_lock_that_was_used_does_not_warn(method, recwarn):
-    with Client("127.0.0.1:1", timeout=0.01) as etcd, pytest.raises(NotSent):
-        getattr(etcd.lock("job"), method)()
+@pytest.mark.parametrize("client_class", [Client, AsyncClient])
+@pytest.mark.parametrize("kind", FACTORIES)
+def test_an_unused_claim_does_not_warn(client_class, kind, recwarn):
+    assert FACTORIES[kind](client_class())
     gc.collect()
     assert not recwarn.list
 
 
 def test_rejected_arguments_cause_no_warning(recwarn):
     with pytest.raises(InvalidArgument):
-        Client().lock("job", timeout=-5)
+        Client().register("job", "10.0.0.1:80", ttl=-5)
     gc.collect()
     assert not recwarn.list
 

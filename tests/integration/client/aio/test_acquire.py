@@ -70,7 +70,6 @@ def test_wrong_arguments_are_rejected(etcd: Any, how: Any) -> None:
         etcd.lock("door", ttl=TTL).acquire(**how)
 
 
-@pytest.mark.filterwarnings("ignore:.* was never opened")
 def test_a_lock_that_was_not_acquired_cannot_be_released(etcd: Any) -> None:
     with pytest.raises(InvalidArgument, match="open it first"):
         etcd.lock("door", ttl=TTL).release()
