@@ -34,6 +34,7 @@ from ..streams.keep_alive import LossReason, Renewal, Resumed
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
 from ..telemetry import losses
+from ..telemetry.observer import Observer
 
 # Loaded with this module, so that an existing lease or lock imports nothing when it opens
 from .drivers import pump as _pump  # noqa: F401
@@ -108,8 +109,7 @@ class AsyncLease:
         if self._revoke_on_exit:
             self._core.leases.add(self)
         self._lost = AsyncLeaseLoss(renewal, self._refresh)
-        report = partial(losses.lease_lost, self._caller.observer, granted.id, granted.ttl)
-        self._lost.add_callback(lambda reason: report(reason, renewal.cause))
+        self._lost.add_callback(partial(_report_loss, self._caller.observer, renewal, granted.ttl))
         self._caller.observer.lease_kept(renewal)
         pump.subscribe(renewal, self._on_end)
         pump.subscribe(Resumed(renewal), self._resumed)
@@ -344,6 +344,11 @@ class AsyncLeaseLoss(AsyncLossSignal):
         for reference in self._followers.valuerefs():
             if (follower := reference()) is not None:
                 follower.notify()
+
+
+def _report_loss(observer: Observer, renewal: Renewal, ttl: int, reason: LossReason) -> None:
+    if not renewal.is_revoked_here:
+        losses.lease_lost(observer, renewal.lease_id, ttl, reason, renewal.cause)
 
 
 def check_lease(ttl: Ttl | None, lease: object | None) -> None:

@@ -211,10 +211,18 @@ class ClientCore(Generic[AnyPump]):
             for pump, renewals in renewed:
                 pump.update(partial(pump.machine.revoked, renewals))
 
+        def mark(*, is_revoked_here: bool) -> None:
+            for _, renewals in renewed:
+                for renewal in renewals:
+                    renewal.is_revoked_here = is_revoked_here
+
+        mark(is_revoked_here=True)  # a stream may report the loss before the response arrives
         try:
             yield
-        except LeaseNotFound:
-            report()
+        except BaseException as error:
+            mark(is_revoked_here=False)
+            if isinstance(error, LeaseNotFound):
+                report()
             raise
         report()
 

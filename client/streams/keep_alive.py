@@ -118,6 +118,8 @@ class Renewal:
     loss: LossReason | None = None
     cause: Exception | None = None
     """The stream's last error when the lease was lost."""
+    is_revoked_here: bool = False
+    """Whether the application has asked this client to revoke it, so its loss is no incident."""
     renewed_ttl_seconds: int | None = None
     """The TTL in the last response."""
     attempts: int = 0

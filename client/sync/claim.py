@@ -150,7 +150,8 @@ class Claim:
     def _report_loss(self, reason: LossReason) -> None:
         caller = self._core.caller
         key = caller.full_key(self._key.name)
-        losses.lock_lost(caller.observer, key, reason, self.lost.cause)
+        if not self._lease._renewal.is_revoked_here:
+            losses.lock_lost(caller.observer, key, reason, self.lost.cause)
 
     def _join(self) -> None:
         """Create the key and wait for this claim's turn."""

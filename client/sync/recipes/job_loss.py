@@ -76,4 +76,5 @@ class JobLoss(LeaseLoss):
             self.notify()
 
     def _report(self, reason: LossReason) -> None:
-        losses.lock_lost(self._observer, self._held.key, reason, self.cause)
+        if not self._renewal.is_revoked_here:
+            losses.lock_lost(self._observer, self._held.key, reason, self.cause)

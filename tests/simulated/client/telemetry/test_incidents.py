@@ -67,6 +67,29 @@ async def test_a_revoked_lease(etcd, direct, logged, registry):
     assert total(registry, "leases_lost", reason="expired") == 1
 
 
+async def test_the_applications_own_revoke_is_no_incident(etcd, logged, registry):
+    await etcd.queue("jobs").put("x")
+    async with etcd.lease(6) as lease:
+        lock = await etcd.lock("door", lease=lease).open()
+        job = await etcd.queue("jobs").take(lease=lease).open()
+        reasons = []
+        lease.lost.add_callback(reasons.append)
+        await etcd.leases.revoke(lease.id)
+        await asyncio.sleep(6)
+    assert (reasons, bool(lock.lost), bool(job.lost)) == (["expired"], True, True)
+    assert named(logged, "lease_lost") == named(logged, "lock_lost") == []
+    assert total(registry, "leases_lost", reason="expired") == 0
+
+
+async def test_a_loss_after_a_failed_revoke_is_an_incident(cluster, etcd, registry):
+    async with etcd.lease(6) as lease:
+        with outage(cluster):
+            with pytest.raises(CallError):
+                await etcd.leases.revoke(lease, timeout=1)
+            await lease.lost.wait(6)
+    assert total(registry, "leases_lost", reason="unanswered") == 1
+
+
 async def test_many_losses_are_logged_once_and_all_counted(cluster, etcd, logged, registry):
     for _ in range(2):
         for _ in range(20):
