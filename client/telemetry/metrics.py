@@ -67,6 +67,12 @@ ENDPOINTS: Final = Metric(
     ("endpoint", "state"),
     "Number of clients that see the endpoint in this state.",
 )
+ADDRESSES: Final = Metric(
+    "etcd_client_endpoint_addresses",
+    "gauge",
+    ("endpoint", "state"),
+    "Number of the endpoint's addresses in this state. A DNS name may have several.",
+)
 STREAMS: Final = Metric(
     "etcd_client_streams",
     "gauge",
@@ -112,6 +118,7 @@ METRICS: Final = (
     HEDGES,
     EJECTIONS,
     ENDPOINTS,
+    ADDRESSES,
     STREAMS,
     STREAMS_MOVED,
     LEASES,
@@ -179,8 +186,10 @@ class ClientMetrics(Observer):
             return
         for url, endpoint in (channel.view() if channel is not None else {}).items():
             current = _state(endpoint)
+            states = [_state(each) for each in endpoint.addresses.values()] or [current]
             for state in STATES:
                 yield ENDPOINTS, (url, state), state == current
+                yield ADDRESSES, (url, state), states.count(state)
         for rpc in tuple(self._streams.values()):
             yield STREAMS, (rpc,), 1
         yield LEASES, (), len(self._leases)

@@ -12,17 +12,18 @@ groups:
 
       - alert: EtcdClientEndpointDown
         # Not "ejected", which is the normal state of a learner
-        expr: sum by (job, endpoint) (etcd_client_endpoints{state="failing"}) > 0
+        expr: sum by (job, endpoint) (etcd_client_endpoint_addresses{state="failing"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} cannot connect to {{ $labels.endpoint }}"
+          summary: "{{ $labels.job }} cannot connect to a member at {{ $labels.endpoint }}"
 
       - alert: EtcdClientCallsFailing
-        # Other codes, such as NOT_FOUND, are results that applications expect
+        # etcd reports a wrong or missing password as INVALID_ARGUMENT.
+        # Other codes, such as NOT_FOUND, are results that applications expect.
         expr: >
           sum by (job) (rate(etcd_client_call_duration_seconds_count{
-            code=~"UNAVAILABLE|DEADLINE_EXCEEDED|RESOURCE_EXHAUSTED|UNAUTHENTICATED|DATA_LOSS|INTERNAL|UNKNOWN"}[5m]))
+            code=~"UNAVAILABLE|DEADLINE_EXCEEDED|RESOURCE_EXHAUSTED|UNAUTHENTICATED|INVALID_ARGUMENT|PERMISSION_DENIED|DATA_LOSS|INTERNAL|UNKNOWN"}[5m]))
           / sum by (job) (rate(etcd_client_call_duration_seconds_count[5m])) > 0.05
         for: 5m
         labels: {severity: critical}

@@ -15,6 +15,7 @@ from etcd_pinwheel import AsyncClient, CallError
 from etcd_pinwheel.testing import simulate
 from tests.support.faults.simulated import followers
 from tests.support.paths import ROOT
+from tests.support.secured.simulated import ALICE, enable_auth
 
 RULES = ROOT / "examples" / "monitoring" / "client-alerts.yml"
 SCRAPES, SCRAPE_SECONDS, FAULT_AT = 28, 30, 2
@@ -37,6 +38,29 @@ async def dead_follower(cluster, etcd):
     followers(cluster)[0].kill()
 
 
+async def dead_follower_behind_a_name(cluster, etcd):
+    etcd.set_endpoints(cluster.dns_name())
+    await etcd.get("k")
+    await dead_follower(cluster, etcd)
+
+
+async def own_revoke(cluster, etcd):
+    await etcd.leases.revoke(*await etcd.leases.list())
+
+
+async def missing_password(cluster, etcd):
+    await own_revoke(cluster, etcd)
+    await enable_auth(cluster)
+
+
+async def wrong_password(cluster, etcd):
+    await missing_password(cluster, etcd)
+
+
+async def missing_permission(cluster, etcd):
+    await missing_password(cluster, etcd)
+
+
 async def deleted_lock(cluster, etcd):
     await etcd.delete("door/", prefix=True)
 
@@ -52,12 +76,18 @@ async def outage(cluster, etcd):
         member.kill()
 
 
+LOGINS = {wrong_password: ALICE | {"password": "old"}, missing_permission: ALICE}
 UNAVAILABLE = ["CallsFailing", "CallsSlow", "EndpointDown", "LeaseLost", "LockLost", "NoEndpoint"]
 ALERTS = {
     healthy: [],
     leader_restart: [],
     learner: [],
     dead_follower: ["EndpointDown"],
+    dead_follower_behind_a_name: ["EndpointDown"],
+    own_revoke: [],
+    missing_password: ["CallsFailing"],
+    wrong_password: ["CallsFailing"],
+    missing_permission: ["CallsFailing"],
     deleted_lock: ["LockLost"],
     lost_quorum: [*UNAVAILABLE, "WritesHeld"],
     outage: UNAVAILABLE,
@@ -73,7 +103,9 @@ def record(fault):
             await etcd.put("k", "v")
 
     async def scenario(cluster):
-        async with AsyncClient(cluster.endpoints, metrics=registry) as etcd:
+        async with AsyncClient(
+            cluster.endpoints, metrics=registry, **LOGINS.get(fault, {})
+        ) as etcd:
             await etcd.lock("door").open()
             for scrape in range(SCRAPES):
                 if scrape == FAULT_AT:
@@ -88,6 +120,7 @@ def record(fault):
 
 
 @pytest.mark.skipif(not shutil.which("promtool"), reason="promtool is not installed")
+@pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning")
 @pytest.mark.parametrize("fault", ALERTS)
 def test_a_fault_fires_exactly_its_alerts(fault, tmp_path):
     fired = {
