@@ -282,6 +282,7 @@ class AsyncKV(AsyncBulk, AsyncConditionalWrites):
         Raises:
             Compacted: The revision was compacted before the last page was read. Start over.
             FutureRevision: ``revision`` does not exist yet. Only the first page raises this.
+            CallError: A request failed, or the server delivered fewer keys than it counted.
         """
         from ..streams import scan
 

@@ -7,14 +7,18 @@ Keys are read as numbers, and a window is a multiple of the distance that the la
 window that ends too early grows to the next larger distance that has occurred before, because the
 gaps between the parts of a key space repeat. A window that was too wide is remembered with its
 count, and limits the later ones. A wrong guess costs time, but never changes a page.
+
+Only etcd gets windows. Other servers of its API may understand only the ranges that Kubernetes
+sends: kine derives a prefix from the range's end. They report no cluster ID.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from copy import copy
 from typing import Final
 
-from ...protos.etcdserverpb import RangeRequest, RangeResponse
+from ...protos.etcdserverpb import RangeRequest, RangeResponse, ResponseHeader
 from ...protos.rpcs import KV_RANGE
 from ..arguments import Duration
 from ..error_handler.request_kinds import consistency_of
@@ -36,6 +40,8 @@ WINDOW_SHARE: Final = 0.05
 """Windows are used only while a request takes less than this share of the page's timeout."""
 _KEY_BYTES: Final = 1024
 """Later bytes do not affect a key's number."""
+_CODE_POINTS: Final = range(1, 0xD800), range(0xE000, 0x110000)
+"""All characters except NUL and the surrogates, which UTF-8 cannot encode."""
 
 
 class KeyWindows:
@@ -49,7 +55,10 @@ class KeyWindows:
         self._keys_until: dict[bytes, int] = {}
         """The number of unread keys before the end of each earlier window."""
         self._fastest_seconds = float("inf")
-        self._is_large = False
+        self._uses_windows = False
+        self._are_keys_text = True
+        self.is_filtered = False
+        """Whether an interceptor has removed keys, so that the server's counts do not apply."""
 
     def read(
         self, caller: Caller, request: RangeRequest, timeout: Duration | None = None
@@ -58,11 +67,13 @@ class KeyWindows:
         deadline = caller.deadline(timeout)
         has_time = self._fastest_seconds < WINDOW_SHARE * caller.resolve_timeout(timeout)
         page, part = None, copy(request)
-        for end in self._ends(request) if self._is_large and has_time else [request.range_end]:
+        for end in self._ends(request) if self._uses_windows and has_time else [request.range_end]:
             part.range_end = end
             response = yield from self._send(caller, copy(part), deadline)
             if end == request.range_end:
-                self._is_large = response.count > CHEAP_COUNT
+                self._uses_windows = response.count > CHEAP_COUNT and is_from_etcd(response.header)
+            served = part.limit if response.more else response.count
+            self.is_filtered |= caller.has_interceptors and len(response.kvs) < served
             self._keys_until[end] = response.count + (0 if page is None else len(page.kvs))
             if page is None:
                 page = response
@@ -92,13 +103,17 @@ class KeyWindows:
             start, width = _number(request.key), self._width
             limit = 256**_KEY_BYTES if bound == FROM_KEY else _number(bound)
             while width and start + width < limit and len(ends) < MAX_GUESSES:
-                ends.append((start + width).to_bytes(_KEY_BYTES).rstrip(b"\0"))
+                end = (start + width).to_bytes(_KEY_BYTES).rstrip(b"\0")
+                end = _text_from(end) if self._are_keys_text else end
+                if end and end not in ends and (bound == FROM_KEY or end < bound):
+                    ends.append(end)
                 wider = (each for each in self._widths.values() if each >= MIN_GROWTH * width)
                 width = min(wider, default=0)
         return [*ends, last] if bound == last else [*ends, bound, last]
 
     def _record(self, start: bytes, page: RangeResponse) -> None:
         first, last, read = page.kvs[0].key, page.kvs[-1].key, len(page.kvs)
+        self._are_keys_text &= _valid_start(first + last).encode() == first + last
         self._keys_until = {end: n - read for end, n in self._keys_until.items() if n > read}
         with_gap = max(0, WINDOW_PAGES * (_number(last) - _number(start)))
         self._width = max(0, WINDOW_PAGES * (_number(last) - _number(first))) or with_gap
@@ -118,6 +133,37 @@ class KeyWindows:
             response = yield from caller.invoke(KV_RANGE, request, caller.left(deadline))
         self._fastest_seconds = min(self._fastest_seconds, caller.now() - started)
         return response
+
+
+def is_from_etcd(header: ResponseHeader) -> bool:
+    """Return whether a response comes from etcd, rather than from another server of its API."""
+    return header.cluster_id != 0
+
+
+def _text_from(bound: bytes) -> bytes:
+    """Round a bound up to text. Return an empty one if all text is smaller.
+
+    Interceptors and proxies decode the keys of an application that uses only text.
+    """
+    text = _valid_start(bound)
+    if text.encode() == bound:
+        return bound
+    for length in range(len(text), -1, -1):
+        start = text[:length].encode()
+        for points in _CODE_POINTS:
+            index = bisect_left(points, bound[len(start) :], key=lambda point: chr(point).encode())
+            if index < len(points):
+                return start + chr(points[index]).encode()
+    return b""
+
+
+def _valid_start(key: bytes) -> str:
+    """Return a key up to its first NUL or invalid UTF-8."""
+    key = key.partition(b"\0")[0]
+    try:
+        return key.decode()
+    except UnicodeDecodeError as error:
+        return key[: error.start].decode()
 
 
 def _number(key: bytes) -> int:

@@ -4,6 +4,8 @@ The first page is a plain Range request, which fixes the revision and counts the
 a large range comes from a RangeStream if possible, and otherwise from bounded requests
 (key_windows.py). When a stream fails, such a request reads its page again. Retries, logins and
 errors are therefore always those of a unary call. The next page opens a stream on another member.
+
+A scan that ends with fewer keys than the first page has counted raises an error.
 """
 
 from __future__ import annotations
@@ -15,11 +17,12 @@ from typing import Final, Generic, NamedTuple
 from ...protos import mvccpb
 from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, ResponseHeader
+from ...protos.rpcs import KV_RANGE
 from ..arguments import INT64_MAX, Duration, whole_number
 from ..errors import CallError
 from ..interceptors.caller import Caller
 from ..keys import KeyLike
-from ..operations.key_windows import CHEAP_COUNT, KeyWindows
+from ..operations.key_windows import CHEAP_COUNT, KeyWindows, is_from_etcd
 from ..operations.kv import range_request
 from ..results import RangeResult, to_key_values
 from ..runtime.flow import AttemptFailed, Flow, T
@@ -71,12 +74,13 @@ class Scan(Generic[T]):
         self.has_next = True
         self._caller = caller
         self._request = request
+        self._first_key = request.key
         self._convert = convert
         self._seconds = caller.resolve_timeout(timeout)
         self._next_size = next_size
         self._windows = KeyWindows()
         self._header: ResponseHeader | None = None
-        self._remaining = 0
+        self._remaining = self._read = 0
         self._stream: RangeStream | None = None
         self._tried: list[str] = []
         self._was_quick = False
@@ -90,8 +94,11 @@ class Scan(Generic[T]):
         caller.channel.check_open()
         deadline = caller.deadline(self._seconds)
         page = (yield from self._from_stream()) or (yield from self._from_windows(deadline))
-        result = self._convert(page)
+        self._read += len(page.kvs)
         self.has_next = page.more and bool(page.kvs)
+        if not self.has_next:
+            yield from self._check_complete(page, deadline)
+        result = self._convert(page)
         if self.has_next:
             self._remaining -= len(page.kvs)
             request.key = page.kvs[-1].key + b"\0"
@@ -112,6 +119,20 @@ class Scan(Generic[T]):
         if stream is not None:
             stream.close()
 
+    def _check_complete(self, last: Page, deadline: float) -> Flow[None]:
+        """Raise CallError if the server has left out keys."""
+        caller, count = self._caller, self._read + last.remaining - len(last.kvs)
+        if self._windows.is_filtered and not last.more:
+            return
+        if self._read < count and self._request.revision > 0:
+            # kine's first page may name a later revision than the one at which it counted
+            whole = copy(self._request)
+            whole.key, whole.count_only = self._first_key, True
+            count = (yield from caller.invoke(KV_RANGE, whole, caller.left(deadline))).count
+        if self._read < count:
+            text = f"the pages had only {self._read} of {count} keys; read the range in one request"
+            raise CallError(text, code=Code.DATA_LOSS, rpc=KV_RANGE.path)
+
     def _from_windows(self, deadline: float) -> Flow[Page]:
         caller = self._caller
         started = caller.now()
@@ -119,6 +140,8 @@ class Scan(Generic[T]):
         self._was_quick = caller.now() - started < STREAM_SHARE * self._seconds / 2
         if self._header is None:
             self._remaining = response.count
+            if not is_from_etcd(response.header):
+                self._streams_left = 0
         self._header = response.header
         return Page(response.header, response.kvs, self._remaining, response.more)
 

@@ -281,6 +281,7 @@ class KV(Bulk, ConditionalWrites):
         Raises:
             Compacted: The revision was compacted before the last page was read. Start over.
             FutureRevision: ``revision`` does not exist yet. Only the first page raises this.
+            CallError: A request failed, or the server delivered fewer keys than it counted.
         """
         from ..streams import scan
 
