@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Sequence
 from copy import copy
 from random import Random
-from typing import Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from google.protobuf.message import Message
 
@@ -51,6 +51,9 @@ from .racing import RacingInterceptor
 from .retry import RetryInterceptor
 from .tracker import AttemptTracker
 
+if TYPE_CHECKING:
+    from .telemetry import TelemetryInterceptor
+
 Request = TypeVar("Request", bound=Message)
 Reply = TypeVar("Reply", bound=Message)
 Result = TypeVar("Result")
@@ -73,7 +76,7 @@ class Caller:
         options: CallOptions,
         *,
         interceptors: Sequence[Interceptor] = (),
-        telemetry: Interceptor | None = None,
+        telemetry: TelemetryInterceptor | None = None,
         observer: Observer | None = None,
         retry_limiter: RetryLimiter | None = None,
         idempotency_keys: IdempotencyKeys | None = None,
@@ -97,7 +100,7 @@ class Caller:
         self._clock = clock
         self._slow_call_seconds = slow_call_seconds
         self._user_interceptors = interceptors
-        self._telemetry = telemetry
+        self.telemetry = telemetry
         self._keys = idempotency_keys or IdempotencyKeys(timeout_seconds=options.timeout)
         self._tracker = AttemptTracker(channel, table, uses_tokens=credentials is not None)
         limiter = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
@@ -142,7 +145,7 @@ class Caller:
             self.key_prefix,
             self._user_link(per_attempt=False),
             exactly_once,
-            self._telemetry,  # below exactly-once, so that it measures the RPCs that etcd sees
+            self.telemetry,  # below exactly-once, so that it measures the RPCs that etcd sees
             self._batching,
             self._retry,
             self._auth,

@@ -67,6 +67,13 @@ class TelemetryInterceptor(Interceptor):
             self._report(record, span, error, clock())
             raise
 
+    def record_page(self, endpoint: str, started: float, ended: float) -> None:
+        """Record a page from a stream as a Range call, so that scans look alike on every etcd."""
+        record = CallRecord(KV_RANGE, started)
+        record.add(endpoint, "", started, ended)
+        record.ended = ended
+        self._report(record, self._begin_span(record, None), None, ended)
+
     def _wait_reason(self, step: Step, call: Call) -> str:
         if type(step) is Sleep:
             return "back-off"

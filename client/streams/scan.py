@@ -150,7 +150,8 @@ class Scan(Generic[T]):
         is_wanted = self._streams_left and self._was_quick and self._remaining > CHEAP_COUNT
         if self._header is None or not (self._stream or is_wanted):
             return None
-        deadline, more = self._caller.now() + STREAM_SHARE * self._seconds, False
+        started = self._caller.now()
+        deadline, more = started + STREAM_SHARE * self._seconds, False
         try:
             if self._stream is None:
                 self._streams_left -= 1
@@ -168,6 +169,8 @@ class Scan(Generic[T]):
                 self.close()
         if not more and len(kvs) < self._remaining:  # a stream that ends early must lose no key
             return None
+        if telemetry := self._caller.telemetry:
+            telemetry.record_page(self._tried[-1], started, self._caller.now())
         return Page(self._header, kvs, self._remaining, more)
 
 

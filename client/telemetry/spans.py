@@ -62,7 +62,7 @@ class Tracing:
         if target is not None:
             with suppress(ConfigError):  # the call reports it; the text may contain a password
                 destination = normalize(target)
-        started = time.time_ns()
+        started = time.time_ns() - int((record.ended - record.started) * 1e9)  # it may be over
         attributes = {SYSTEM: "grpc", METHOD: record.rpc.path[1:]}
         span = self._tracer.start_span(
             record.rpc.path[1:], kind=SpanKind.CLIENT, attributes=attributes, start_time=started

@@ -4,6 +4,10 @@ import asyncio
 import gc
 
 import pytest
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from prometheus_client import CollectorRegistry
 
 from etcd_pinwheel import ClientClosed, Compacted, Interceptor
 from etcd_pinwheel.client.streams import scan
@@ -104,3 +108,26 @@ async def test_interceptors_see_every_key(etcd, connect):
     await etcd.put_many(dict.fromkeys(KEYS, b"secret"))
     pages = connect(interceptors=[Decrypt()]).pages("a/", prefix=True, page_size=10)
     assert [kv.value async for page in pages for kv in page] == [b"plain"] * len(KEYS)
+
+
+async def test_each_streamed_page_is_measured_and_traced(cluster, connect):
+    registry, spans, provider = CollectorRegistry(), InMemorySpanExporter(), TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(spans))
+    pages, _ = await begin(cluster, connect(metrics=registry, tracing=provider))
+    assert len([page async for page in pages]) == 58
+    labels = {"rpc": "Range", "code": "OK"}
+    assert registry.get_sample_value("etcd_client_call_duration_seconds_count", labels) == 60
+    assert sum(span.name.endswith("/Range") for span in spans.get_finished_spans()) == 60
+
+
+@pytest.mark.parametrize("hidden", [3, 15, 29])
+async def test_an_interceptor_may_hide_keys_from_a_scan(connect, hidden):
+    class Hide(Interceptor):
+        def after(self, call, response, error):
+            for kv in [kv for kv in getattr(response, "kvs", ()) if kv.key == KEYS[hidden]]:
+                response.kvs.remove(kv)
+
+    etcd = connect(interceptors=[Hide()])
+    await etcd.put_many(dict.fromkeys(KEYS[:30], ""))
+    keys = [kv.key async for page in etcd.pages("a/", prefix=True, page_size=10) for kv in page]
+    assert keys == KEYS[:hidden] + KEYS[hidden + 1 : 30]

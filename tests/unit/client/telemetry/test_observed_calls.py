@@ -122,10 +122,10 @@ def test_calls_in_a_namespace_are_recorded() -> None:
 def test_a_client_that_is_not_measured_has_no_telemetry_interceptor() -> None:
     """So that it pays nothing: nothing on the path of a call asks whether it is measured."""
     with Client("127.0.0.1:1") as client:
-        assert client._caller._telemetry is None
+        assert client._caller.telemetry is None
         assert type(client._caller.observer) is Observer
     with Client("127.0.0.1:1", metrics=CollectorRegistry()) as client:
-        assert type(client._caller._telemetry) is TelemetryInterceptor
+        assert type(client._caller.telemetry) is TelemetryInterceptor
 
 
 def test_a_call_survives_its_measurement() -> None:
