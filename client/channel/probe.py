@@ -174,6 +174,17 @@ def find_leader(
     return LeaderFound(denied=is_status_denied(subchannel, auth.token_for(subchannel)))
 
 
+def find_version(
+    subchannel: Subchannel, timeout_seconds: float, auth: QueryAuth
+) -> Flow[str | None]:
+    """Return a member's etcd version, "" if it is withheld, or None if there is no response."""
+    try:
+        status = yield from read_status(subchannel, timeout_seconds, auth)
+    except AttemptFailed:
+        return None
+    return "" if status is None else status.version
+
+
 def early_check(subchannel: Subchannel, metadata: Metadata) -> EarlyRequest | None:
     """Return the empty transaction of :func:`identify` as an early request, if that is safe.
 

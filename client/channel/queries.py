@@ -88,6 +88,11 @@ class Queries:
         flow = probe.find_leader(subchannel, seconds, self.auth)
         self._query(subchannel, flow, then, lambda _: LeaderFound())
 
+    def find_version(self, subchannel: Subchannel, then: Then[str | None]) -> None:
+        """Ask a member for its etcd version."""
+        flow = probe.find_version(subchannel, CHECK_TIMEOUT_SECONDS, self.auth)
+        self._query(subchannel, flow, then, lambda _: None)
+
     def list_members(self, subchannel: Subchannel, then: Then[MemberList | str]) -> None:
         """Ask a member for its member list. The result of a failure is its reason."""
         self._spawn(probe.list_members(subchannel, CHECK_TIMEOUT_SECONDS), then, str)

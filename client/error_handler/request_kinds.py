@@ -85,6 +85,15 @@ def is_write(rpc: Rpc[Any, Any], request: Any) -> bool:
     return not reads_only(request) if rpc is rpcs.KV_TXN else rpc not in READ_ONLY
 
 
+def is_unsafe_to_cancel(rpc: Rpc[Any, Any], request: Any) -> bool:
+    """Return whether a request is a read-only transaction, which must be left to finish.
+
+    etcd 3.5.0 to 3.5.4 panic if it is canceled while they read a key (``applyTxn`` in
+    etcdserver/apply.go), and later releases log an error with a stack trace.
+    """
+    return rpc is rpcs.KV_TXN and reads_only(request)
+
+
 def reads_only(request: TxnRequest) -> bool:
     """Return whether neither branch of a transaction writes."""
     return all(

@@ -15,7 +15,7 @@ from ...balancers.api import Consistency, PickInfo, RequestKind
 from ...protos.errors import FUTURE_REVISION, Code
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..error_handler.attempt_timeouts import EARLY_SECONDS, LATENCY_FACTOR
-from ..error_handler.request_kinds import STREAM, consistency_of, pick_info_of
+from ..error_handler.request_kinds import STREAM, consistency_of, is_unsafe_to_cancel, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import StaleRead
 from ..metadata import override
@@ -120,6 +120,15 @@ class NewerData:
 
     def search(self, newest: Any) -> Flow[Any]:
         """Return the newest response that can be found, which may be the given one or None."""
+        if is_unsafe_to_cancel(self._call.rpc, self._call.request):
+            # Attempts here time out early. That is harmless while etcd waits for a read index.
+            return (yield from self._read_linearizably()) or (yield from self._ask_others(newest))
+        newest = yield from self._ask_others(newest)
+        if newest is not None and newest.header.revision >= self._request.min_revision:
+            return newest
+        return (yield from self._read_linearizably()) or newest
+
+    def _ask_others(self, newest: Any) -> Flow[Any]:
         call, seen = self._call, self._request.min_revision
         request, used = replace(self._request, is_extra=True), [call.subchannel]
         with suppress(NoOtherEndpoint):
@@ -133,9 +142,7 @@ class NewerData:
                     newest = response
                     call.subchannel, call.endpoint = attempt.subchannel, attempt.endpoint
                 if response.header.revision >= seen:
-                    return newest
-        with suppress(NoOtherEndpoint):
-            return (yield from self._read_linearizably()) or newest
+                    break
         return newest
 
     def _read_linearizably(self) -> Flow[Any]:
@@ -147,7 +154,10 @@ class NewerData:
         # A transaction that only compares is always served locally
         if consistency_of(call.rpc, attempt.request) is not _QUORUM or not self._has_time:
             return None
-        response = yield from self._send(attempt)
+        try:
+            response = yield from self._send(attempt)
+        except NoOtherEndpoint:
+            return None
         if response is not None:
             call.subchannel, call.endpoint = attempt.subchannel, attempt.endpoint
         return response

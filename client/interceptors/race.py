@@ -25,7 +25,7 @@ from ..channel.subchannel import Subchannel
 from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts, RaceInfo
 from ..error_handler.classification import Cause
 from ..error_handler.hedge_policy import HedgePolicy
-from ..error_handler.request_kinds import BULKY_BYTES, is_write
+from ..error_handler.request_kinds import BULKY_BYTES, is_unsafe_to_cancel, is_write
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError
 from ..metadata import Metadata
@@ -309,7 +309,10 @@ class Race:
             code = overtaken if is_overtaken else Code.CANCELLED
             # The bytes of a large response keep a loser's connection busy after the cancellation
             reason = AttemptCancelled(code, is_overtaken or was_large)
-            loser.stop(interruption or reason, keep_request=self._clean_up_after(loser, winner))
+            keep = is_unsafe_to_cancel(call.rpc, call.request) or self._clean_up_after(
+                loser, winner
+            )
+            loser.stop(interruption or reason, keep_request=keep)
         call.attempt = self._template.attempt
         call.endpoint = self._template.endpoint if winner is None else winner.call.endpoint
 

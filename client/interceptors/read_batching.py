@@ -6,6 +6,7 @@ or tasks that are ready join, closes the batch, and passes it to the rest of the
 Rule 1: a batch is closed before anything is sent, so every read is executed after it was called.
 Rule 2: a get that the batch does not settle is sent by itself. That isolates a forbidden or huge
 key, and makes the others independent of the sender's cancellation and deadline.
+Rule 3: batching ends for good once a server turns out to be unfit for it.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from functools import partial
 from math import frexp, inf
 from typing import Any, Final
 
-from ...protos.errors import TOO_MANY_OPS, Code
+from ...protos.errors import BY_TEXT, TOO_MANY_OPS, Code
 from ...protos.etcdserverpb import RangeResponse, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..error_handler.decision import Idempotency
@@ -50,6 +51,8 @@ SINGLY_SECONDS: Final = 60.0
 keys of a batch that timed out, of which one may be too large for the link. It also applies to all
 serializable gets after a learner, which serves no transactions, has rejected a batch."""
 MAX_SUSPECTS: Final = 1024
+_CRASHING_VERSIONS: Final = frozenset(f"3.5.{patch}" for patch in range(5))
+"""Even a timeout or a lost connection can crash these; see :func:`.is_unsafe_to_cancel`."""
 _SHARED_ERRORS: Final = (
     ConnectionLost,
     NoLeader,
@@ -88,6 +91,7 @@ class ReadBatchingInterceptor(Interceptor):
         self._learner_until = self._suspects_until = -inf
         self._suspects: set[bytes] = set()
         """The keys of the batches that have timed out recently."""
+        self._asked_for_version: set[str] = set()
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         request = call.request
@@ -100,7 +104,7 @@ class ReadBatchingInterceptor(Interceptor):
         return self._get(call, proceed)
 
     def _get(self, call: Call, proceed: Proceed) -> Flow[Any]:
-        is_alone = not self._in_progress
+        is_alone = not self._in_progress or self._max_gets < 2
         self._in_progress.add(call)
         try:
             if is_alone:
@@ -151,6 +155,7 @@ class ReadBatchingInterceptor(Interceptor):
                 if len(batch.gets) > 1:
                     batch.transaction = _transaction_of(batch.gets)
                     response = yield from proceed(batch.transaction)
+                    self._check_version(batch.transaction)
                     if len(response.responses) == len(batch.gets):  # an interceptor may change it
                         batch.responses = _split(response)
         except _SHARED_ERRORS as error:
@@ -162,8 +167,23 @@ class ReadBatchingInterceptor(Interceptor):
                 self._max_gets = min(self._max_gets, len(batch.gets) // 2)
             elif isinstance(error, LearnerCannotServe):
                 self._learner_until = batch.gets[0].clock() + SINGLY_SECONDS
+            elif _is_unsupported(error):
+                self._max_gets = 1
         finally:
             self._end(group, batch)
+
+    def _check_version(self, transaction: Call) -> None:
+        """Ask each endpoint for its version once, after it has been sent a batch."""
+        subchannel = getattr(transaction, "subchannel", None)  # only a first attempt sets it
+        if subchannel is not None and (url := subchannel.url) not in self._asked_for_version:
+            self._asked_for_version.add(url)
+            self._tracker.channel.queries.find_version(subchannel, partial(self._on_version, url))
+
+    def _on_version(self, url: str, version: str | None) -> None:
+        if version is None:
+            self._asked_for_version.discard(url)
+        elif version in _CRASHING_VERSIONS:
+            self._max_gets = 1
 
     def _suspect(self, gets: list[Call]) -> None:
         now = gets[0].clock()
@@ -187,6 +207,11 @@ class ReadBatchingInterceptor(Interceptor):
         error.rpc, error.elapsed_seconds = KV_RANGE.path, call.elapsed
         call.endpoint, call.attempt = error.endpoint, error.attempts
         return error
+
+
+def _is_unsupported(error: CallError) -> bool:
+    """Return whether a server has rejected the transaction itself, as kine does and etcd never."""
+    return error.code in (Code.INVALID_ARGUMENT, Code.UNIMPLEMENTED) and error.text not in BY_TEXT
 
 
 def _group_of(call: Call) -> Hashable:

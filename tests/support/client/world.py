@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.endpoints import Endpoint
+from etcd_pinwheel.client.error_handler.request_kinds import is_serializable
 from etcd_pinwheel.client.runtime.flow import DEADLINE_TEXT, AttemptFailed, Send, Sleep
 from etcd_pinwheel.client.runtime.in_flight import InFlight
 from etcd_pinwheel.protos import errors, rpcs
@@ -129,6 +130,8 @@ class World(Scene, StubRuntime):
         if member.is_learner and not is_local_read and rpc is not rpcs.MAINTENANCE_STATUS:
             raise rejection(errors.NOT_SUPPORTED_FOR_LEARNER)
         if rpc in (rpcs.KV_RANGE, rpcs.KV_PUT) and not is_local_read and not member.has_quorum:
+            raise rejection(errors.NO_LEADER)
+        if rpc is rpcs.KV_TXN and not is_serializable(request) and not member.has_quorum:
             raise rejection(errors.NO_LEADER)
         if rpc is rpcs.KV_RANGE and request.revision > member.revision:
             raise rejection(errors.FUTURE_REVISION)

@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import suppress
+from dataclasses import replace
 from itertools import count
 
 import pytest
@@ -18,12 +19,21 @@ from etcd_pinwheel import (
     ReplyTooLarge,
     TimedOut,
 )
+from etcd_pinwheel.client.balancing import BUILT_IN
+from etcd_pinwheel.client.interceptors import AttemptFailed, Code, Delivery
+from etcd_pinwheel.http2.client import ClientSide
+from etcd_pinwheel.protos.etcdserverpb import StatusResponse
 from etcd_pinwheel.protos.rpcs import KV_RANGE
+from etcd_pinwheel.server_stub.api import maintenance
 from tests.support.faults.simulated import PROMPT, followers, now, outage, raises_after, simulated
 from tests.support.secured.simulated import ALICE, enable_auth
 
 pytestmark = simulated
 KEYS = [f"a/{number}" for number in range(40)]
+RACING = replace(
+    BUILT_IN["round_robin"], table=BUILT_IN["health_aware"].table, first_attempt_share=0.4
+)
+"""A policy that races overdue attempts, and has no probes that it could cancel."""
 
 
 class Recorder(Interceptor):
@@ -230,3 +240,64 @@ async def test_gets_are_linearizable_under_faults(cluster, batching, direct):
                 tasks.create_task(read())
             await asyncio.sleep(0.03)
     assert sum(isinstance(each, int) for each in sent) > 100
+
+
+async def test_batching_stops_on_a_server_that_does_not_support_it(batching):
+    class Kine(Interceptor):
+        per_attempt = True
+
+        def before(self, call):
+            if call.is_batch:
+                text = "etcdserver: unsupported operations in txn request"
+                raise AttemptFailed(Code.INVALID_ARGUMENT, text, Delivery.ANSWERED)
+
+    etcd, sent = await batching(Kine())
+    for _ in range(3):
+        assert await outcomes(map(etcd.get, KEYS)) == KEYS
+    assert [each for each in sent if each != "Range"] == [39]
+
+
+@pytest.mark.parametrize(("version", "batches"), [("3.5.0", 1), ("3.5.4", 1), ("3.5.40", 3)])
+async def test_batching_stops_on_an_etcd_that_it_could_crash(
+    batching, monkeypatch, version, batches
+):
+    def status(**fields):
+        return StatusResponse(**fields | {"version": version})
+
+    monkeypatch.setattr(maintenance, "StatusResponse", status)
+    etcd, sent = await batching()
+    for _ in range(3):
+        assert await outcomes(map(etcd.get, KEYS)) == KEYS
+        await asyncio.sleep(PROMPT)
+    assert sent.count(39) == batches
+
+
+@pytest.mark.parametrize("kind", ["batch", "get_many", "get"])
+async def test_the_loser_of_a_race_is_canceled_unless_it_is_a_transaction(
+    cluster, batching, monkeypatch, kind
+):
+    stalled, resets, cancel = [], [], ClientSide.cancel
+
+    class Stall(Interceptor):
+        per_attempt = True
+
+        def before(self, call):
+            if "x-test" in call.metadata and not stalled:
+                stalled.extend(each for each in cluster if each.client_url == call.endpoint)
+                cluster.cut(stalled[0], cluster.app)
+
+    def count_reset(connection, call):
+        resets.append(call)
+        cancel(connection, call)
+
+    etcd, sent = await batching(Stall(), balancer=RACING)
+    monkeypatch.setattr(ClientSide, "cancel", count_reset)
+    view = etcd.with_options(metadata={"x-test": "stalls"})
+    if kind == "batch":
+        assert await outcomes([etcd.get(KEYS[0]), *map(view.get, KEYS[1:])]) == KEYS
+    else:
+        assert await (view.get_many(KEYS[:2]) if kind == "get_many" else view.get(KEYS[0]))
+    cluster.heal()
+    await asyncio.sleep(10)
+    assert sent.count({"batch": 39, "get_many": 2, "get": "Range"}[kind]) == 2
+    assert len(resets) == (kind == "get")

@@ -39,6 +39,23 @@ def test_a_serializable_transaction_is_monotonic_too():
     assert {world.run(txn.commit, reading).header.revision for _ in range(20)} == {10}
 
 
+def test_a_stale_transaction_is_first_repeated_linearizably():
+    """A serializable attempt that timed out early could crash an old etcd."""
+    sent = []
+
+    class Record(Interceptor):
+        per_attempt = True
+
+        def before(self, call):
+            sent.extend(
+                op.request_range.serializable for op in getattr(call.request, "success", ())
+            )
+
+    world = world_at(3, 3, 3, has_quorum=True, interceptors=[Record()])
+    world.run(txn.commit, Txn().then(get_op("k", serializable=True)))
+    assert sent == [True, False]
+
+
 def test_a_read_that_an_interceptor_makes_serializable_is_monotonic_too():
     class ReadLocally(Interceptor):
         def before(self, call):
