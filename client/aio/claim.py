@@ -173,6 +173,7 @@ class AsyncClaim:
             own.create_revision,
             self._lease.ttl,
             caller.options.metadata,
+            caller.hook_context(),
             self._on_deleted,
             self._on_unverified,
         )

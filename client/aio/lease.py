@@ -63,6 +63,8 @@ class AsyncLease:
     ) -> None:
         self._core = core
         self._caller, self._run = core.caller, core.run
+        self._context = core.caller.hook_context()
+        """The context variables for the checks of claims on this lease."""
         self._opening = opening
         self._revoke_on_exit = revoke_on_exit
         """False for a lease that was granted elsewhere and outlives this object."""

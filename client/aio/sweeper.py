@@ -30,6 +30,7 @@ from ..results import KeyValue
 from ..runtime import events
 from ..runtime.async_waiting import Condition, postponable
 from ..runtime.clock import monotonic
+from ..runtime.contexts import variables_of
 from .drivers.core import AsyncCore
 from .lease import AsyncLease
 from .reserved_key import ReservedKey
@@ -128,7 +129,7 @@ class AsyncSweeper:
         """Report the lease's claims that no longer exist, and delete its revived claims."""
         core, log = self._core_of(lease), self._logs[lease]
         intact = await self._check_held(lease)  # first, because listing needs more permissions
-        attached = await core.run(time_to_live(core.caller, lease.id, keys=True))
+        attached = await core.run(time_to_live(core.caller.internal(), lease.id, keys=True))
         is_conclusive = True
         for key in log.candidates(key for key in attached.keys if key not in intact):
             found = await self._read(key, lease)
@@ -160,7 +161,7 @@ class AsyncSweeper:
         return True
 
     async def _read(self, key: bytes, lease: AsyncLease) -> KeyValue | None:
-        found = await self._core.run(range_(self._core_of(lease).caller, key))
+        found = await self._core.run(range_(self._core_of(lease).caller.internal(), key))
         return found[0] if found.kvs and found[0].lease == lease.id else None
 
     def _delete(self, found: KeyValue, lease: AsyncLease) -> bool:
@@ -221,7 +222,8 @@ class AsyncSweeper:
         if check.lease.lost:
             return None
         try:
-            return next(check.delays, None) if await check.run() else RETRY_SECONDS
+            with variables_of(check.lease._context):
+                return next(check.delays, None) if await check.run() else RETRY_SECONDS
         except (ClientClosed, LeaseNotFound):
             return None
         except Exception as error:

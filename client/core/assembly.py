@@ -117,7 +117,7 @@ def _authenticate_queries(config: Config, caller: Caller) -> None:
     channel, credentials = caller.channel, caller.credentials
     if credentials is not None:
         channel.queries.auth = TokenQueryAuth(
-            credentials, caller.invoke, channel.spawn, channel.announce, caller.now
+            credentials, caller.internal().invoke, channel.spawn, channel.announce, caller.now
         )
     channel.queries.auth.has_certificate = config.cert is not None
     if isinstance(credentials, Credentials):

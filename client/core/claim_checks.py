@@ -11,12 +11,13 @@ from __future__ import annotations
 import threading
 from collections import defaultdict
 from collections.abc import Callable
+from contextvars import Context
 from dataclasses import dataclass
 from functools import partial
 from math import inf
 from typing import Final, TypeAlias
 
-from ...protos.etcdserverpb import RangeRequest, RangeResponse, RequestOp, TxnRequest
+from ...protos.etcdserverpb import RangeRequest, RequestOp, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..error_handler.decision import Idempotency
 from ..error_handler.retry_modes import is_temporary
@@ -25,9 +26,11 @@ from ..interceptors.caller import Caller
 from ..interceptors.options import CallOptions
 from ..metadata import Metadata
 from ..operations.batching import MAX_TXN_OPS
+from ..operations.compare import create_revision
 from ..runtime import events
 from ..runtime.callbacks import call_back
 from ..runtime.clock import clock_that_counts_sleep
+from ..runtime.contexts import with_variables
 from ..runtime.flow import Flow
 
 SetTimer: TypeAlias = Callable[[Callable[[], None], float | None], None]
@@ -48,6 +51,8 @@ class HeldKey:
     create_revision: int
     ttl_seconds: int
     metadata: Metadata
+    context: Context
+    """The context variables of the call that acquired the claim."""
     on_missing: Callable[[], None]
     on_unverified: Callable[[Exception | None], None]
     """Gets the error of the last failed read."""
@@ -77,7 +82,15 @@ class HeldKey:
 class ClaimChecks:
     """The checks of all claims of a client. They share one timer. Thread-safe."""
 
-    def __init__(self, caller: Caller, set_timer: SetTimer, spawn: Spawn) -> None:
+    def __init__(
+        self,
+        caller: Caller,
+        set_timer: SetTimer,
+        spawn: Spawn,
+        reserve: Callable[[], None] = lambda: None,
+    ) -> None:
+        """``reserve`` is called for each new claim, to secure what ``spawn`` will need."""
+        self._reserve = reserve
         self._caller = caller
         self._set_timer = set_timer
         self._spawn = spawn
@@ -86,13 +99,19 @@ class ClaimChecks:
         self._wakes_at = inf
         self._is_closed = False
 
+    @property
+    def has_claims(self) -> bool:
+        """Whether any key is being checked."""
+        return bool(self._held)
+
     def add(self, held: HeldKey) -> None:
         """Start checking a key that a request has just found."""
         held.asked_at = held.verified_at = clock_that_counts_sleep()
         with self._lock:
-            if not self._is_closed:
+            if not (self._is_closed or self._caller.channel.closed):
                 self._held[held] = None
                 self._wake_at(min(self._wakes_at, held.due_at))
+                self._reserve()
 
     def remove(self, held: HeldKey) -> None:
         """Stop checking a key. This takes no lock, so a signal handler may call it."""
@@ -128,9 +147,11 @@ class ClaimChecks:
             self._wake_at(min((held.due_at for held in list(self._held)), default=inf))
         for held in expired:
             call_back(held.on_unverified, held.error or self._login_error())
+        # Interceptors need each claim's own context, and would take a transaction for a write
+        size = 1 if self._caller.has_interceptors else MAX_TXN_OPS
         for group in groups.values():
-            for start in range(0, len(group), MAX_TXN_OPS):
-                self._start(group[start : start + MAX_TXN_OPS], now)
+            for start in range(0, len(group), size):
+                self._start(group[start : start + size], now)
 
     def _login_error(self) -> Exception | None:
         """Return the rejection that keeps reads waiting during a password rotation."""
@@ -140,42 +161,51 @@ class ClaimChecks:
 
     def _start(self, batch: list[HeldKey], now: float) -> None:
         missing: list[HeldKey] = []
+        check = with_variables(batch[0].context, self._check(batch, now, missing))
         try:
-            self._spawn(self._check(batch, now, missing), partial(_report, missing))
+            self._spawn(check, partial(_report, missing))
         except (RuntimeError, MemoryError) as error:  # no thread is available
             for held in batch:
                 held.error = error
 
     def _check(self, batch: list[HeldKey], asked_at: float, missing: list[HeldKey]) -> Flow[None]:
+        batch = [held for held in batch if held in self._held and held.verified_at < asked_at]
+        if not batch:  # it has been waiting for a thread
+            return
         try:
-            responses = yield from self._read(batch)
+            exist = yield from self._all_exist(batch)
         except Exception as error:
             events.unexpected_error(error)
-            if isinstance(error, Refused) and not is_temporary(error) and len(batch) > 1:
-                # A low --max-txn-ops or one forbidden key must not cost the other claims
-                yield from self._check(batch[::2], asked_at, missing)
-                yield from self._check(batch[1::2], asked_at, missing)
+            if len(batch) == 1 or is_temporary(error) or not isinstance(error, Refused):
+                for held in batch:
+                    held.error = error
                 return
-            for held in batch:
-                held.error = error
-            return
-        with self._lock:
-            for held, response in zip(batch, responses, strict=True):
-                if [kv.create_revision for kv in response.kvs] == [held.create_revision]:
+            exist = False  # a low --max-txn-ops or one forbidden key must not cost the others
+        if exist:
+            with self._lock:
+                for held in batch:
                     held.verified_at, held.error = max(held.verified_at, asked_at), None
-                else:
-                    missing.append(held)
+        elif len(batch) == 1:
+            missing += batch
+        else:
+            self._start(batch[::2], asked_at)
+            self._start(batch[1::2], asked_at)
 
-    def _read(self, batch: list[HeldKey]) -> Flow[list[RangeResponse]]:
-        """Read the keys linearizably, without the application's limits on retries."""
-        seconds = max(held.ttl_seconds for held in batch)
-        caller = self._caller.with_options(CallOptions(seconds, metadata=batch[0].metadata))
-        reads = [RangeRequest(key=held.key, keys_only=True) for held in batch]
-        if len(reads) == 1:
-            return [(yield from caller.invoke(KV_RANGE, reads[0]))]
-        request = TxnRequest(success=[RequestOp(request_range=read) for read in reads])
+    def _all_exist(self, batch: list[HeldKey]) -> Flow[bool]:
+        """Look for the keys linearizably, without the application's limits on retries."""
+        first, seconds = batch[0], max(held.ttl_seconds for held in batch)
+        caller = self._caller.with_options(CallOptions(seconds, metadata=first.metadata))
+        if len(batch) == 1:
+            found = yield from caller.invoke(KV_RANGE, RangeRequest(key=first.key, keys_only=True))
+            return [kv.create_revision for kv in found.kvs] == [first.create_revision]
+        # Unlike reads, comparisons and counts cannot crash an old etcd (is_unsafe_to_cancel).
+        # Without the count, the transaction would be serializable.
+        request = TxnRequest(
+            compare=[(create_revision(held.key) == held.create_revision).to_pb() for held in batch],
+            success=[RequestOp(request_range=RangeRequest(key=first.key, count_only=True))],
+        )
         response = yield from caller.invoke(KV_TXN, request, kind=Idempotency.IDEMPOTENT)
-        return [each.response_range for each in response.responses]
+        return response.succeeded
 
 
 def _report(missing: list[HeldKey], _: None) -> None:

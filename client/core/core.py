@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
 from functools import partial
@@ -49,7 +49,7 @@ class ClientCore(Generic[AnyPump]):
     def __init__(self, runtime: Runtime, caller: Caller) -> None:
         self.caller = caller
         """Sends the calls of this client, namespace or view."""
-        self._own_caller = caller
+        self._own_caller = caller.internal()
         """Sends the calls of the shared streams, whose keys include any namespace prefix."""
         self._background = runtime
         self._lock = threading.Lock()
@@ -189,12 +189,9 @@ class ClientCore(Generic[AnyPump]):
 
     def claim_checks(self) -> ClaimChecks:
         """Return the checks of the client's held claims."""
-        from .claim_checks import ClaimChecks
-
         with self._lock:
             if not self._claim_checks:
-                checks = ClaimChecks(self._own_caller, self.root._set_timer, self._background.spawn)
-                self._claim_checks.append(checks)
+                self._claim_checks.append(self.root._new_claim_checks())
             return self._claim_checks[0]
 
     @contextmanager
@@ -283,8 +280,7 @@ class ClientCore(Generic[AnyPump]):
     ) -> AnyPump:
         raise NotImplementedError
 
-    def _set_timer(self, wake: Callable[[], None], moment: float | None) -> None:
-        """Schedule ``wake`` in place of its previous timer. None cancels that."""
+    def _new_claim_checks(self) -> ClaimChecks:
         raise NotImplementedError
 
     def _pumps(self) -> list[AnyPump]:

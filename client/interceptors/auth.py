@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from ...protos.rpcs import AUTH_AUTHENTICATE
@@ -30,7 +31,10 @@ class AuthInterceptor(Interceptor):
     per_attempt = True
 
     def __init__(
-        self, tracker: AttemptTracker, credentials: Credentials | PreissuedToken, login: Login
+        self,
+        tracker: AttemptTracker,
+        credentials: Credentials | PreissuedToken,
+        login: Callable[[Call], Login],
     ) -> None:
         self._tracker = tracker
         self._credentials = credentials
@@ -63,7 +67,7 @@ class AuthInterceptor(Interceptor):
 
     def wait_for_token(self, call: Call, *, awaits_rotation: bool = True) -> Flow[Token]:
         """Return the current token, logging in first if necessary."""
-        login = self._login.token(call.deadline, awaits_rotation=awaits_rotation)
+        login = self._login(call).token(call.deadline, awaits_rotation=awaits_rotation)
         try:
             with call.waiting("login"):
                 return (yield from login)

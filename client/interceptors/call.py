@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias, TypeVar
 
 from ...balancers.api import Consistency, PickInfo
 from ...protos.errors import Code
@@ -29,6 +29,9 @@ T = TypeVar("T")
 WaitCause: TypeAlias = Literal["connect", "login", "held", "backoff", "interceptor"]
 """The causes of a call's waits, other than the server."""
 
+MAX_INTERNAL_SLEEP_SECONDS: Final = 0.01
+"""Not zero, because a rate limiter may sleep in a loop."""
+
 
 class Call:
     """One call, as an interceptor sees it.
@@ -47,6 +50,10 @@ class Call:
     """The URL of the endpoint of the current or last attempt. None until one is picked."""
     attempt: int = 0
     """The number of the current or last attempt, counted from 1."""
+    is_internal: bool = False
+    """Whether the client makes the call by itself, for example to check a held lock.
+
+    The client skips an interceptor that raises in such a call, and shortens :meth:`sleep`."""
 
     # Set by the operation. These and the following are class attributes until they are assigned,
     # which keeps the constructor short: it runs for every call.
@@ -148,6 +155,8 @@ class Call:
         if arguments.in_seconds(seconds) <= 0:
             return
         delay = arguments.required_seconds("seconds", seconds)
+        if self.is_internal:
+            delay = min(delay, MAX_INTERNAL_SLEEP_SECONDS)
         if delay >= self.time_left:
             raise self.out_of_time(f"an interceptor's delay of {delay:.3f} s exceeds the timeout")
         with self.waiting("interceptor"):

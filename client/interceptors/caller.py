@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
+from contextvars import Context, copy_context
 from copy import copy
+from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
@@ -67,6 +69,7 @@ class Caller:
 
     version_page: Callable[[Endpoint], str] | None = None
     """A blocking function that reads a member's version, for users who may not call Status."""
+    _is_internal = False
 
     def __init__(
         self,
@@ -113,7 +116,10 @@ class Caller:
             self._retry = RacingInterceptor(self._tracker, retry, timeouts, hedges, self.observer)
         self._auth: AuthInterceptor | None = None
         if credentials is not None:
-            login = Login(credentials, channel, self._authenticate, clock)
+
+            def login(call: Call) -> Login:
+                return Login(credentials, channel, partial(self._authenticate, call), clock)
+
             self._auth = AuthInterceptor(self._tracker, credentials, login)
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
@@ -182,6 +188,16 @@ class Caller:
         view.options = options
         return view
 
+    def internal(self) -> Caller:
+        """Return a caller for the reads and logins that the client makes by itself."""
+        internal = copy(self)
+        internal._is_internal = True
+        return internal
+
+    def hook_context(self) -> Context:
+        """Return the context variables that interceptors need in later work for this call."""
+        return copy_context() if self._user_interceptors else Context()
+
     def full_key(self, key: bytes) -> bytes:
         """Return a key as the server stores it, with the namespace prefix."""
         return self.key_prefix.prefix + key if self.key_prefix else key
@@ -241,6 +257,8 @@ class Caller:
         options = self.options
         seconds = options.timeout if timeout is None else to_timeout("timeout", timeout)
         call = Call(rpc, request, options, self._clock, seconds)
+        if self._is_internal:
+            call.is_internal = True
         proceed = self._quorum_chain
         if need or kind or retry != "safe" or ambiguous_failures is not None:
             call.consistency = need or Consistency.QUORUM
@@ -278,12 +296,15 @@ class Caller:
         return response
 
     def _new_call(self, rpc: Rpc[Any, Any], request: Any, timeout: Duration | None) -> Call:
-        return Call(rpc, request, self.options, self._clock, self.resolve_timeout(timeout))
+        call = Call(rpc, request, self.options, self._clock, self.resolve_timeout(timeout))
+        call.is_internal = self._is_internal
+        return call
 
     def _authenticate(
-        self, request: AuthenticateRequest, seconds: float
+        self, cause: Call, request: AuthenticateRequest, seconds: float
     ) -> Flow[AuthenticateResponse]:
-        return self.invoke(AUTH_AUTHENTICATE, request, seconds)
+        caller = self.internal() if cause.is_internal else self
+        return caller.invoke(AUTH_AUTHENTICATE, request, seconds)
 
     # Defaults and deadlines
 
@@ -346,6 +367,7 @@ class Caller:
     def stream_metadata(self, rpc: Rpc[Any, Any], endpoint: str, own: Metadata) -> Metadata:
         """Run the ``on_stream`` hooks for a stream that is about to open; return its metadata."""
         call = self._new_call(rpc, None, math.inf)
+        call.is_internal = False  # the application's watches and leases need the stream
         call.endpoint, call.headers = configured_url(endpoint), override(call.headers, own)
         for interceptor in self._user_interceptors:
             interceptor.on_stream(call)

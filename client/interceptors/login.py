@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from contextvars import copy_context
 from typing import Any, Final, TypeAlias
 
 from ...protos import errors as table
@@ -18,6 +19,7 @@ from ..channel.stale_password import StalePassword
 from ..channel.subchannel import Subchannel
 from ..error_handler.attempt_timeouts import LOGIN_SECONDS
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
+from ..runtime.contexts import with_variables
 from ..runtime.flow import AwaitChange, Flow, Send, Sleep, Step, wrap_steps
 from ..runtime.shared_work import shared_work
 
@@ -153,7 +155,9 @@ class Login:
             channel.announce()
 
         try:
-            channel.spawn(_outcome(self._fetch(timeout_seconds)), end)
+            channel.spawn(
+                with_variables(copy_context(), _outcome(self._fetch(timeout_seconds))), end
+            )
         except BaseException:  # no thread could be started
             self._hand_over()
             raise

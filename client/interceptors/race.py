@@ -30,6 +30,7 @@ from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError
 from ..metadata import Metadata
 from ..runtime import events
+from ..runtime.contexts import with_variables
 from ..runtime.flow import AttemptCancelled, AttemptFailed, AwaitChange, Flow, Sleep
 from ..telemetry.observer import Observer
 from .api import Proceed
@@ -324,7 +325,7 @@ class Race:
         send = partial(self._retry.intercept, proceed=self._proceed)
         flow = revoke_surplus(self._channel, call, winner.outcome, request, send)
         try:
-            self._channel.spawn(flow, lambda _: None)
+            self._channel.spawn(with_variables(copy_context(), flow), lambda _: None)
         except (RuntimeError, MemoryError):  # no thread could be started
             return False
         return True

@@ -13,10 +13,12 @@ from typing import Any, NoReturn
 
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
+from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..error_handler.classification import classify
 from ..error_handler.decision import Idempotency
 from ..error_handler.request_kinds import consistency_of, idempotency_of, is_write
 from ..errors import ClientClosed
+from ..runtime import events
 from ..runtime.flow import AttemptFailed, Flow
 from .api import Interceptor, Proceed, chain
 from .attempts import CallState, admits_write
@@ -37,7 +39,8 @@ class UserInterceptors(Interceptor):
         # Changes in place must not add up across attempts, nor reach the application's own message
         exposed.request = copy(call.request)
         exposed.state = exposed.ambiguous_failures = None
-        checked = [_Checked(each, boundary) for each in self._interceptors]
+        link = _Optional if call.is_internal else _Checked
+        checked = [link(each, boundary) for each in self._interceptors]
         response = yield from chain(checked, boundary.proceed)(exposed)
         return copy(response)  # the links above change it in place, and an interceptor may keep it
 
@@ -60,6 +63,40 @@ class _Checked(Interceptor):
         except Exception as error:
             self._boundary.reraise(error)
         return response
+
+
+class _Optional(_Checked):
+    """Skips an interceptor that raises in an internal call.
+
+    It may be shedding load, or miss a context variable. Neither must cost a lock or a watch.
+    """
+
+    def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
+        outcome: Any = None
+
+        def recorded(inner: Call) -> Flow[Any]:
+            nonlocal outcome
+            try:
+                outcome = yield from proceed(inner)
+            except Exception as error:
+                outcome = error
+                raise
+            return outcome
+
+        try:
+            return (yield from super().intercept(call, recorded))
+        except Exception as error:
+            if isinstance(outcome, Exception) or _is_binding(call, error):
+                raise
+            events.unexpected_error(error)
+        return (yield from proceed(call)) if outcome is None else outcome
+
+
+def _is_binding(call: Call, error: Exception) -> bool:
+    """Return whether an error injects a transport fault, or may be meant to withhold a password."""
+    if call.rpc is AUTH_AUTHENTICATE:
+        return not isinstance(error, LookupError)
+    return isinstance(error, AttemptFailed) or isinstance(error.__cause__, AttemptFailed)
 
 
 class _Boundary:

@@ -114,7 +114,9 @@ class Discovery:
         """Whether the settings require :meth:`in_background`."""
         return self._config.discovery_srv is not None or self._config.sync_interval is not None
 
-    def once(self, timeout: Duration | None = None) -> Flow[tuple[Endpoint, ...]]:
+    def once(
+        self, timeout: Duration | None = None, *, is_internal: bool = False
+    ) -> Flow[tuple[Endpoint, ...]]:
         """Discover the endpoints, switch to them, and return them.
 
         Raises DiscoveryFailed or any error of listing the members. The endpoints then stay as is.
@@ -126,7 +128,8 @@ class Discovery:
                 yield from self._check_reachable(found, None, deadline)
             self._endpoint_set.change(found, "srv")
         else:
-            listed = yield from members.list_(self._caller, timeout=timeout)
+            caller = self._caller.internal() if is_internal else self._caller
+            listed = yield from members.list_(caller, timeout=timeout)
             found = choose_endpoints(
                 listed, self._endpoint_set.endpoints, has_tls=self._config.has_tls
             )
@@ -190,7 +193,7 @@ class Discovery:
         failures = 0
         while self._caller.channel.closed is None:
             try:
-                yield from self.once()
+                yield from self.once(is_internal=True)
                 failures = 0
             except ClientClosed:
                 return

@@ -10,10 +10,12 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from contextvars import Context, copy_context
 from typing import Final, Generic, TypeVar
 
 from ..arguments import Duration, seconds
 from ..errors import Unauthenticated
+from ..runtime.contexts import variables_of
 
 RELEASE_SECONDS: Final = 2.0
 """Longer than most leader elections, and well within Docker's 10-second stop timeout."""
@@ -47,7 +49,7 @@ class Backlog(Generic[Task]):
         """
         self._begin = begin
         self._max_seconds = max_seconds
-        self._tasks: deque[Task] = deque()
+        self._tasks: deque[tuple[Task, Context]] = deque()
         self._is_running = False
 
     @property
@@ -61,7 +63,8 @@ class Backlog(Generic[Task]):
 
     def add(self, task: Task) -> None:
         """Append a task and start the worker if necessary. Exceptions from ``begin`` propagate."""
-        self._tasks.append(task)
+        entry = task, copy_context()
+        self._tasks.append(entry)
         if self._is_running:
             return
         self._is_running = True  # concurrent calls may start two workers, which is harmless
@@ -70,16 +73,18 @@ class Backlog(Generic[Task]):
         except BaseException:
             self._is_running = False
             with suppress(ValueError):
-                self._tasks.remove(task)
+                self._tasks.remove(entry)
             raise
 
     def tasks(self) -> Iterator[Task]:
-        """Yield tasks until the backlog is empty."""
+        """Yield tasks until the backlog is empty, each with the context variables of its caller."""
         while self._tasks:  # recheck for tasks that were added while the worker was stopping
             self._is_running = True
             try:
                 while self._tasks:
                     with suppress(IndexError):  # another worker has taken it
-                        yield self._tasks.popleft()
+                        task, context = self._tasks.popleft()
+                        with variables_of(context):
+                            yield task
             finally:
                 self._is_running = False

@@ -174,6 +174,7 @@ class Claim:
             own.create_revision,
             self._lease.ttl,
             caller.options.metadata,
+            caller.hook_context(),
             self._on_deleted,
             self._on_unverified,
         )

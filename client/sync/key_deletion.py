@@ -12,6 +12,7 @@ from ..error_handler.retry_modes import retries_in_background
 from ..errors import ClientClosed, Compacted
 from ..operations.kv import range_
 from ..results import KeyValue
+from ..runtime.contexts import variables_of
 from ..runtime.waiting import sleep
 from ..streams.release import retry_delay
 from ..streams.watch import WatchFilter, watch_after
@@ -34,6 +35,7 @@ class KeyDeletion:
         on_deleted: Callable[[BaseException | None], None],
     ) -> None:
         self._core = core
+        self._context = core.caller.hook_context()
         self._own = own
         self._on_deleted = on_deleted
         self._watch: KeyWatch | None = None
@@ -82,6 +84,7 @@ class KeyDeletion:
 
     def _revision_if_exists(self) -> int:
         """Return the store's revision if the key still exists, or 0 if it does not."""
-        found = self._core.run(range_(self._core.caller, self._own.key))
+        with variables_of(self._context):
+            found = self._core.run(range_(self._core.caller.internal(), self._own.key))
         exists = found.kvs and found[0].create_revision == self._own.create_revision
         return found.revision if exists else 0

@@ -30,6 +30,7 @@ from ..recipes.claim_log import ClaimLog
 from ..results import KeyValue
 from ..runtime import events
 from ..runtime.clock import monotonic
+from ..runtime.contexts import variables_of
 from ..runtime.waiting import Condition, postponable
 from .drivers.core import SyncCore
 from .lease import Lease
@@ -129,7 +130,7 @@ class Sweeper:
         """Report the lease's claims that no longer exist, and delete its revived claims."""
         core, log = self._core_of(lease), self._logs[lease]
         intact = self._check_held(lease)  # first, because listing needs more permissions
-        attached = core.run(time_to_live(core.caller, lease.id, keys=True))
+        attached = core.run(time_to_live(core.caller.internal(), lease.id, keys=True))
         is_conclusive = True
         for key in log.candidates(key for key in attached.keys if key not in intact):
             found = self._read(key, lease)
@@ -161,7 +162,7 @@ class Sweeper:
         return True
 
     def _read(self, key: bytes, lease: Lease) -> KeyValue | None:
-        found = self._core.run(range_(self._core_of(lease).caller, key))
+        found = self._core.run(range_(self._core_of(lease).caller.internal(), key))
         return found[0] if found.kvs and found[0].lease == lease.id else None
 
     def _delete(self, found: KeyValue, lease: Lease) -> bool:
@@ -222,7 +223,8 @@ class Sweeper:
         if check.lease.lost:
             return None
         try:
-            return next(check.delays, None) if check.run() else RETRY_SECONDS
+            with variables_of(check.lease._context):
+                return next(check.delays, None) if check.run() else RETRY_SECONDS
         except (ClientClosed, LeaseNotFound):
             return None
         except Exception as error:

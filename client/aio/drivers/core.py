@@ -23,6 +23,7 @@ from ..release import drain
 from .runtime import AsyncRuntime
 
 if TYPE_CHECKING:
+    from ...core.claim_checks import ClaimChecks
     from ...streams.stream import StreamMachine
     from .pump import AsyncPump
 
@@ -115,6 +116,11 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             return
         for pump in self._pumps():
             await pump.join()
+
+    def _new_claim_checks(self) -> ClaimChecks:
+        from ...core.claim_checks import ClaimChecks
+
+        return ClaimChecks(self._own_caller, self._set_timer, self.runtime.spawn)
 
     def _set_timer(self, wake: Callable[[], None], moment: float | None) -> None:
         if earlier := self._timers.pop(wake, None):

@@ -26,6 +26,7 @@ class AsyncJobLoss(AsyncLeaseLoss):
             claim.create_revision,
             lease.ttl,
             core.caller.options.metadata,
+            core.caller.hook_context(),
             lambda: self._end(LossReason.DELETED, None),
             lambda cause: self._end(LossReason.after(cause), cause),
         )

@@ -6,6 +6,7 @@ import queue
 from _thread import get_ident
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from contextvars import copy_context
 from functools import partial
 from sys import is_finalizing
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
@@ -27,11 +28,15 @@ from ..release import drain
 from .runtime import SyncRuntime
 
 if TYPE_CHECKING:
+    from ...core.claim_checks import ClaimChecks
     from ...streams.stream import StreamMachine
     from .pump import SyncPump
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+MAX_CHECK_THREADS: Final = 64
+"""The number of claim checks that may be in flight. An outage would otherwise start thousands."""
 
 
 class SyncCore(ClientCore["SyncPump[Any, Any]"]):
@@ -158,7 +163,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         helpers = 0
         with suppress(RuntimeError):
             for _ in range(workers - 1):
-                self.runtime.in_background(help_out)
+                self.runtime.in_background(partial(copy_context().run, help_out))
                 helpers += 1
         work()
         with suppress(queue.Empty):
@@ -172,6 +177,15 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             pump.join()
         for core in list(self._reentrant_cores.values()):
             core.runtime.end()
+
+    def _new_claim_checks(self) -> ClaimChecks:
+        """Create checks that keep a thread, so that claims survive the process's thread limit."""
+        from ...core.claim_checks import ClaimChecks
+
+        workers = self.runtime.new_workers(MAX_CHECK_THREADS, lambda: checks.has_claims)
+        spawn = partial(self.runtime.spawn, workers=workers)
+        checks: ClaimChecks = ClaimChecks(self._own_caller, self._set_timer, spawn, workers.reserve)
+        return checks
 
     def _set_timer(self, wake: Callable[[], None], moment: float | None) -> None:
         with suppress(RuntimeError, MemoryError):  # a stream's thread then serves the timers

@@ -38,6 +38,7 @@ from ...runtime.interrupts import reject_simulation, run_shielded, shielded, wai
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Event, await_latch, sleep
+from ...runtime.workers import Workers
 from ...transport.selection import select_transport
 from .transports import make_transport
 
@@ -55,6 +56,7 @@ class SyncRuntime:
 
     def __init__(self, config: Config) -> None:
         reject_simulation()
+        self._pools: list[Workers] = []
         self.transport_name = select_transport(config)
         self._transport, self.endpoint_set = make_transport(
             self.transport_name, config, self.in_background, self._look_up
@@ -178,13 +180,28 @@ class SyncRuntime:
 
     # Background work
 
-    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
-        """Run a flow on a separate thread, and call ``then`` with its result.
+    def spawn(
+        self, flow: Flow[T], then: Callable[[T], None], workers: Workers | None = None
+    ) -> None:
+        """Run a flow on a new thread or on ``workers``, and call ``then`` with its result.
 
         The thread skips :meth:`begin`, which may still be running and raises if the client has
         been closed. The flow handles a closed client itself.
         """
-        self.in_background(lambda: then(self._drive(flow)))
+        start = self.in_background if workers is None else workers.enqueue
+        start(lambda: then(self._drive(flow)))
+
+    def new_workers(
+        self, max_threads: float = math.inf, is_reserved: Callable[[], bool] = bool
+    ) -> Workers:
+        """Create a thread pool that closes with the client."""
+        workers = Workers(self.in_background, max_threads, is_reserved)
+        self._pools.append(workers)
+        return workers
+
+    def _close_pools(self) -> None:
+        for workers in self._pools:
+            workers.close()
 
     def in_background(self, work: Callable[[], None]) -> None:
         if sys.is_finalizing():  # no thread can be started anymore
@@ -235,6 +252,7 @@ class SyncRuntime:
         call waits for it.
         """
         self._transport.close_all(subchannels)
+        self._close_pools()
         self._timers.end()
         for thread in self._threads - {threading.current_thread()}:
             thread.await_start()
@@ -251,6 +269,7 @@ class SyncRuntime:
         """Stop the timers and the connection threads before the interpreter exits."""
         self._timers.join()
         self._transport.at_exit()
+        self._close_pools()
         for thread in self._threads - self._looking_up:
             thread.join(EXIT_SECONDS)
 

@@ -27,6 +27,7 @@ class JobLoss(LeaseLoss):
             claim.create_revision,
             lease.ttl,
             core.caller.options.metadata,
+            core.caller.hook_context(),
             lambda: self._end(LossReason.DELETED, None),
             lambda cause: self._end(LossReason.after(cause), cause),
         )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from contextvars import Context
 from dataclasses import dataclass, field
 from operator import attrgetter, eq, gt, lt, ne
 from typing import Any
@@ -188,6 +189,14 @@ class StoreCall:
 
     def with_options(self, options: CallOptions) -> StoreCall:
         return self
+
+    has_interceptors = False
+
+    def internal(self):
+        return self
+
+    def hook_context(self):
+        return Context()
 
     def full_key(self, key: bytes) -> bytes:
         return key

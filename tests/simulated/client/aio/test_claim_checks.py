@@ -1,10 +1,13 @@
 """A holder whose lease is renewed, but whose watch reports nothing."""
 
 import asyncio
+from unittest.mock import patch
 
 import pytest
 
-from etcd_pinwheel import ClaimLost, InvalidArgument, LeaseLost, LossReason
+from etcd_pinwheel import ClaimLost, InvalidArgument, LeaseLost, LossReason, NotSent
+from etcd_pinwheel.client.interceptors import AttemptFailed, Code, Delivery
+from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.protos import rpcs
 from tests.support.client.interceptors import interceptor
 from tests.support.faults.simulated import PROMPT, followers, now, simulated
@@ -17,7 +20,7 @@ TTL = 6
 def failing(*failing_rpcs, when=lambda: True):
     def fail(call):
         if call.rpc in failing_rpcs and when():
-            raise RuntimeError("the circuit is open")
+            raise AttemptFailed(Code.UNAVAILABLE, "injected", Delivery.NOT_SENT)
 
     return interceptor(before=fail, on_stream=fail)
 
@@ -40,7 +43,7 @@ async def test_a_claim_that_cannot_be_read_is_lost_after_one_ttl(connect):
         await leadership.lost.wait()
         assert now() - started == pytest.approx(TTL, abs=0.01)
         assert (leadership.lost.reason, lease.lost.reason) == (LossReason.UNANSWERED, None)
-        assert isinstance(leadership.lost.cause, RuntimeError)
+        assert isinstance(leadership.lost.cause, NotSent)
         with pytest.raises(InvalidArgument, match="already has a claim"):  # the key still exists
             await etcd.election("e").campaign(lease=lease).open()
 
@@ -54,15 +57,26 @@ async def test_a_hung_member_costs_no_lock(cluster, connect, policy):
 
 
 @simulated("--max-txn-ops=4", size=1)
-async def test_claims_share_their_reads_within_the_servers_limit(connect):
-    calls = []
-    etcd = connect(interceptors=[interceptor(before=calls.append)])
+async def test_claims_share_their_reads_within_the_servers_limit(etcd):
     locks = [await etcd.lock(f"door{number}", ttl=TTL).open() for number in range(8)]
-    calls.clear()
-    await asyncio.sleep(TTL / 3 + PROMPT)
-    assert [len(call.request.success) for call in calls] == [8, 4, 4]
+    with patch.object(Caller, "invoke", autospec=True, side_effect=Caller.invoke) as invoke:
+        await asyncio.sleep(TTL / 3 + PROMPT)
+    requests = [call.args[2] for call in invoke.call_args_list]
+    assert [len(request.compare) for request in requests] == [8, 4, 4]
+    # Reading a key could crash an old etcd, and a transaction without reads is serializable
+    assert [op.request_range.count_only for each in requests for op in each.success] == [True] * 3
     await asyncio.sleep(2 * TTL)
     assert not any(lock.lost for lock in locks)
+
+
+async def test_a_shared_check_finds_the_one_claim_that_is_gone(etcd, direct):
+    queue, jobs = etcd.queue("q"), []
+    for _ in range(7):
+        await queue.put("job")
+        jobs.append(await queue.take(ttl=TTL).open())
+    await direct.delete(jobs[3].lost._held.key)
+    await asyncio.sleep(TTL / 3 + PROMPT)
+    assert [job for job in jobs if job.lost] == [jobs[3]]
 
 
 async def test_a_brief_lock_costs_no_read(connect):
