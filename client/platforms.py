@@ -31,14 +31,6 @@ MAX_WAIT_SECONDS: Final = 0.2 if _WINDOWS else 86_400.0
 """The longest single wait for a lock or a queue. On Windows, Ctrl-C does not interrupt one."""
 
 
-def send_signal(number: int) -> None:
-    """Send a signal to this process, from any thread."""
-    if _WINDOWS:
-        signal.raise_signal(number)
-    else:
-        os.kill(os.getpid(), number)
-
-
 def signal_action_saver() -> Callable[[int], Callable[[], object] | None]:
     """Return a function that saves the kernel's action for a signal, and returns what restores it.
 

@@ -131,6 +131,11 @@ class AsyncClaim:
                 f"{type(self).__name__} can only be opened once; create a new one"
             )
         self._begun = True
+        undo = partial(self._leave, raises=False)
+        await self._core.wait_in_queue(self._acquire, self._wait_seconds, undo)
+        return self
+
+    async def _acquire(self) -> None:
         try:
             if self._has_own_lease:
                 await self._lease.open()
@@ -144,7 +149,6 @@ class AsyncClaim:
             raise
         self._holds = True
         self.lost.add_callback(self._report_loss)
-        return self
 
     def _report_loss(self, reason: LossReason) -> None:
         caller = self._core.caller

@@ -164,6 +164,13 @@ class AsyncLock:
     @undone_by(lambda lock, _: lock.__aexit__(None, None, None))
     async def _take(self, owner: object, wait_seconds: float, *, in_block: bool = False) -> Self:
         self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
+        acquire = partial(self._acquire, owner, wait_seconds, in_block=in_block)
+        await self._core.wait_in_queue(
+            acquire, wait_seconds, partial(self.__aexit__, None, None, None)
+        )
+        return self
+
+    async def _acquire(self, owner: object, wait_seconds: float, *, in_block: bool) -> None:
         started = monotonic()
         claim = await self._become_owner(owner, wait_seconds)
         try:
@@ -172,7 +179,6 @@ class AsyncLock:
             self._free(claim)
             raise
         self._is_in_block = in_block
-        return self
 
     async def _become_owner(self, owner: object, wait_seconds: float) -> AsyncLockClaim:
         """Wait until no other thread or task owns this object, and return an unopened claim."""

@@ -54,7 +54,7 @@ class Connection(Protocol):
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         """Return the callable for a unary RPC: ``call(request, timeout_seconds, metadata)``.
 
-        An optional fourth argument is the call's :data:`.Patience`.
+        An optional fourth argument is :attr:`.Send.patience`.
         """
         ...
 

@@ -122,7 +122,7 @@ class TokenChecks:
             if token.metadata[0] not in (step.metadata or ()):
                 return (yield step)
             seconds = min(RESPONSE_SECONDS, (step.timeout_seconds or inf) / 2)
-            outcome = yield step._replace(patience=(seconds, None))
+            outcome = yield step._replace(patience=seconds)
             if type(outcome) is InFlight:
                 outcome = yield from self._await_late(subchannel, token, outcome)
             return outcome
@@ -200,7 +200,7 @@ def _send_empty(
     """Send an empty transaction, which a member serves locally after it has checked any token."""
     step = Send(subchannel, KV_TXN, TxnRequest(), seconds, None)
     if token is not None:
-        step = step._replace(metadata=token.metadata, patience=(RESPONSE_SECONDS, None))
+        step = step._replace(metadata=token.metadata, patience=RESPONSE_SECONDS)
     try:
         outcome: TxnResponse | InFlight = yield step
     except AttemptFailed as failed:

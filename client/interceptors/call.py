@@ -16,7 +16,6 @@ from ..error_handler.retry_modes import Retry
 from ..errors import NotSent
 from ..metadata import Metadata, MetadataValue, merge_metadata
 from ..runtime.flow import CallBlocking, Flow, Sleep
-from ..runtime.in_flight import Patience
 from .options import CallOptions
 
 if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
@@ -89,7 +88,9 @@ class Call:
     """:meta private:"""
     hedge_winner: None = None
     """Unused. It remains because a release had it. :meta private:"""
-    patience: Patience | None = None
+    patience: None = None
+    """Likewise unused. :meta private:"""
+    overdue_after: float | None = None
     """When the transport hands a late attempt back to the racing link. :meta private:"""
     attempt_timeout: float | None
     """:meta private:"""

@@ -169,7 +169,7 @@ class NewerData:
     def _send(self, attempt: Call) -> Flow[Any]:
         """Return the response of an attempt, or None if it failed."""
         seconds = min(self._attempt_seconds, attempt.time_left * SEARCH_SHARE)
-        attempt.deadline, attempt.patience = attempt.clock() + seconds, None
+        attempt.deadline, attempt.overdue_after = attempt.clock() + seconds, None
         try:
             return (yield from self._proceed(attempt))
         except AttemptFailed:

@@ -38,7 +38,7 @@ def send(call: Call) -> Flow[Any]:
     """Send one attempt. The runtime passes the :class:`.Send` step to the transport."""
     metadata = call.headers or None
     step = Send(
-        call.subchannel, call.rpc, call.request, call.attempt_timeout, metadata, call.patience
+        call.subchannel, call.rpc, call.request, call.attempt_timeout, metadata, call.overdue_after
     )
     try:
         return (yield step)
@@ -108,7 +108,7 @@ class PickInterceptor(Interceptor):
             ):
                 headers = override(REQUIRE_LEADER, headers) if headers else REQUIRE_LEADER
             if proceed is send:  # most clients have no further link, and skipping it saves CPU time
-                step = subchannel, rpc, call.request, timeout, headers or None, call.patience
+                step = subchannel, rpc, call.request, timeout, headers or None, call.overdue_after
                 try:
                     response = yield _new(Send, step)
                 except AttemptFailed as failed:

@@ -9,8 +9,7 @@ from __future__ import annotations
 from math import inf
 from typing import Any
 
-from ...protos.rpcs import KV_RANGE
-from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts
+from ..error_handler.attempt_timeouts import STALL_SECONDS, AttemptTimeouts
 from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import pick_info_of
 from ..runtime.flow import Flow
@@ -63,14 +62,12 @@ class RacingInterceptor(Interceptor):
         )
         # The earliest time at which anything may be due. The race computes the exact one.
         overdue = inf if share == 1.0 else share * (call.deadline - call.started)
-        seconds, cutoff = overdue if overdue < STALL_SECONDS else STALL_SECONDS, None
+        seconds = overdue if overdue < STALL_SECONDS else STALL_SECONDS
         if request.is_small:
-            if rpc is KV_RANGE and call.options.retry_policy is None:
-                cutoff = overdue if overdue < EARLY_SECONDS or share == 1.0 else EARLY_SECONDS
             delay = self._hedge_delays[request.kind]
             if 0.0 < delay < seconds and self._channel.size > 1:
                 seconds = delay
-        call.patience = seconds, cutoff
+        call.overdue_after = seconds
         flow = proceed(call)
         try:
             step: Any = next(flow)
@@ -91,5 +88,4 @@ class RacingInterceptor(Interceptor):
         else:
             first = Racer(call, flow)
             first.request, first.sent_at, first.wake_at = outcome, call.sent_at or call.started, inf
-        call.patience = seconds, None
         return (yield from Race(self._parts, first, proceed, headers, request).run())

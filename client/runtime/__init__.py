@@ -2,12 +2,13 @@
 
 - Forks: ``forks`` detects a forked child and resets inherited state.
 - Signals: ``interrupts`` keeps the blocking client consistent when a signal handler raises, using
-  ``signal_shield`` and ``shared_work``. ``signals`` closes a client on a signal such as SIGTERM.
+  ``signal_shield``, ``handover`` and ``shared_work``.
+  ``signals`` closes a client on a signal such as SIGTERM.
 - Re-entrancy: ``reentrancy`` handles calls from finalizers and log handlers. ``log_queue`` holds
   the log reports that it defers.
-- Threads: ``threads`` is the base for ``background`` work and ``timers``, and ``jobs`` makes such
-  work interruptible. ``waiting`` has the synchronization primitives. ``green_threads`` and
-  ``uwsgi`` check that threads can run.
+- Threads: ``threads`` is the base for ``background`` work, ``workers`` and ``timers``. ``jobs``
+  makes such work interruptible, and ``contexts`` gives it context variables. ``waiting`` has the
+  synchronization primitives. ``green_threads`` and ``uwsgi`` check that threads can run.
 - Clocks: ``clock`` has one clock for timeouts and one for leases.
 
 ``async_loop`` finds the running event loop. Each other ``async_*`` module is the asyncio

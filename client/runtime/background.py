@@ -9,9 +9,9 @@ from typing import Final, TypeAlias
 from . import uwsgi
 from .callbacks import report
 from .clock import monotonic
-from .interrupts import wait
+from .interrupts import join
 from .jobs import Job
-from .threads import ClientThread, wait_seconds
+from .threads import ClientThread
 
 Work: TypeAlias = Callable[[], None]
 
@@ -29,7 +29,7 @@ class Background:
         self._is_interrupted = False
         self.is_ending = False
         """Whether the work has stopped itself, e.g. from a callback. It ends once that returns."""
-        self._job = Job(self._run, cancels_calls=True)
+        self._job = Job(self._run)
         self._thread = ClientThread(self._job.run, "background")
         running.add(self)
         try:
@@ -64,7 +64,7 @@ class Background:
         """Interrupt the work and wait for it to end. The work never waits for itself."""
         self.interrupt()
         if not self.is_caller:
-            wait(None, self._thread.join, wait_seconds(seconds))
+            join(self._thread, seconds)
 
 
 def stop_all(running: set[Background], seconds: float) -> bool:

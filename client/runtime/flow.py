@@ -24,7 +24,7 @@ from ..endpoints import configured_url
 from ..errors import raise_as_misuse
 from ..metadata import Metadata as Metadata
 from ..metadata import override
-from .in_flight import InFlight, Patience
+from .in_flight import InFlight
 from .shared_work import Latch
 
 T = TypeVar("T")
@@ -66,8 +66,8 @@ class Send(NamedTuple):
     request: Message
     timeout_seconds: float | None
     metadata: Metadata | None
-    patience: Patience | None = None
-    """If set, the step returns an :class:`.InFlight` when the response takes longer."""
+    patience: float | None = None
+    """The seconds after which the step returns an :class:`.InFlight` instead of waiting."""
 
 
 class Receive(NamedTuple):

@@ -4,15 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any, Final
 
-Patience: TypeAlias = tuple[float, float | None]
-"""The seconds after which a transport returns :class:`InFlight` instead of waiting, and a cutoff.
-
-The cutoff is for a transport whose cheapest calls cannot continue in the background. It may make
-such a call with the cutoff as its timeout. None forbids that."""
-
-AT_ONCE: Patience = 0.0, None
+AT_ONCE: Final = 0.0
+"""The patience of an attempt that runs next to another."""
 
 
 class InFlight:

@@ -11,26 +11,31 @@ signal is deferred until the call reaches a :func:`wait` or ends. Its handler th
 original handlers back in place, so it may call the client or change them. If it raises, the call
 unwinds with :class:`.Interrupted`, and the application gets the handler's exception.
 
-A handler suspends the call that it interrupts. That call first hands over what it does for others,
-such as reading a shared socket (:func:`resumable_wait`) or logging in (shared_work.py).
+Handlers run only where the main thread is known to hold no lock: directly in :func:`wait`, whose
+function is then a primitive written in C, and in :func:`call_blocking`. A library such as grpcio
+must block on another thread.
+
+A handler suspends the main thread, so work with a deadline continues on another (handover.py).
+Any other work first gives up what it does for others, such as reading a shared socket
+(:func:`resumable_wait`) or logging in (shared_work.py).
 """
 
 from __future__ import annotations
 
+import math
 import sys
 import threading
-import time
-from _thread import get_ident, start_new_thread
+from _thread import get_ident
 from collections.abc import Callable, Generator
-from contextlib import suppress
 from functools import partial, update_wrapper
 from types import FrameType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
 from ... import environment
 from ..errors import InvalidArgument
-from ..platforms import MAX_WAIT_SECONDS, send_signal
+from ..platforms import MAX_WAIT_SECONDS
 from . import forks, reentrancy
+from .clock import monotonic
 from .jobs import Interrupted, here
 from .shared_work import release_waiting_calls
 from .signal_shield import Handler, SignalShield
@@ -39,20 +44,19 @@ from .threads import ClientThread, allows_daemon_threads
 P = ParamSpec("P")
 T = TypeVar("T")
 
-REDELIVERY_SECONDS: Final = 0.01
-"""The delay before a signal that found a library holding a lock is sent again."""
-
 SIGNAL_POLL_SECONDS: Final = 0.2
 """The interval between checks for a signal that arrived just before the main thread blocked."""
-
-_THREADING: Final = threading.Condition.notify.__code__.co_filename
-"""The filename in ``threading``'s code objects. It differs from ``__file__`` in a frozen app."""
-_LOCKING: Final = frozenset({"__enter__", "__exit__", "notify", "notify_all"})
-"""Condition methods that acquire or release the lock, or that grpc's C code calls holding it."""
 
 
 class SignalDeferred(BaseException):
     """The end of a :func:`resumable_wait` because a signal handler is due."""
+
+
+class Handover(BaseException):
+    """The end of a flow's wait on the main thread, because a signal handler is due."""
+
+    resume: Callable[[], Any]
+    """Completes the step on another thread. Whatever executes the step must set it."""
 
 
 def _main_thread() -> int | None:
@@ -207,7 +211,7 @@ def wait(
     *args: P.args,
     **kwargs: P.kwargs,
 ) -> T:
-    """Call a blocking function at a point where interrupts are allowed. No lock may be held.
+    """Call a blocking primitive at a point where interrupts are allowed. No lock may be held.
 
     On a background thread, calling ``end`` from another thread must make ``function`` return or
     raise. Pass None if the wait cannot be aborted.
@@ -234,6 +238,25 @@ def resumable_wait(end: Callable[[], object], function: Callable[..., T], *args:
     return function(*args)
 
 
+def call_blocking(function: Callable[..., T], *args: Any) -> T:
+    """Call a resolver or an application's function, which handlers may interrupt anywhere."""
+    return wait(None, function, *args)
+
+
+def join(thread: threading.Thread, seconds: float = math.inf) -> None:
+    """Wait interruptibly for a thread to end. ``Thread.join`` is no primitive, so this polls."""
+    deadline = monotonic() + seconds
+    while True:
+        wait(None, thread.join, min(max(deadline - monotonic(), 0.0), max_wait_seconds()))
+        if not thread.is_alive() or monotonic() >= deadline:
+            return
+
+
+def current_shield() -> SignalShield | None:
+    """Return the shield of this thread's call, or None on a thread that runs no handlers."""
+    return _state.shield if get_ident() == _state.main else None
+
+
 def max_wait_seconds() -> float:
     """Return how long this thread may block before it has to check for signals."""
     return SIGNAL_POLL_SECONDS if get_ident() == _state.main else MAX_WAIT_SECONDS
@@ -244,6 +267,8 @@ def run_handlers() -> None:
     """Run the handlers of the deferred signals, and abort the shielded call if one raises."""
     shield = _state.shield
     assert shield is not None
+    if shield.can_hand_over and shield.is_application_due:
+        raise Handover
     release_waiting_calls()
     try:
         try:
@@ -271,40 +296,20 @@ def _on_signal(handler: Handler, number: int, frame: FrameType | None) -> None:
         return
     shield.deferred[number] = partial(handler, number, frame)
     # Only a wait in C is safe to abort. Others, such as gevent's, end by SIGNAL_POLL_SECONDS.
-    if frame is not None and frame.f_code is resumable_wait.__code__:
+    code = frame and frame.f_code
+    if code is resumable_wait.__code__:
         raise SignalDeferred
-    holds_lock = frame is not None and _is_busy_in_grpc(frame)
+    if code is wait.__code__ or _is_in_blocking_call(frame):
+        run_handlers()
+
+
+def _is_in_blocking_call(frame: FrameType | None) -> bool:
+    """Return whether a frame runs for :func:`call_blocking`, and not for a call nested in that."""
     while frame is not None and frame.f_code not in (run_shielded.__code__, run_handlers.__code__):
-        if frame.f_code is wait.__code__:
-            if not holds_lock:
-                run_handlers()
-            else:
-                with suppress(RuntimeError):  # without a thread, it waits for the call to end
-                    start_new_thread(_send_again, (shield, number))
-            return
-        holds_lock = holds_lock or _holds_condition(frame)
+        if frame.f_code is call_blocking.__code__:
+            return True
         frame = frame.f_back
-
-
-def _is_busy_in_grpc(frame: FrameType) -> bool:
-    """Return whether the innermost frame is grpcio's, other than the one where a call blocks."""
-    module = frame.f_globals.get("__name__") or ""
-    return module.startswith("grpc.") and frame.f_code.co_name != "_blocking"
-
-
-def _holds_condition(frame: FrameType) -> bool:
-    """Return whether the frame is in a method of a Condition that may hold its lock."""
-    code = frame.f_code
-    if code is threading.Condition.wait.__code__:
-        return bool(frame.f_locals["self"]._is_owned())
-    return code.co_name in _LOCKING and code.co_filename == _THREADING
-
-
-def _send_again(shield: SignalShield, number: int) -> None:
-    """Resend a deferred signal, unless its handler has run in the meantime."""
-    time.sleep(REDELIVERY_SECONDS)
-    if shield.deferred.pop(number, None):
-        send_signal(number)
+    return False
 
 
 @forks.in_child

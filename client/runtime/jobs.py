@@ -35,15 +35,13 @@ def _nothing() -> None:
 class Job:
     """A unit of work that can be interrupted while it waits."""
 
-    def __init__(self, work: Callable[[], Any], *, cancels_calls: bool = False) -> None:
+    def __init__(self, work: Callable[[], Any]) -> None:
         self.done: Final = locked()
         """Released when the job is done."""
         self.result: Any = None
         self.error: BaseException | None = None
         self.abandoned = False
         """Whether the result is no longer needed, so that the job must abort at its next wait."""
-        self.cancels_calls: Final = cancels_calls
-        """Whether an interrupt also cancels an RPC that has a timeout, instead of awaiting it."""
         self._work = work
         self._context = copy_context()
         self._was_interrupted = False

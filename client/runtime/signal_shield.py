@@ -36,14 +36,24 @@ class SignalShield:
     :meth:`restore` then completes the cleanup.
     """
 
-    __slots__ = ("_replaced", "deferred", "error")
+    __slots__ = ("_replaced", "can_hand_over", "deferred", "error", "has_application_handlers")
 
     def __init__(self) -> None:
         self._replaced: list[tuple[int, Handler, Handler, Callable[[], object] | None]] = []
-        self.deferred: dict[int, Callable[[], object]] = {}
+        self.deferred: dict[int, partial[object]] = {}
         """The calls to handlers that are due, by signal number."""
         self.error: BaseException | None = None
         """The exception that a handler has raised, which the shielded call must end with."""
+        self.has_application_handlers = False
+        """Whether there is any handler besides Python's own for Ctrl-C, which takes no time."""
+        self.can_hand_over = False
+        """Whether the current wait can continue on another thread."""
+
+    @property
+    def is_application_due(self) -> bool:
+        """Whether one of the application's handlers has been deferred."""
+        due = list(self.deferred.values())
+        return any(each.func is not signal.default_int_handler for each in due)
 
     def install(self, on_signal: Callable[[Handler, int, FrameType | None], None]) -> None:
         """Route each signal that has a handler to ``on_signal``, which also gets that handler."""
@@ -52,6 +62,7 @@ class SignalShield:
             if not callable(handler):  # a handler has just run and removed it
                 continue
             is_default = handler is signal.default_int_handler
+            self.has_application_handlers |= not is_default
             restore_action = None if is_default else _save_action(number)
             substitute = partial(on_signal, handler)
             self._replaced.append((number, handler, substitute, restore_action))

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from .callbacks import call_back
 from .clock import clock_that_counts_sleep
-from .interrupts import wait
+from .interrupts import join
 from .reentrancy import work
 from .threads import ClientThread, wait_seconds
 
@@ -80,7 +80,7 @@ class Timers:
             self.clear()
             thread = self._thread
             if thread is not None and thread is not threading.current_thread():
-                wait(None, thread.join)
+                join(thread)
         finally:
             with self._changed:
                 self._joiners -= 1

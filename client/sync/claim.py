@@ -132,6 +132,11 @@ class Claim:
                 f"{type(self).__name__} can only be opened once; create a new one"
             )
         self._begun = True
+        undo = partial(self._leave, raises=False)
+        self._core.wait_in_queue(self._acquire, self._wait_seconds, undo)
+        return self
+
+    def _acquire(self) -> None:
         try:
             if self._has_own_lease:
                 self._lease.open()
@@ -145,7 +150,6 @@ class Claim:
             raise
         self._holds = True
         self.lost.add_callback(self._report_loss)
-        return self
 
     def _report_loss(self, reason: LossReason) -> None:
         caller = self._core.caller

@@ -165,6 +165,11 @@ class Lock:
     @undone_by(lambda lock, _: lock.__exit__(None, None, None))
     def _take(self, owner: object, wait_seconds: float, *, in_block: bool = False) -> Self:
         self._core.begin()  # before taking a mutex, whose holder does not exist in a forked child
+        acquire = partial(self._acquire, owner, wait_seconds, in_block=in_block)
+        self._core.wait_in_queue(acquire, wait_seconds, partial(self.__exit__, None, None, None))
+        return self
+
+    def _acquire(self, owner: object, wait_seconds: float, *, in_block: bool) -> None:
         started = monotonic()
         claim = self._become_owner(owner, wait_seconds)
         try:
@@ -173,7 +178,6 @@ class Lock:
             self._free(claim)
             raise
         self._is_in_block = in_block
-        return self
 
     def _become_owner(self, owner: object, wait_seconds: float) -> LockClaim:
         """Wait until no other thread or task owns this object, and return an unopened claim."""

@@ -25,7 +25,6 @@ NEVER_SIMULATED = (
     "server_stub/system.py",
 )
 EXCEPTIONS = {
-    ("client/platforms.py", "os.getpid"),  # signals of the blocking client
     ("client/telemetry/spans.py", "time.time_ns"),  # OpenTelemetry's own clock
     ("client/recipes/discovery/address.py", "socket.socket(family, kind, protocol)"),  # guarded
     ("server_stub/acceptor.py", "socket.socket(unix_family())"),

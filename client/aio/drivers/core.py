@@ -78,6 +78,10 @@ class AsyncCore(ClientCore["AsyncPump[Any, Any]"]):
             if flows.needs_closing:
                 flows.close()
 
+    async def wait_in_queue(self, work: Work, seconds: float, undo: Work) -> None:
+        """Run work that waits for a lock. Only the blocking client needs the other arguments."""
+        await work()
+
     def start(self, work: Work) -> Background:
         """Start background work that runs until it ends, is stopped, or the client closes."""
         self.begin()

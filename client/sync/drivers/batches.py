@@ -10,7 +10,7 @@ from ...operations.batching import Batch
 from ...operations.bulk import Operation, Outcome
 from ...operations.bulk_input import BulkInput
 from ...runtime.background import STOP_SECONDS
-from ...runtime.interrupts import max_wait_seconds, wait
+from ...runtime.interrupts import join, max_wait_seconds, wait
 from ...runtime.jobs import Job
 from ...runtime.threads import ClientThread
 from .core import SyncCore
@@ -45,7 +45,7 @@ class SyncBatchSender:
 
     def start(self, batch: Batch, operation: Operation) -> None:
         """Send a batch from another thread, which inherits the caller's context."""
-        job = Job(partial(self._core.execute, operation), cancels_calls=True)
+        job = Job(partial(self._core.execute, operation))
         self._jobs[job] = batch
         if len(self._threads) < len(self._jobs):
             thread = ClientThread(self._serve, "bulk")
@@ -95,4 +95,4 @@ class SyncBatchSender:
             self._pending.put(None)
         if all(are_interruptible):  # otherwise one is in an application function that may block
             for thread in self._threads:
-                wait(None, thread.join, STOP_SECONDS)
+                join(thread, STOP_SECONDS)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
+from math import inf
 from sys import is_finalizing
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
 
@@ -21,7 +22,8 @@ from ...operations.lease import revoke
 from ...runtime import forks, reentrancy
 from ...runtime.background import Background, Work, stop_all
 from ...runtime.flow import Flow, Metadata, Series
-from ...runtime.interrupts import finalize, shielded, wait
+from ...runtime.handover import run_on_worker
+from ...runtime.interrupts import current_shield, finalize, shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
 from ..release import drain
@@ -94,6 +96,17 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         finally:
             if flows.needs_closing:
                 finalize(flows.close)
+
+    def wait_in_queue(self, work: Work, seconds: float, undo: Work) -> None:
+        """Run work that leaves a lock's queue after ``seconds``, even during a signal handler.
+
+        The handler may be waiting behind it. ``undo`` releases what a caller does not get.
+        """
+        shield = current_shield()
+        if shield is not None and shield.has_application_handlers and seconds < inf:
+            run_on_worker(self.runtime.workers, work, undo)
+        else:
+            work()
 
     def reentrant_core(self, depth: int) -> SyncCore:
         """Return the core that a re-entrant call uses, with separate connections.

@@ -19,7 +19,7 @@ from ...interceptors.caller import Caller
 from ...runtime import uwsgi
 from ...runtime.callbacks import call_back
 from ...runtime.flow import AttemptFailed, Metadata
-from ...runtime.interrupts import postponable, wait
+from ...runtime.interrupts import join, postponable
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Condition
@@ -72,7 +72,7 @@ class SyncPump(Pump[Q, R]):
             threads = list(self._threads)
         for thread in threads:
             if thread is not threading.current_thread():
-                wait(None, thread.join)
+                join(thread)
 
     # Actions of the machine
 

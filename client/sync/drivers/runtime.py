@@ -8,6 +8,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, TypeVar
 
 from ...channel.channel import Channel
@@ -34,7 +35,16 @@ from ...runtime.flow import (
     raise_from_first_step,
     reject_step,
 )
-from ...runtime.interrupts import reject_simulation, run_shielded, shielded, wait
+from ...runtime.handover import Execute, Resume, run_with_handover
+from ...runtime.interrupts import (
+    Handover,
+    call_blocking,
+    current_shield,
+    join,
+    reject_simulation,
+    run_shielded,
+    shielded,
+)
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
 from ...runtime.waiting import Event, await_latch, sleep
@@ -57,9 +67,11 @@ class SyncRuntime:
     def __init__(self, config: Config) -> None:
         reject_simulation()
         self._pools: list[Workers] = []
+        self.workers = self.new_workers()
+        """The threads that wait on behalf of callers."""
         self.transport_name = select_transport(config)
         self._transport, self.endpoint_set = make_transport(
-            self.transport_name, config, self.in_background, self._look_up
+            self.transport_name, config, self.in_background, self._look_up, self.workers
         )
         self.channel: Channel
         """Set during assembly, because the channel and the runtime need each other."""
@@ -103,23 +115,22 @@ class SyncRuntime:
     def _run(self, flow: Flow[T]) -> T:
         if not self._begun:
             self.begin()
-        return self._drive(flow)
+        shield = current_shield()
+        if shield is None or not shield.has_application_handlers:
+            return self._drive(flow, self._execute)
+        return run_with_handover(partial(self._drive, flow), self._execute, shield, self.workers)
 
-    def _drive(self, flow: Flow[T]) -> T:
+    def _drive(self, flow: Flow[T], execute: Execute, resumed: Resume | None = None) -> T:
         try:
             try:
-                step = next(flow)
+                step = resumed or next(flow)
             except (TypeError, ValueError) as error:
                 raise_from_first_step(error)
             while True:
                 try:
-                    if type(step) is Send:
-                        subchannel, rpc, request, timeout, metadata, patience = step
-                        outcome = subchannel.callables[rpc](request, timeout, metadata, patience)
-                    elif type(step) is AwaitLatch:
-                        outcome = await_latch(step.latch, step.seconds)
-                    else:
-                        outcome = self._wait(step)
+                    outcome = execute(step)
+                except Handover:
+                    raise
                 except BaseException as error:
                     error.__traceback__ = None  # it would keep the connection alive
                     step = flow.throw(error)
@@ -131,8 +142,15 @@ class SyncRuntime:
             result: T = stop.value
             return result
 
-    def _wait(self, step: Step) -> Any:
+    def _execute(self, step: Step | Resume) -> Any:
+        if type(step) is Send:
+            subchannel, rpc, request, timeout, metadata, patience = step
+            return subchannel.callables[rpc](request, timeout, metadata, patience)
         match step:
+            case AwaitLatch():
+                return await_latch(step.latch, step.seconds)
+            case Resume(function):
+                return function()
             case LetOthersRun():
                 time.sleep(0)
             case Receive(stream, seconds):
@@ -147,8 +165,8 @@ class SyncRuntime:
                 sleep(seconds)
             case AwaitChange(seen_version, seconds, requests):
                 changed = Event()
-                for request in requests:
-                    request.when_ended(changed.set)
+                for each in requests:
+                    each.when_ended(changed.set)
                 self.channel.when_changed(seen_version, changed.set)
                 try:
                     changed.wait(math.inf if seconds is None else seconds)
@@ -174,7 +192,7 @@ class SyncRuntime:
         thread = threading.current_thread()
         self._looking_up.add(thread)
         try:
-            return wait(None, resolver, *name)
+            return call_blocking(resolver, *name)
         finally:
             self._looking_up.discard(thread)
 
@@ -189,7 +207,7 @@ class SyncRuntime:
         been closed. The flow handles a closed client itself.
         """
         start = self.in_background if workers is None else workers.enqueue
-        start(lambda: then(self._drive(flow)))
+        start(lambda: then(self._drive(flow, self._execute)))
 
     def new_workers(
         self, max_threads: float = math.inf, is_reserved: Callable[[], bool] = bool
@@ -257,7 +275,7 @@ class SyncRuntime:
         for thread in self._threads - {threading.current_thread()}:
             thread.await_start()
             while thread.is_alive() and thread not in self._looking_up:
-                wait(None, thread.join, RESOLVER_SECONDS)
+                join(thread, RESOLVER_SECONDS)
 
     def end(self) -> None:
         """Close all connections, and wait until all background work has ended."""

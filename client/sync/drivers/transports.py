@@ -11,6 +11,7 @@ from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...config import Config
 from ...runtime.green_threads import check_threads
+from ...runtime.workers import Workers
 
 InBackground: TypeAlias = Callable[[Callable[[], None]], None]
 
@@ -38,7 +39,11 @@ class Transport(Protocol):
 
 
 def make_transport(
-    name: str, config: Config, in_background: InBackground, look_up: Callable[..., Any]
+    name: str,
+    config: Config,
+    in_background: InBackground,
+    look_up: Callable[..., Any],
+    workers: Workers,
 ) -> tuple[Transport, EndpointSet[Any]]:
     """Create a client's transport and the matching endpoint set.
 
@@ -50,6 +55,7 @@ def make_transport(
         config: The client's configuration.
         in_background: Runs a function on a thread. Raises RuntimeError if none can be started.
         look_up: Calls a function that may block indefinitely. Closing does not wait for it.
+        workers: The threads that block inside grpcio.
 
     Raises:
         InvalidArgument: gevent or eventlet patched threading too late, or only partially.
@@ -61,7 +67,7 @@ def make_transport(
         from ...transport.grpcio.thread_driver import GrpcioTransport
 
         endpoint_set = EndpointSet(config, channel_setup)
-        return GrpcioTransport(endpoint_set, in_background), endpoint_set
+        return GrpcioTransport(endpoint_set, in_background, workers), endpoint_set
     from ...transport.http2.setup import connection_setup
     from ...transport.http2.thread_driver import Http2Transport
 

@@ -26,7 +26,7 @@ from ...runtime.flow import (
     AttemptFailed,
     Metadata,
 )
-from ...runtime.in_flight import InFlight, Patience
+from ...runtime.in_flight import InFlight
 from .channels import (
     DIAGNOSE_SECONDS,
     ChannelSetup,
@@ -132,14 +132,14 @@ class GrpcioConnection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            patience: Patience | None = None,
+            patience: float | None = None,
         ) -> Any:
             if self._is_lost:
                 await asyncio.sleep(0)  # lets the watcher run before the retry
                 raise not_connected()
             try:
                 pending = call(request, timeout=timeout, metadata=metadata)
-                if patience is not None and not await _ends_within(pending, patience[0]):
+                if patience is not None and not await _ends_within(pending, patience):
                     return self._detach(pending)
                 reply = await pending
             except BaseException as error:

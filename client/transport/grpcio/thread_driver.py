@@ -2,57 +2,40 @@
 
 from __future__ import annotations
 
-import math
 import os
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
-from queue import SimpleQueue
-from typing import Any, Final
 
 import grpc
 
 from ....protos.errors import Code
 from ....protos.etcdserverpb import StatusRequest
-from ....protos.rpc import Rpc
 from ....protos.rpcs import MAINTENANCE_STATUS
 from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...errors import InvalidArgument
-from ...runtime.clock import monotonic
 from ...runtime.flow import (
-    CLOSED_BEFORE_SEND,
-    CLOSED_UNDER_STREAM,
-    AttemptCancelled,
     AttemptFailed,
-    Metadata,
 )
 from ...runtime.green_threads import check_threads
-from ...runtime.in_flight import InFlight, Patience
-from ...runtime.interrupts import wait
-from ...runtime.jobs import here
-from ...runtime.threads import ClientThread
-from .blocking_reads import BlockingReads
+from ...runtime.workers import Workers
 from .channels import (
     DIAGNOSE_SECONDS,
     ChannelSetup,
     ConnectivityTracker,
-    call_failed,
     check_files,
     connect_failure,
-    multi_callable,
-    not_connected,
 )
 from .green_threads import check_grpc_yields
+from .thread_connection import GrpcioConnection
 from .watched_channel import WatchedChannel, Watcher
-
-_READY: Final = grpc.ChannelConnectivity.READY.value[0]
 
 
 class GrpcioTransport:
@@ -66,10 +49,12 @@ class GrpcioTransport:
         self,
         endpoint_set: EndpointSet[ChannelSetup],
         in_background: Callable[[Callable[[], None]], None],
+        workers: Workers,
     ) -> None:
         """``in_background`` runs a function on a thread, or raises RuntimeError if it cannot."""
         self._endpoint_set = endpoint_set
         self._in_background = in_background
+        self._workers = workers
         self._lock = threading.RLock()
         """Held while starting or stopping a watcher, and throughout a fork."""
         self._watched: list[Subchannel] = []
@@ -100,7 +85,8 @@ class GrpcioTransport:
             channel = grpc.secure_channel(setup.target, setup.credentials, setup.options)
         watched = WatchedChannel(channel, _watcher(subchannel, setup.server_name, changed))
         with self._lock:
-            subchannel.handle, subchannel.watcher = GrpcioConnection(channel, subchannel), watched
+            subchannel.handle = GrpcioConnection(channel, subchannel, self._workers)
+            subchannel.watcher = watched
             try:
                 watched.watch()
             except BaseException:  # no thread could be started; the subchannel can be reopened
@@ -250,161 +236,6 @@ def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
         if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)
     return ""
-
-
-class GrpcioConnection:
-    """A grpcio channel that serves a single connection; see :class:`.Connection`."""
-
-    is_settled = True
-    """Always true, because grpcio queues streams until the channel is connected."""
-
-    def __init__(self, channel: grpc.Channel, subchannel: Subchannel) -> None:
-        self.channel: Final = channel
-        self._subchannel = subchannel
-        self._blocking_reads = BlockingReads()
-        # grpcio's only public way to read the state is a callback on another thread
-        core: Any = channel
-        while hasattr(core, "_channel"):  # an instrumented channel wraps the real one
-            core = core._channel
-        self._read_state: Callable[[bool], int] | None = getattr(
-            core, "check_connectivity_state", None
-        )
-
-    def _check_connected(self) -> None:
-        """Raise if the verified connection has ended, which the watcher may not have reported."""
-        read_state = self._read_state
-        if self._subchannel.was_identified and read_state and read_state(False) != _READY:
-            raise not_connected()
-
-    def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-        call: Any = multi_callable(self.channel, rpc)
-
-        def send(
-            request: Any,
-            timeout: float | None,
-            metadata: Metadata | None,
-            patience: Patience | None = None,
-        ) -> Any:
-            started = 0.0 if patience is None else monotonic()
-            try:
-                self._check_connected()
-                if patience is not None:
-                    seconds, cutoff = patience
-                    may_block = cutoff is not None and self._blocking_reads.are_allowed(started)
-                    if not may_block and _can_start_thread():
-                        future = call.future(request, timeout=timeout, metadata=metadata)
-                        return _wait_or_detach(future, seconds)
-                    if cutoff is not None and cutoff < (math.inf if timeout is None else timeout):
-                        timeout = cutoff
-                job = here.job
-                if job is not None and (timeout is None or job.cancels_calls):
-                    # A future can be interrupted, but is slower than a plain call
-                    future = call.future(request, timeout=timeout, metadata=metadata)
-                    return wait(future.cancel, future.result)
-                return wait(None, call, request, timeout, metadata)
-            except grpc.RpcError as error:
-                raise call_failed(error) from error
-            except ValueError as error:  # how grpcio reports a closed channel
-                raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
-            finally:
-                if patience is not None and patience[1] is not None:
-                    self._blocking_reads.record(started, monotonic(), patience[0], patience[1])
-
-        return send
-
-    def stream(
-        self,
-        rpc: Rpc[Any, Any],
-        metadata: Metadata,
-        timeout_seconds: float | None = None,
-        *,
-        only: Any = None,
-    ) -> GrpcioStream:
-        with suppress(ValueError):  # the stream reports a closed channel itself
-            self._check_connected()
-        # Instrumentation turns the result of a ``unary_stream`` into a plain generator, which
-        # cannot be canceled. A ``stream_stream`` with one request is identical on the wire.
-        call: Any = self.channel.stream_stream(
-            rpc.path,
-            request_serializer=rpc.request.SerializeToString,
-            response_deserializer=rpc.reply.FromString,
-        )
-        return GrpcioStream(call, metadata, timeout_seconds, only)
-
-
-def _can_start_thread() -> bool:
-    """Return whether a future is safe. If grpcio cannot start its thread, the channel hangs."""
-    trial = ClientThread(lambda: None, "trial")
-    try:
-        trial.start()
-    except RuntimeError:
-        return False
-    trial.join()
-    return True
-
-
-def _wait_or_detach(future: Any, seconds: float) -> Any:
-    """Return the response of a unary call, or an InFlight if it takes longer."""
-    try:
-        return wait(future.cancel, _response, future, seconds)
-    except grpc.FutureTimeoutError:
-        in_flight = InFlight(future.cancel)
-        future.add_done_callback(lambda done: in_flight.end(partial(_response, done)))
-        return in_flight
-    except BaseException:
-        future.cancel()  # after Ctrl-C
-        raise
-
-
-def _response(future: Any, seconds: float | None = None) -> Any:
-    try:
-        return future.result(seconds)
-    except grpc.RpcError as error:
-        raise call_failed(error) from error
-    except grpc.FutureCancelledError:
-        raise AttemptFailed(Code.CANCELLED, AttemptCancelled.text) from None
-
-
-class GrpcioStream:
-    """A grpcio stream. A grpcio thread takes its requests from a queue."""
-
-    def __init__(
-        self, call: Any, metadata: Metadata, timeout_seconds: float | None, only: Any
-    ) -> None:
-        self._requests: SimpleQueue[Any] = SimpleQueue()
-        self._is_cancelled = False
-        if only is not None:
-            self.send(only)
-            self.send(None)
-        try:
-            self._call = call(self._iter_requests(), timeout=timeout_seconds, metadata=metadata)
-        except ValueError as error:  # how grpcio reports a closed channel
-            raise AttemptFailed(Code.UNAVAILABLE, CLOSED_BEFORE_SEND) from error
-
-    def _iter_requests(self) -> Iterator[Any]:
-        while (message := self._requests.get()) is not None:
-            yield message
-
-    def send(self, message: Any) -> None:
-        self._requests.put(message)
-
-    def cancel(self) -> None:
-        self._is_cancelled = True
-        self.send(None)  # or grpcio's thread would block on the queue forever (grpc issue 21995)
-        self._call.cancel()
-
-    def __iter__(self) -> GrpcioStream:
-        return self
-
-    def __next__(self) -> Any:
-        try:
-            return wait(self.cancel, next, self._call)
-        except grpc.RpcError as error:
-            if self._is_cancelled:  # grpcio would wait for details that never arrive
-                raise AttemptFailed(Code.CANCELLED, CLOSED_UNDER_STREAM) from None
-            raise call_failed(error) from error
-        except ValueError as error:  # how grpcio reports a closed channel
-            raise AttemptFailed(Code.UNAVAILABLE, CLOSED_UNDER_STREAM) from error
 
 
 import_module("grpc._channel")  # grpcio would otherwise import it with the first channel

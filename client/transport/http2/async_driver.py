@@ -25,7 +25,6 @@ from ...runtime.flow import (
     AttemptFailed,
     Metadata,
 )
-from ...runtime.in_flight import Patience
 from .async_dialer import connect
 from .async_socket import Wire
 from .awaited_call import AwaitedCall
@@ -176,7 +175,7 @@ class Http2Connection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            patience: Patience | None = None,
+            patience: float | None = None,
         ) -> Awaitable[Any]:
             wire = self._wire
             if wire is None:
@@ -185,7 +184,7 @@ class Http2Connection:
             call = AwaitedCall(wire, block, max_bytes, request.SerializeToString(), parse)
             now = clock()
             if patience is not None:
-                call.detach_at = detach_at = now + patience[0]
+                call.detach_at = detach_at = now + patience
                 if detach_at <= now:
                     call.detach()
                 elif detach_at < patience_timer.fires_at:

@@ -27,7 +27,8 @@ from ...runtime.flow import (
     Metadata,
 )
 from ...runtime.green_threads import check_threads
-from ...runtime.in_flight import InFlight, Patience
+from ...runtime.in_flight import InFlight
+from ...runtime.interrupts import Handover
 from ...runtime.threads import check_daemon_threads
 from ...runtime.waiting import Event
 from .calls import StreamCall, UnaryCall, parsed
@@ -227,23 +228,33 @@ class Http2Connection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            patience: Patience | None = None,
+            patience: float | None = None,
         ) -> Any:
             deadline = math.inf if timeout is None else real_monotonic() + timeout
             shared = self._socket
             if shared is None:
-                shared = self._connected(timeout)
-                timeout = None if timeout is None else max(deadline - real_monotonic(), 0.0)
+                try:
+                    shared = self._connected(timeout)
+                except Handover as handover:
+                    handover.resume = partial(send, request, _left(deadline), metadata, patience)
+                    raise
+                timeout = _left(deadline)
             block = heads.block(timeout, metadata)
             call = _Unary(shared.http2, block, max_bytes, request.SerializeToString())
             shared.start(call)
+            until = math.inf if patience is None else real_monotonic() + patience
+            return receive(shared, call, until, deadline)
+
+        def receive(shared: SharedSocket, call: _Unary, until: float, deadline: float) -> Any:
             try:
-                until = math.inf if patience is None else real_monotonic() + patience[0]
                 if until < deadline and not shared.await_settled(call, until):
                     with suppress(RuntimeError, MemoryError):  # without a thread, keep waiting
                         return self._detach(shared, call, deadline, parse)
                 if not call.ended and not shared.await_settled(call, deadline):
                     shared.send(call.expire)
+            except Handover as handover:
+                handover.resume = partial(receive, shared, call, until, deadline)
+                raise
             except BaseException:
                 shared.send(partial(shared.http2.cancel, call))
                 raise
@@ -283,6 +294,10 @@ class Http2Connection:
             call.send(only.SerializeToString())
             call.end_requests()
         return Http2Stream(self._socket, call, rpc)
+
+
+def _left(deadline: float) -> float | None:
+    return None if deadline == math.inf else max(deadline - real_monotonic(), 0.0)
 
 
 def _await_response(

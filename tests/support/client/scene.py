@@ -170,12 +170,12 @@ class Scene:
 
     def time_out(self, send: Send, failure: AttemptFailed) -> Any:
         """Return the outcome of a Send that fails only when its timeout expires."""
-        if send.patience is None or send.patience[0] >= send.timeout_seconds:
+        if send.patience is None or send.patience >= send.timeout_seconds:
             self.now += send.timeout_seconds
             return failure
         request = InFlight(lambda: None)
         request.ends_at, request.result = self.now + send.timeout_seconds, lambda: copy(failure)
-        self.now += send.patience[0]
+        self.now += send.patience
         return request
 
     def _await_requests(self, requests: Sequence[InFlight], seconds: float | None) -> None:

@@ -251,7 +251,7 @@ def test_a_signal_handler_may_call_the_client(server: LocalMember) -> None:
 
 
 class AlarmDuring(Interceptor):
-    """Raises SIGALRM once, so that its handler runs while the main thread waits for an RPC."""
+    """Raises SIGALRM once, at the only point where its handler suspends an RPC."""
 
     per_attempt = True
 
@@ -261,8 +261,7 @@ class AlarmDuring(Interceptor):
     def intercept(self, call, proceed):
         if call.rpc.name == self.name and threading.current_thread() is threading.main_thread():
             self.name = ""
-            alarm()
-            yield from call.sleep(0.001)
+            yield from call.run_blocking(alarm)
         return (yield from proceed(call))
 
 

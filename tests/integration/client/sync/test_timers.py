@@ -39,12 +39,12 @@ def test_join_returns_although_a_timer_is_set_meanwhile(monkeypatch):
         is_joining.wait(SOON)
         timers.set(lambda: None, 1e6)
 
-    def wait_for_thread(_timeout, join):
+    def wait_for_thread(thread):
         is_joining.set()
-        join(SOON)
-        has_exited.append(not join.__self__.is_alive())
+        thread.join(SOON)
+        has_exited.append(not thread.is_alive())
 
-    monkeypatch.setattr("etcd_pinwheel.client.runtime.timers.wait", wait_for_thread)
+    monkeypatch.setattr("etcd_pinwheel.client.runtime.timers.join", wait_for_thread)
     timers.set(set_another, 0.0)
     assert is_running.wait(SOON)
     timers.join()

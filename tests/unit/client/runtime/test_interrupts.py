@@ -8,7 +8,6 @@ import threading
 import time
 from collections.abc import Iterator
 from functools import partial
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -16,6 +15,8 @@ import pytest
 from etcd_pinwheel.client.runtime.interrupts import (
     ShieldedGenerator,
     SignalDeferred,
+    call_blocking,
+    join,
     resumable_wait,
     shielded,
     undone_by,
@@ -86,21 +87,32 @@ def test_deferred_ctrl_c_ends_the_next_wait() -> None:
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
-def test_ctrl_c_is_deferred_during_lock_operations() -> None:
-    """For example, a call takes the lock of a grpc condition while waiting for its response."""
-    observed: list[str] = []
-    given_back = {"__enter__": interrupt, "__exit__": lambda *error: observed.append("given back")}
-    methods = dict.fromkeys(("acquire", "release", "locked"), interrupt)
-    lock: Any = SimpleNamespace(**methods, **given_back)
+def test_ctrl_c_is_deferred_in_any_python_code_below_a_wait():
+    """A library such as grpcio may hold a lock there."""
+    observed = []
 
-    def call() -> None:
-        with threading.Condition(lock):
-            observed.append("taken")
-        threading.Event().wait()
+    def library():
+        interrupt()
+        observed.append("finished")
 
     with pytest.raises(KeyboardInterrupt):
-        shielded(wait)(None, call)
-    assert observed == ["taken", "given back"]
+        shielded(wait)(None, library)
+    assert observed == ["finished"]
+
+
+@pytest.mark.usefixtures("only_ctrl_c")
+def test_ctrl_c_ends_a_join():
+    ended = threading.Event()
+    thread = threading.Thread(target=ended.wait)
+    thread.start()
+
+    def work():
+        threading.Timer(0.05, interrupt).start()
+        join(thread)
+
+    with pytest.raises(KeyboardInterrupt):
+        shielded(work)()
+    ended.set()
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
@@ -158,7 +170,7 @@ def test_the_client_cannot_swallow_a_handlers_exception(on_alarm):
 
     def work():
         try:
-            wait(None, alarm)
+            call_blocking(alarm)
         except Interrupted:
             raise OSError("the cleanup failed") from None
 
@@ -172,7 +184,7 @@ def test_a_second_signal_does_not_wait_for_cleanup(on_alarm):
 
     def work():
         try:
-            wait(None, alarm)
+            call_blocking(alarm)
         finally:
             alarm()
             observed.append("still shielded")
@@ -283,7 +295,7 @@ def test_a_handler_sees_and_may_change_the_real_handlers(on_alarm):
     seen = []
     on_alarm(lambda: seen.append(signal.signal(signal.SIGALRM, signal.SIG_IGN)))
     handler = signal.getsignal(signal.SIGALRM)
-    shielded(wait)(None, alarm)
+    shielded(call_blocking)(alarm)
     assert seen == [handler]
     assert signal.getsignal(signal.SIGALRM) is signal.SIG_IGN
 

@@ -1,0 +1,106 @@
+"""Work of the main thread that continues while a signal handler runs.
+
+A handler may take any time, and deadlines do not wait for it. Switching threads for every call
+would cost much CPU time, so a flow moves only when a handler is due. Other work cannot move once
+it has started, and must start on the other thread.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from contextvars import copy_context
+from functools import partial
+from typing import Any, NamedTuple, TypeAlias
+
+from .clock import real_monotonic
+from .flow import AwaitChange, AwaitLatch, Receive, Send, Sleep, Step, T
+from .interrupts import Handover
+from .jobs import Job
+from .shared_work import Latch
+from .signal_shield import SignalShield
+from .waiting import await_latch
+from .workers import Workers
+
+
+class Resume(NamedTuple):
+    """A step that completes one that was handed over."""
+
+    function: Callable[[], Any]
+
+
+Execute: TypeAlias = Callable[[Step | Resume], Any]
+
+
+def run_with_handover(
+    drive: Callable[[Execute, Resume | None], T],
+    execute: Execute,
+    shield: SignalShield,
+    workers: Workers,
+) -> T:
+    """Run a flow on the main thread, and move it to a worker when a handler is due.
+
+    Args:
+        drive: Runs the flow with an executor of steps, from its start or from a resumed step.
+        execute: Executes one step.
+        shield: The shield of the main thread.
+        workers: The threads to move to.
+    """
+    # Unlike the thread's own context, a copy can move along, so that hooks can reset their tokens
+    original, context = copy_context(), copy_context()
+    try:
+        try:
+            return context.run(drive, partial(_execute_until_signal, execute, shield), None)
+        except Handover as handover:
+            step = Resume(handover.resume)
+        return run_on_worker(workers, partial(context.run, drive, execute, step))
+    finally:
+        for variable, value in context.items():
+            if variable not in original or original[variable] is not value:
+                variable.set(value)
+
+
+def _execute_until_signal(execute: Execute, shield: SignalShield, step: Step | Resume) -> Any:
+    if not isinstance(step, (Send, AwaitChange, AwaitLatch, Receive, Sleep)):
+        return execute(step)  # a blocking function cannot change threads
+    started = real_monotonic()
+    outer, shield.can_hand_over = shield.can_hand_over, True
+    try:
+        return execute(step)
+    except Handover as handover:
+        if not isinstance(step, Send):  # the transport knows how far a request has come
+            if step.seconds is not None:
+                step = step._replace(seconds=step.seconds - (real_monotonic() - started))
+            handover.resume = partial(execute, step)
+        raise
+    finally:
+        shield.can_hand_over = outer
+
+
+def run_on_worker(
+    workers: Workers, work: Callable[[], T], undo: Callable[[], object] | None = None
+) -> T:
+    """Run work on another thread if there is one, while this thread runs the signal handlers.
+
+    A handler that raises interrupts the work. If it has succeeded by then, ``undo`` is called.
+    """
+    job, ended = Job(work), Latch()
+    try:
+        workers.start(job.run, ended.set)
+    except RuntimeError:
+        return work()
+    try:
+        await_latch(ended, math.inf)
+    except BaseException:
+        if job.interrupt():
+            await_latch(ended, math.inf)
+            if job.error is None and undo is not None:
+                undo()
+        raise
+    if job.error is not None:
+        try:
+            raise job.error
+        finally:
+            job.error = None  # the cycle would keep the client alive
+    result: T = job.result
+    return result

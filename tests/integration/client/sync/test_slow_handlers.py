@@ -1,0 +1,146 @@
+"""The main thread's call continues while a signal handler runs."""
+
+import signal
+import threading
+from contextvars import ContextVar
+
+import grpc._channel
+import pytest
+
+from etcd_pinwheel import Client, Interceptor, WaitTimedOut
+from etcd_pinwheel.client.streams import range_stream, scan
+from tests.support.client.interceptors import interceptor
+from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
+from tests.support.waiting import eventually
+
+pytestmark = [pytest.mark.process, pytest.mark.release_independent]
+
+span = ContextVar("span", default=None)
+last_rpc = ContextVar("last_rpc")
+
+
+def alarm_main_thread():
+    signal.pthread_kill(threading.main_thread().ident, signal.SIGALRM)
+
+
+@pytest.fixture(params=["http2", "grpcio"])
+def open_client(own_server, request):
+    return lambda **settings: Client(
+        own_server.endpoint, transport=request.param, timeout=SOON, **settings
+    )
+
+
+class Traced(Interceptor):
+    """Raises SIGALRM in the first call, and keeps a context variable set across its waits."""
+
+    def __init__(self, delay=0):
+        self.delay, self.ended, self.alarms = delay, threading.Event(), [alarm]
+
+    def intercept(self, call, proceed):
+        if call.rpc.name not in ("Put", "Range") or not self.alarms:
+            return (yield from proceed(call))
+        token = span.set("open")
+        self.alarms.pop()()
+        try:
+            yield from call.sleep(self.delay)
+            return (yield from proceed(call))
+        finally:
+            span.reset(token)
+            last_rpc.set(call.rpc.name)
+            self.ended.set()
+
+
+@pytest.mark.parametrize("wait", ["connection", "login", "sleep", "response", "several responses"])
+def test_a_write_completes_once_during_a_handler(open_client, own_server, on_alarm, wait):
+    hook, seen = Traced(0.05 if wait == "sleep" else 0), []
+
+    def handler():
+        own_server.resume()
+        seen.append(hook.ended.wait(SOON))
+
+    on_alarm(handler)
+    login = {"username": "u", "password": "p"} if wait == "login" else {}
+    with open_client(interceptors=[hook], namespace="app/", **login) as etcd:
+        if wait not in ("connection", "login"):
+            etcd.delete("k")
+        own_server.pause()
+        etcd.put("k", "v", retry="exactly_once" if wait == "several responses" else "safe")
+        assert (seen, span.get(), last_rpc.get()) == ([True], None, "Put")
+        assert etcd.get("k").version == 1
+
+
+def test_a_raising_handler_ends_a_call_that_has_moved(open_client, own_server, on_alarm):
+    on_alarm(reach_limit)
+    hook = Traced()
+    with open_client(interceptors=[hook]) as etcd:
+        etcd.delete("k")
+        own_server.pause()
+        with pytest.raises(TimeLimit):
+            etcd.get("k")
+        own_server.resume()
+        assert hook.ended.is_set()
+        assert etcd.get("k") is None
+
+
+def test_hooks_stay_on_the_main_thread_without_a_signal(open_client, on_alarm):
+    on_alarm(reach_limit)
+    threads = set()
+
+    def after(call, *_):
+        if not call.is_internal:
+            threads.add(threading.current_thread())
+
+    with open_client(interceptors=[interceptor(after=after)]) as etcd, etcd.lock("door"):
+        etcd.get("k")
+    assert threads == {threading.main_thread()}
+
+
+def test_a_streamed_scan_loses_no_key_to_signals(open_client, on_alarm, monkeypatch):
+    receive, keys = range_stream.Receive, [b"k%04d" % number for number in range(3000)]
+    monkeypatch.setattr(scan, "CHEAP_COUNT", 0)
+    monkeypatch.setattr(range_stream, "Receive", lambda *a: alarm_main_thread() or receive(*a))
+    on_alarm(list)
+    with open_client() as etcd:
+        etcd.put_many(dict.fromkeys(keys, bytes(2000)))
+        assert [kv.key for page in etcd.pages("k", prefix=True) for kv in page] == keys
+
+
+@pytest.mark.parametrize("kind", ["same object", "other object", "campaign"])
+def test_a_handler_gets_a_lock_after_the_main_thread_has_timed_out(open_client, on_alarm, kind):
+    alarms, acquired = [], []
+
+    def after(call, *_):
+        if call.rpc.name == "Txn" and alarms:
+            alarms.pop()()
+
+    def handler():
+        eventually(lambda: len(etcd.get_prefix("door/")) == 1, SOON)
+        holder.release()
+        acquired.append(
+            (waiter if kind == "same object" else etcd.lock("door")).acquire(timeout=SOON)
+        )
+
+    on_alarm(handler)
+    with open_client(interceptors=[interceptor(after=after)]) as etcd:
+        holder, waiter = etcd.lock("door").open(), etcd.lock("door", timeout=0.3)
+        if kind == "campaign":
+            waiter = etcd.election("door").campaign(timeout=0.3)
+        alarms.append(alarm_main_thread)
+        with pytest.raises(WaitTimedOut):
+            waiter.open()
+    assert acquired == [True]
+
+
+def test_the_main_thread_never_blocks_inside_grpcio(own_server, monkeypatch):
+    threads, handle = set(), grpc._channel._handle_event
+
+    def record(*arguments):
+        threads.add(threading.current_thread())
+        return handle(*arguments)
+
+    monkeypatch.setattr(grpc._channel, "_handle_event", record)
+    with Client(own_server.endpoint, transport="grpcio") as etcd:
+        etcd.put("k", "v")
+        etcd.get("k")
+    assert threads
+    assert threading.main_thread() not in threads
