@@ -15,6 +15,7 @@ import structlog
 from ... import environment
 from ...client.aio.client import AsyncClient
 from ...client.channel.endpoint_view import ConnectivityState
+from ...client.endpoints import address_url
 from ...client.platforms import HAS_DEV_FD
 from ...client.runtime import events
 from .recording import ClientEvent, EndpointState, Sample
@@ -85,7 +86,9 @@ class EndpointStates:
 
 
 def client_event(at: float, name: str, fields: Mapping[str, object]) -> ClientEvent:
-    return ClientEvent(at, name, str(fields.get("endpoint") or fields.get("to") or ""))
+    field = "endpoint" if fields.get("endpoint") else "to"
+    url, address = str(fields.get(field) or ""), fields.get(f"{field}_address")
+    return ClientEvent(at, name, address_url(url, str(address)) if address else url)
 
 
 def collect_events() -> list[ClientEvent]:

@@ -22,6 +22,7 @@ from weakref import WeakKeyDictionary
 from ... import environment
 from ...balancers.api import Health
 from ...escaping import escape_line
+from ..endpoints import configured_url
 from ..errors import ConfigError, EtcdError, InvalidArgument
 from . import reentrancy
 from .clock import monotonic
@@ -402,6 +403,10 @@ def _report(level: str, event: str, **fields: Any) -> None:
 
 
 def _log(level: str, event: str, **fields: Any) -> None:
+    for name in ("endpoint", "from", "to"):  # as configured, like in metrics and errors
+        url = fields.get(name)
+        if isinstance(url, str) and (configured := configured_url(url)) != url:
+            fields[name], fields[f"{name}_address"] = configured, url[len(configured) + 1 :]
     with suppress(Exception):
         if structlog := _structlog():
             # Unlike %r below, structlog's console renderer prints most strings as they are.

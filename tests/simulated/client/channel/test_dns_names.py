@@ -321,3 +321,12 @@ async def test_a_client_with_a_proxy_does_not_resolve_the_name(cluster, connect,
     with pytest.raises(NotSent):
         await connect(URL, proxy="http://proxy:3128").get("k", timeout=PROMPT)
     assert dns.lookups == 0
+
+
+async def test_logs_have_the_configured_url_and_the_address(cluster, connect, logged):
+    etcd = await warm(connect(cluster.dns_name()))
+    ((url, view),) = etcd.endpoints.items()
+    events = [each for each in logged if each["event"] == "endpoint_connected"]
+    seen = {(each["endpoint"], each["endpoint_address"]) for each in events}
+    assert seen == {(url, address) for address in view.addresses}
+    assert len(seen) == 3
