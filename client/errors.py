@@ -543,5 +543,13 @@ class ClaimLost(StreamError):
         """Any ``LeaseLost`` reason, ``deleted`` or ``resigned``. See LossReason."""
 
 
+class _JobLost(ClaimLost, LeaseLost):
+    """The loss of a job's claim on a live lease. Workers catch either class to drop the job."""
+
+    def __init__(self, key: bytes, reason: str, lease_id: int = 0) -> None:
+        StreamError.__init__(self, *ClaimLost(key, reason).args)
+        self.key, self.lease_id, self.reason = key, lease_id, reason
+
+
 class SnapshotCorrupt(StreamError):
     """A snapshot is truncated, or its digest does not match. No file is left behind."""

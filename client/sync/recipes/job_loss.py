@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ...core.claim_checks import HeldKey
-from ...errors import ClaimLost
+from ...errors import _JobLost
 from ...results import KeyValue
 from ...streams.keep_alive import LossReason
 from ...telemetry import losses
@@ -54,9 +54,11 @@ class JobLoss(LeaseLoss):
         Raises:
             LeaseLost: The lease is gone, or must be assumed to be gone.
             ClaimLost: The lease is alive, but the claim is gone or could not be verified.
+                This error is also a ``LeaseLost``.
         """
         if self._own_reason:
-            raise ClaimLost(self._key, self._own_reason.value) from self._own_cause
+            lost = _JobLost(self._key, self._own_reason.value, self._renewal.lease_id)
+            raise lost from self._own_cause
         super().check()
 
     def stop_checks(self) -> None:

@@ -99,8 +99,10 @@ async def test_a_worker_learns_that_its_claim_is_gone_although_its_lease_is_aliv
             await direct.delete(key)
         assert await job.lost.wait(TTL / 3 + PROMPT)
         assert (reasons, lease.lost.reason) == ([LossReason.DELETED], None)
-        with pytest.raises(ClaimLost):
+        with pytest.raises(ClaimLost) as caught:
             job.lost.check()
+        assert isinstance(caught.value, LeaseLost)
+        assert caught.value.lease_id == lease.id
 
 
 async def test_a_jobs_signal_follows_its_lease(etcd, direct):
