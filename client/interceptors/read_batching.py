@@ -108,7 +108,9 @@ class ReadBatchingInterceptor(Interceptor):
         self._in_progress.add(call)
         try:
             if is_alone:
-                return (yield from proceed(call))
+                response = yield from proceed(call)
+                self._check_version(call)
+                return response
             group = _group_of(call)
             batch, index = self._join(group, call)
             if index:
@@ -155,7 +157,6 @@ class ReadBatchingInterceptor(Interceptor):
                 if len(batch.gets) > 1:
                     batch.transaction = _transaction_of(batch.gets)
                     response = yield from proceed(batch.transaction)
-                    self._check_version(batch.transaction)
                     if len(response.responses) == len(batch.gets):  # an interceptor may change it
                         batch.responses = _split(response)
         except _SHARED_ERRORS as error:
@@ -171,10 +172,12 @@ class ReadBatchingInterceptor(Interceptor):
                 self._max_gets = 1
         finally:
             self._end(group, batch)
+        if batch.transaction is not None:
+            self._check_version(batch.transaction)
 
-    def _check_version(self, transaction: Call) -> None:
-        """Ask each endpoint for its version once, after it has been sent a batch."""
-        subchannel = getattr(transaction, "subchannel", None)  # only a first attempt sets it
+    def _check_version(self, call: Call) -> None:
+        """Ask each endpoint for its version once, after it has been sent a get or a batch."""
+        subchannel = getattr(call, "subchannel", None)  # only a first attempt sets it
         if subchannel is not None and (url := subchannel.url) not in self._asked_for_version:
             self._asked_for_version.add(url)
             self._tracker.channel.queries.find_version(subchannel, partial(self._on_version, url))

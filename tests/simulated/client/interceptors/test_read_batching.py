@@ -272,6 +272,18 @@ async def test_batching_stops_on_an_etcd_that_it_could_crash(
     assert sent.count(39) == batches
 
 
+async def test_a_lone_get_finds_out_the_version(batching, monkeypatch):
+    def status(**fields):
+        return StatusResponse(**fields | {"version": "3.5.4"})
+
+    monkeypatch.setattr(maintenance, "StatusResponse", status)
+    etcd, sent = await batching()
+    await etcd.get(KEYS[0])
+    await asyncio.sleep(PROMPT)
+    assert await outcomes(map(etcd.get, KEYS)) == KEYS
+    assert set(sent) == {"Range"}
+
+
 @pytest.mark.parametrize("kind", ["batch", "get_many", "get"])
 async def test_the_loser_of_a_race_is_canceled_unless_it_is_a_transaction(
     cluster, batching, monkeypatch, kind
