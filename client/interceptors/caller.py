@@ -55,6 +55,7 @@ from .tracker import AttemptTracker
 
 if TYPE_CHECKING:
     from .telemetry import TelemetryInterceptor
+    from .user import UserInterceptors
 
 Request = TypeVar("Request", bound=Message)
 Reply = TypeVar("Reply", bound=Message)
@@ -103,6 +104,8 @@ class Caller:
         self._clock = clock
         self._slow_call_seconds = slow_call_seconds
         self._user_interceptors = interceptors
+        self._per_call = self._user_link(per_attempt=False)
+        self._per_attempt = self._user_link(per_attempt=True)
         self.telemetry = telemetry
         self._keys = idempotency_keys or IdempotencyKeys(timeout_seconds=options.timeout)
         self._tracker = AttemptTracker(channel, table, uses_tokens=credentials is not None)
@@ -136,6 +139,11 @@ class Caller:
         """Whether the application has added interceptors."""
         return bool(self._user_interceptors)
 
+    @property
+    def hides_keys(self) -> bool:
+        """Whether the application's interceptors have removed keys from a range."""
+        return any(link.hides_keys for link in (self._per_call, self._per_attempt) if link)
+
     def _build_chains(self) -> None:
         reads, exactly_once = self._monotonic, ExactlyOnceInterceptor(self._keys, self.namespaces)
         self._chain = self._build_chain(None, reads)
@@ -149,7 +157,7 @@ class Caller:
         """Link the interceptors that a call needs, outermost first."""
         interceptors = [
             self.key_prefix,
-            self._user_link(per_attempt=False),
+            self._per_call,
             exactly_once,
             self.telemetry,  # below exactly-once, so that it measures the RPCs that etcd sees
             self._batching,
@@ -157,11 +165,11 @@ class Caller:
             self._auth,
             monotonic_reads,
             self._pick,  # above the application's interceptors, so that they see the endpoint
-            self._user_link(per_attempt=True),
+            self._per_attempt,
         ]
         return chain([each for each in interceptors if each is not None], send)
 
-    def _user_link(self, *, per_attempt: bool) -> Interceptor | None:
+    def _user_link(self, *, per_attempt: bool) -> UserInterceptors | None:
         own = [each for each in self._user_interceptors if bool(each.per_attempt) is per_attempt]
         if not own:
             return None

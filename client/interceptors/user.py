@@ -9,11 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Generator, Sequence
 from copy import copy
+from operator import attrgetter
 from typing import Any, NoReturn
 
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
-from ...protos.rpcs import AUTH_AUTHENTICATE
+from ...protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE
 from ..error_handler.classification import classify
 from ..error_handler.decision import Idempotency
 from ..error_handler.request_kinds import consistency_of, idempotency_of, is_write
@@ -25,6 +26,10 @@ from .attempts import CallState, admits_write
 from .call import Call
 from .tracker import raise_for_write
 
+_filters_of = attrgetter(
+    "min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"
+)
+
 
 class UserInterceptors(Interceptor):
     """Runs the application's per-call or per-attempt interceptors as one link of the chain."""
@@ -32,6 +37,8 @@ class UserInterceptors(Interceptor):
     def __init__(self, interceptors: Sequence[Interceptor], *, per_attempt: bool) -> None:
         self._interceptors = interceptors
         self.per_attempt = per_attempt
+        self.hides_keys = False
+        """Whether they have ever filtered a range, so that the server's counts do not apply."""
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         boundary = (_AttemptBoundary if self.per_attempt else _CallBoundary)(call, proceed)
@@ -42,6 +49,10 @@ class UserInterceptors(Interceptor):
         link = _Optional if call.is_internal else _Checked
         checked = [link(each, boundary) for each in self._interceptors]
         response = yield from chain(checked, boundary.proceed)(exposed)
+        if call.rpc is KV_RANGE and (
+            boundary.has_added_filter or len(response.kvs) < boundary.keys_served
+        ):
+            self.hides_keys = True
         return copy(response)  # the links above change it in place, and an interceptor may keep it
 
 
@@ -106,6 +117,13 @@ class _Boundary:
         self._call = call
         self._proceed = proceed
         self._may_have_written = False
+        self.keys_served = 0
+        self.has_added_filter = False
+
+    def _note_range(self, request: Any, response: Any) -> None:
+        if self._call.rpc is KV_RANGE:
+            self.keys_served = len(response.kvs)
+            self.has_added_filter = _filters_of(request) != _filters_of(self._call.request)
 
     def reraise(self, error: Exception) -> NoReturn:
         """Raise an interceptor's error, corrected if a write may have been applied."""
@@ -151,6 +169,7 @@ class _CallBoundary(_Boundary):
             exposed.endpoint = call.endpoint = inner.endpoint
             exposed.attempt = call.attempt = inner.attempt
         self._may_have_written |= writes
+        self._note_range(inner.request, response)
         return response
 
     def reraise(self, error: Exception) -> NoReturn:
@@ -193,6 +212,7 @@ class _AttemptBoundary(_Boundary):
             self._may_have_written |= writes and _is_interruption(error)
             raise
         self._may_have_written |= writes
+        self._note_range(inner.request, response)
         return response
 
     def reraise(self, error: Exception) -> NoReturn:

@@ -18,11 +18,12 @@ from bisect import bisect_left
 from copy import copy
 from typing import Final
 
+from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, RangeResponse, ResponseHeader
 from ...protos.rpcs import KV_RANGE
 from ..arguments import Duration
 from ..error_handler.request_kinds import consistency_of
-from ..errors import FutureRevision
+from ..errors import CallError, FutureRevision
 from ..interceptors.caller import Caller
 from ..keys import FROM_KEY
 from ..runtime.flow import Flow
@@ -57,8 +58,6 @@ class KeyWindows:
         self._fastest_seconds = float("inf")
         self._uses_windows = False
         self._are_keys_text = True
-        self.is_filtered = False
-        """Whether an interceptor has removed keys, so that the server's counts do not apply."""
 
     def read(
         self, caller: Caller, request: RangeRequest, timeout: Duration | None = None
@@ -72,8 +71,8 @@ class KeyWindows:
             response = yield from self._send(caller, copy(part), deadline)
             if end == request.range_end:
                 self._uses_windows = response.count > CHEAP_COUNT and is_from_etcd(response.header)
-            served = part.limit if response.more else response.count
-            self.is_filtered |= caller.has_interceptors and len(response.kvs) < served
+            if not response.more and len(response.kvs) < response.count and not caller.hides_keys:
+                raise keys_missing(len(response.kvs), response.count)
             self._keys_until[end] = response.count + (0 if page is None else len(page.kvs))
             if page is None:
                 page = response
@@ -135,6 +134,12 @@ class KeyWindows:
         return response
 
 
+def keys_missing(read: int, count: int) -> CallError:
+    """Return the error for pages that lack keys."""
+    text = f"the pages had only {read} of {count} keys; read the range in one request"
+    return CallError(text, code=Code.DATA_LOSS, rpc=KV_RANGE.path)
+
+
 def is_from_etcd(header: ResponseHeader) -> bool:
     """Return whether a response comes from etcd, rather than from another server of its API."""
     return header.cluster_id != 0
@@ -145,7 +150,7 @@ def _text_from(bound: bytes) -> bytes:
 
     Interceptors and proxies decode the keys of an application that uses only text.
     """
-    text = _valid_start(bound)
+    text = _valid_start(bound).partition("\0")[0]
     if text.encode() == bound:
         return bound
     for length in range(len(text), -1, -1):
@@ -158,8 +163,7 @@ def _text_from(bound: bytes) -> bytes:
 
 
 def _valid_start(key: bytes) -> str:
-    """Return a key up to its first NUL or invalid UTF-8."""
-    key = key.partition(b"\0")[0]
+    """Return a key up to its first byte that is not valid UTF-8."""
     try:
         return key.decode()
     except UnicodeDecodeError as error:

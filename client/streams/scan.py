@@ -22,7 +22,7 @@ from ..arguments import INT64_MAX, Duration, whole_number
 from ..errors import CallError
 from ..interceptors.caller import Caller
 from ..keys import KeyLike
-from ..operations.key_windows import CHEAP_COUNT, KeyWindows, is_from_etcd
+from ..operations.key_windows import CHEAP_COUNT, KeyWindows, is_from_etcd, keys_missing
 from ..operations.kv import range_request
 from ..results import RangeResult, to_key_values
 from ..runtime.flow import AttemptFailed, Flow, T
@@ -122,7 +122,7 @@ class Scan(Generic[T]):
     def _check_complete(self, last: Page, deadline: float) -> Flow[None]:
         """Raise CallError if the server has left out keys."""
         caller, count = self._caller, self._read + last.remaining - len(last.kvs)
-        if self._windows.is_filtered and not last.more:
+        if caller.hides_keys and not last.more:
             return
         if self._read < count and self._request.revision > 0:
             # kine's first page may name a later revision than the one at which it counted
@@ -130,8 +130,7 @@ class Scan(Generic[T]):
             whole.key, whole.count_only = self._first_key, True
             count = (yield from caller.invoke(KV_RANGE, whole, caller.left(deadline))).count
         if self._read < count:
-            text = f"the pages had only {self._read} of {count} keys; read the range in one request"
-            raise CallError(text, code=Code.DATA_LOSS, rpc=KV_RANGE.path)
+            raise keys_missing(self._read, count)
 
     def _from_windows(self, deadline: float) -> Flow[Page]:
         caller = self._caller

@@ -120,12 +120,14 @@ async def test_each_streamed_page_is_measured_and_traced(cluster, connect):
     assert sum(span.name.endswith("/Range") for span in spans.get_finished_spans()) == 60
 
 
+@pytest.mark.parametrize("corrects_count", [False, True])
 @pytest.mark.parametrize("hidden", [3, 15, 29])
-async def test_an_interceptor_may_hide_keys_from_a_scan(connect, hidden):
+async def test_an_interceptor_may_hide_keys_from_a_scan(connect, hidden, corrects_count):
     class Hide(Interceptor):
         def after(self, call, response, error):
             for kv in [kv for kv in getattr(response, "kvs", ()) if kv.key == KEYS[hidden]]:
                 response.kvs.remove(kv)
+                response.count -= corrects_count
 
     etcd = connect(interceptors=[Hide()])
     await etcd.put_many(dict.fromkeys(KEYS[:30], ""))

@@ -43,7 +43,8 @@ def read(keys, page_size, seconds=0.001, *, is_text=False):
         request = step.request
         assert request.revision == (7 if counts else 0)
         if is_text:
-            assert "\0" not in request.key.decode()[:-1] + request.range_end.decode()[1:]
+            assert request.key.decode()
+            assert "\0" not in request.range_end.decode()[1:]
         start = bisect_left(keys, request.key)
         end = len(keys) if request.range_end == b"\0" else bisect_left(keys, request.range_end)
         counts.append(end - start)
@@ -86,7 +87,9 @@ def test_a_slow_cluster_gets_one_request_per_page():
     assert len(read(keys, 50, seconds=3)) == 20
 
 
-@given(st.sets(st.text("\1a\x7f\x80é\ud7ff\ue000\U0010ffff", min_size=1, max_size=4), min_size=20))
+@given(
+    st.sets(st.text("\0\1a\x7f\x80é\ud7ff\ue000\U0010ffff", min_size=1, max_size=4), min_size=20)
+)
 def test_text_keys_get_text_bounds(keys):
     assert read(sorted(key.encode() for key in keys), 1, is_text=True)
 

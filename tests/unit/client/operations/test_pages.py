@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import FutureRevision
+from etcd_pinwheel import CallError, FutureRevision, Interceptor
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
 from etcd_pinwheel.client.streams import scan
 from etcd_pinwheel.protos import errors as table
@@ -87,3 +87,11 @@ def test_a_future_revision_raises_on_the_first_page(
     with pytest.raises(FutureRevision):
         read(scene, behind, **options)
     assert len(scene.sent) == behind[-1] + 1
+
+
+@pytest.mark.parametrize("interceptors", [[], [Interceptor()]])
+def test_a_page_that_ends_the_range_too_early_raises(interceptors):
+    scene = Scene("round_robin", A, interceptors=interceptors)
+    pages = scan.pages(scene.call, "p/", prefix=True, page_size=1)
+    with pytest.raises(CallError, match="only 1 of 3 keys"):
+        scene.play(pages.next(), lambda _: RangeResponse(kvs=[{"key": KEYS[0]}], count=3))
