@@ -13,7 +13,7 @@ from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 from queue import SimpleQueue
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import grpc
 
@@ -83,8 +83,13 @@ class GrpcioConnection:
             invoke = partial(self._invoke, call, request, timeout, metadata)
             if patience is None and here.job is None and current_shield() is None:
                 return invoke()
+            if patience is None and timeout is None and _can_start_thread():
+                # Without a cancellation, an interrupted write could be applied at any time
+                write = _in_flight(self._invoke(call.future, request, None, metadata))
+                write.when_ended((ended := Latch()).set)
+                return _Pending(write, ended).result(math.inf)
             until = math.inf if patience is None else monotonic() + patience
-            return _BlockingCall(self._workers, invoke).result(until)
+            return _on_worker(self._workers, invoke).result(until)
 
         return send
 
@@ -119,31 +124,39 @@ class GrpcioConnection:
         return GrpcioStream(call, metadata, timeout_seconds, only, self._workers)
 
 
-class _BlockingCall:
-    """A function that blocks on a worker, or uninterruptibly on this thread if there is none."""
+class _Pending(NamedTuple):
+    """A request that another thread completes."""
 
-    def __init__(self, workers: Workers, function: Callable[[], Any]) -> None:
-        self._in_flight = InFlight(lambda: None)
-        self._ended = Latch()
-        # Instrumentation finds the current span in the context
-        work = partial(copy_context().run, partial(self._in_flight.end, function))
-        try:
-            workers.start(work, self._ended.set)
-        except RuntimeError:
-            work()
-            self._ended.set()
+    request: InFlight
+    ended: Latch
 
     def result(self, until: float) -> Any:
-        """Return the function's result, or an InFlight if there is none by that time."""
+        """Return the response, or the InFlight if there is none by that time."""
         try:
-            if not (self._ended.is_set or await_latch(self._ended, until - monotonic())):
-                return self._in_flight
+            if not (self.ended.is_set or await_latch(self.ended, until - monotonic())):
+                return self.request
         except Handover as handover:
             handover.resume = partial(self.result, until)
             raise
-        if isinstance(self._in_flight.outcome, Exception):
-            raise self._in_flight.outcome
-        return self._in_flight.outcome
+        except BaseException:
+            self.request.cancel()
+            raise
+        if isinstance(self.request.outcome, Exception):
+            raise self.request.outcome
+        return self.request.outcome
+
+
+def _on_worker(workers: Workers, function: Callable[[], Any]) -> _Pending:
+    """Call a blocking function on a worker, or uninterruptibly on this thread if there is none."""
+    request, ended = InFlight(lambda: None), Latch()
+    # Instrumentation finds the current span in the context
+    work = partial(copy_context().run, partial(request.end, function))
+    try:
+        workers.start(work, ended.set)
+    except RuntimeError:
+        work()
+        ended.set()
+    return _Pending(request, ended)
 
 
 def _can_start_thread() -> bool:
@@ -184,7 +197,7 @@ class GrpcioStream:
         workers: Workers,
     ) -> None:
         self._workers = workers
-        self._reading: _BlockingCall | None = None
+        self._reading: _Pending | None = None
         """The read that the main thread has started. It outlasts a handover."""
         self._requests: SimpleQueue[Any] = SimpleQueue()
         self._is_cancelled = False
@@ -215,7 +228,7 @@ class GrpcioStream:
         if self._reading is None:
             if current_shield() is None:
                 return wait(self.cancel, self._read)
-            self._reading = _BlockingCall(self._workers, self._read)
+            self._reading = _on_worker(self._workers, self._read)
         message = self._reading.result(math.inf)
         self._reading = None
         return message
