@@ -40,6 +40,10 @@ CHECKS_PER_TTL: Final = 3
 RETRIES_PER_TTL: Final = 6
 """A read without a response is hedged, because it may be waiting for a hung member."""
 MIN_RETRY_SECONDS: Final = 0.1
+MAX_SEPARATE_CHECKS: Final = 8
+"""Interceptors expect each claim's own context, and may take a transaction for a write. But more
+reads than this would use up a rate limit. A shared check that fails is split until each claim has
+its own."""
 
 
 @dataclass(eq=False, slots=True)
@@ -147,8 +151,8 @@ class ClaimChecks:
             self._wake_at(min((held.due_at for held in list(self._held)), default=inf))
         for held in expired:
             call_back(held.on_unverified, held.error or self._login_error())
-        # Interceptors need each claim's own context, and would take a transaction for a write
-        size = 1 if self._caller.has_interceptors else MAX_TXN_OPS
+        is_separate = self._caller.has_interceptors and len(self._held) <= MAX_SEPARATE_CHECKS
+        size = 1 if is_separate else MAX_TXN_OPS
         for group in groups.values():
             for start in range(0, len(group), size):
                 self._start(group[start : start + size], now)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Self, TypeAlias, TypeVar
 from ...balancers.api import Consistency, PickInfo
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
+from ...protos.rpcs import AUTH_AUTHENTICATE
 from .. import arguments
 from ..error_handler.classification import AttemptError
 from ..error_handler.decision import Idempotency
@@ -30,6 +31,8 @@ WaitCause: TypeAlias = Literal["connect", "login", "held", "backoff", "intercept
 
 MAX_INTERNAL_SLEEP_SECONDS: Final = 0.01
 """Not zero, because a rate limiter may sleep in a loop."""
+MAX_INTERNAL_WAIT_SECONDS: Final = 0.1
+"""The total wait after which an internal read continues without such an interceptor."""
 
 
 class Call:
@@ -158,6 +161,9 @@ class Call:
         delay = arguments.required_seconds("seconds", seconds)
         if self.is_internal:
             delay = min(delay, MAX_INTERNAL_SLEEP_SECONDS)
+            is_spent = self.waits.get("interceptor", 0.0) > MAX_INTERNAL_WAIT_SECONDS
+            if is_spent and self.rpc is not AUTH_AUTHENTICATE:  # an error would stop a login
+                raise self.out_of_time("an interceptor keeps delaying an internal call")
         if delay >= self.time_left:
             raise self.out_of_time(f"an interceptor's delay of {delay:.3f} s exceeds the timeout")
         with self.waiting("interceptor"):

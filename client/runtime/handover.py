@@ -36,7 +36,7 @@ def run_with_handover(
     drive: Callable[[Execute, Resume | None], T],
     execute: Execute,
     shield: SignalShield,
-    workers: Workers,
+    move: Callable[[Callable[[], T]], T],
 ) -> T:
     """Run a flow on the main thread, and move it to a worker when a handler is due.
 
@@ -44,7 +44,7 @@ def run_with_handover(
         drive: Runs the flow with an executor of steps, from its start or from a resumed step.
         execute: Executes one step.
         shield: The shield of the main thread.
-        workers: The threads to move to.
+        move: Runs the rest of the flow on a worker.
     """
     # Unlike the thread's own context, a copy can move along, so that hooks can reset their tokens
     original, context = copy_context(), copy_context()
@@ -53,7 +53,7 @@ def run_with_handover(
             return context.run(drive, partial(_execute_until_signal, execute, shield), None)
         except Handover as handover:
             step = Resume(handover.resume)
-        return run_on_worker(workers, partial(context.run, drive, execute, step))
+        return move(partial(context.run, drive, execute, step))
     finally:
         for variable, value in context.items():
             if variable not in original or original[variable] is not value:

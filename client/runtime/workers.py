@@ -6,7 +6,6 @@ request would keep the interpreter from exiting.
 
 from __future__ import annotations
 
-import math
 import sys
 import threading
 from collections import deque
@@ -32,18 +31,15 @@ class Workers:
 
     Args:
         in_background: Runs a function on a new thread, or raises RuntimeError.
-        max_threads: The number of threads beyond which :meth:`enqueue` lets work wait.
         is_reserved: Returns whether the last thread must stay although it is idle.
     """
 
     def __init__(
         self,
         in_background: Callable[[Work], None],
-        max_threads: float = math.inf,
         is_reserved: Callable[[], bool] = bool,
     ) -> None:
         self._in_background = in_background
-        self._max_threads = max_threads
         self._is_reserved = is_reserved
         self._lock = threading.Lock()
         self._queue: deque[tuple[Work, Work]] = deque()
@@ -62,7 +58,7 @@ class Workers:
             self._queue.append((work, notify))
 
     def enqueue(self, work: Work) -> None:
-        """Run work when a thread is free. Raises RuntimeError if there is no thread at all."""
+        """Like :meth:`start`, but wait for a busy thread if no other can be started."""
         with self._lock:
             try:
                 self._wake_or_add()
@@ -87,8 +83,8 @@ class Workers:
     def _wake_or_add(self) -> None:
         if self._idle:
             self._idle.pop().release()
-        elif self._threads >= self._max_threads or sys.is_finalizing():
-            raise RuntimeError("no thread is available")
+        elif sys.is_finalizing():
+            raise RuntimeError("cannot start a thread during interpreter shutdown")
         else:
             self._in_background(self._serve)
             self._threads += 1

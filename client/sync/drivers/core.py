@@ -22,7 +22,6 @@ from ...operations.lease import revoke
 from ...runtime import forks, reentrancy
 from ...runtime.background import Background, Work, stop_all
 from ...runtime.flow import Flow, Metadata, Series
-from ...runtime.handover import run_on_worker
 from ...runtime.interrupts import current_shield, finalize, shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
@@ -36,9 +35,6 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-MAX_CHECK_THREADS: Final = 64
-"""The number of claim checks that may be in flight. An outage would otherwise start thousands."""
 
 
 class SyncCore(ClientCore["SyncPump[Any, Any]"]):
@@ -104,7 +100,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """
         shield = current_shield()
         if shield is not None and shield.has_application_handlers and seconds < inf:
-            run_on_worker(self.runtime.workers, work, undo)
+            self.runtime.run_on_worker(work, undo)
         else:
             work()
 
@@ -195,7 +191,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """Create checks that keep a thread, so that claims survive the process's thread limit."""
         from ...core.claim_checks import ClaimChecks
 
-        workers = self.runtime.new_workers(MAX_CHECK_THREADS, lambda: checks.has_claims)
+        workers = self.runtime.new_workers(lambda: checks.has_claims)
         spawn = partial(self.runtime.spawn, workers=workers)
         checks: ClaimChecks = ClaimChecks(self._own_caller, self._set_timer, spawn, workers.reserve)
         return checks

@@ -35,7 +35,7 @@ from ...runtime.flow import (
     raise_from_first_step,
     reject_step,
 )
-from ...runtime.handover import Execute, Resume, run_with_handover
+from ...runtime.handover import Execute, Resume, run_on_worker, run_with_handover
 from ...runtime.interrupts import (
     Handover,
     call_blocking,
@@ -67,11 +67,11 @@ class SyncRuntime:
     def __init__(self, config: Config) -> None:
         reject_simulation()
         self._pools: list[Workers] = []
-        self.workers = self.new_workers()
+        self._workers = self.new_workers()
         """The threads that wait on behalf of callers."""
         self.transport_name = select_transport(config)
         self._transport, self.endpoint_set = make_transport(
-            self.transport_name, config, self.in_background, self._look_up, self.workers
+            self.transport_name, config, self.in_background, self._look_up, self._workers
         )
         self.channel: Channel
         """Set during assembly, because the channel and the runtime need each other."""
@@ -83,6 +83,8 @@ class SyncRuntime:
         self._threads: set[ClientThread] = set()
         self._looking_up: set[threading.Thread] = set()
         """Threads that wait for a resolver, which may take any time."""
+        self._standing_in: set[threading.Thread] = set()
+        """Workers that run the main thread's call. Closing does not wait for callers."""
         _runtimes.add(self)
 
     @shielded
@@ -118,7 +120,21 @@ class SyncRuntime:
         shield = current_shield()
         if shield is None or not shield.has_application_handlers:
             return self._drive(flow, self._execute)
-        return run_with_handover(partial(self._drive, flow), self._execute, shield, self.workers)
+        return run_with_handover(
+            partial(self._drive, flow), self._execute, shield, self.run_on_worker
+        )
+
+    def run_on_worker(self, work: Callable[[], T], undo: Callable[[], object] | None = None) -> T:
+        """Run the main thread's work on a worker; see :func:`.handover.run_on_worker`."""
+
+        def stand_in() -> T:
+            self._standing_in.add(thread := threading.current_thread())
+            try:
+                return work()
+            finally:
+                self._standing_in.discard(thread)
+
+        return run_on_worker(self._workers, stand_in, undo)
 
     def _drive(self, flow: Flow[T], execute: Execute, resumed: Resume | None = None) -> T:
         try:
@@ -209,11 +225,9 @@ class SyncRuntime:
         start = self.in_background if workers is None else workers.enqueue
         start(lambda: then(self._drive(flow, self._execute)))
 
-    def new_workers(
-        self, max_threads: float = math.inf, is_reserved: Callable[[], bool] = bool
-    ) -> Workers:
+    def new_workers(self, is_reserved: Callable[[], bool] = bool) -> Workers:
         """Create a thread pool that closes with the client."""
-        workers = Workers(self.in_background, max_threads, is_reserved)
+        workers = Workers(self.in_background, is_reserved)
         self._pools.append(workers)
         return workers
 
@@ -274,7 +288,7 @@ class SyncRuntime:
         self._timers.end()
         for thread in self._threads - {threading.current_thread()}:
             thread.await_start()
-            while thread.is_alive() and thread not in self._looking_up:
+            while thread.is_alive() and thread not in self._looking_up | self._standing_in:
                 join(thread, RESOLVER_SECONDS)
 
     def end(self) -> None:

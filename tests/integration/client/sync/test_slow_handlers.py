@@ -144,3 +144,12 @@ def test_the_main_thread_never_blocks_inside_grpcio(own_server, monkeypatch):
         etcd.get("k")
     assert threads
     assert threading.main_thread() not in threads
+
+
+def test_closing_in_a_handler_does_not_wait_for_the_call_that_has_moved(open_client, on_alarm):
+    hook, seen = Traced(SOON / 2), []
+    with open_client(interceptors=[hook]) as etcd:
+        on_alarm(lambda: (etcd.close(), seen.append(hook.ended.is_set()), reach_limit()))
+        with pytest.raises(TimeLimit):
+            etcd.get("k")
+    assert seen == [False]

@@ -135,3 +135,24 @@ async def test_a_retried_release_keeps_its_context(cluster, connect, direct):
     with outage(cluster):
         await lock.__aexit__(None, None, None)
     assert await direct.lock("lock").acquire(timeout=10)
+
+
+async def test_the_checks_of_many_claims_leave_a_rate_limit_to_the_application(connect):
+    etcd, locks = connect(interceptors=[RequestId(), from_the_manual()["RateLimit"](20)]), []
+    for number in range(60):
+        request_id.set(str(number))
+        locks.append(await etcd.lock(f"lock{number}", ttl=TTL).open())
+    await asyncio.sleep(3 * TTL)
+    assert await etcd.get("k", timeout=0.5) is None
+    assert not any(lock.lost for lock in locks)
+
+
+async def test_an_interceptor_that_keeps_sleeping_is_skipped(connect):
+    class Throttle(Interceptor):
+        def intercept(self, call, proceed):
+            while call.rpc.name == "Range":
+                yield from call.sleep(0.05)
+            return (yield from proceed(call))
+
+    lock = await connect(interceptors=[Throttle()]).lock("lock", ttl=TTL).open()
+    assert not await lock.lost.wait(3 * TTL)

@@ -1,6 +1,7 @@
 """The pool of reusable threads."""
 
 import threading
+from unittest.mock import Mock
 
 import pytest
 
@@ -41,9 +42,10 @@ def test_consecutive_work_uses_one_thread(new_pool, threads):
     assert len(threads) == 1
 
 
-def test_without_a_free_thread_work_is_rejected_or_queued(new_pool):
-    pool, gate, done = new_pool(max_threads=1), threading.Event(), threading.Event()
+def test_without_a_free_thread_work_is_rejected_or_queued(new_pool, monkeypatch):
+    pool, gate, done = new_pool(), threading.Event(), threading.Event()
     pool.start(gate.wait)
+    monkeypatch.setattr(threading.Thread, "start", Mock(side_effect=RuntimeError))
     with pytest.raises(RuntimeError):
         pool.start(list)
     pool.enqueue(done.set)
