@@ -26,20 +26,22 @@ def summary(turns: Turns, plan: Plan) -> str:
     packages: list[str] = []
     python: list[float | None] = []
     go: list[float | None] = []
+    go_tasks: list[float | None] = []
     go_threaded: list[float | None] = []
     for runtime in plan.runtimes:
         for other in runtime.others:
             packages.append(f"`{other.title}`")
             python += tables.cpu_ratios(turns, ETCD, runtime.default, other, plan)
         ratios = tables.cpu_ratios(turns, ETCD, runtime.default, GO, plan)
+        concurrent = go_threaded if runtime.name == THREADS.name else go_tasks
         for (_, callers), ratio in zip(plan.rows, ratios, strict=True):
-            (go_threaded if runtime.name == THREADS.name and callers > 1 else go).append(ratio)
-    threads = span((callers for callers in plan.callers if callers > 1), "d")
+            (concurrent if callers > 1 else go).append(ratio)
+    many = span((callers for callers in plan.callers if callers > 1), "d")
     return (
         f"With the default balancer, a request takes {span(python, '.0%')} of the CPU time of "
         f"{', '.join(packages[:-1])} and {packages[-1]}. Compared with {GO.title}, it takes "
-        f"{span(go, '.2f')} times as much with asyncio or one thread, and "
-        f"{span(go_threaded, '.2f')} times as much with {threads} threads."
+        f"{span(go, '.2f')} times as much with one caller, {span(go_tasks, '.2f')} with "
+        f"{many} asyncio tasks, and {span(go_threaded, '.2f')} with as many threads."
     )
 
 

@@ -83,8 +83,8 @@ def test_the_summary_has_the_full_range_of_the_default_policy(tmp_path: Path) ->
         ]
     summary = page.summary(Turns(turns), PLAN).replace("\N{EN DASH}", "-")
     assert "15-45% of the CPU time of `etcd3==0.12.0`, " in summary
-    assert "0.60-0.80 times as much with asyncio or one thread" in summary
-    assert "0.80-1.80 times as much with 128 threads" in summary
+    assert "0.60-0.80 times as much with one caller, 0.60 with 128 asyncio tasks" in summary
+    assert "0.80-1.80 with as many threads" in summary
     assert len(summary.split()) <= 45
     chart = page.draw(tmp_path / "chart.svg", Turns(turns), PLAN).read_text()
     assert "etcd3==0.12.0" in chart.replace("\N{WORD JOINER}", "")
