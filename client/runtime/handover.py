@@ -53,7 +53,7 @@ def run_with_handover(
             return context.run(drive, partial(_execute_until_signal, execute, shield), None)
         except Handover as handover:
             step = Resume(handover.resume)
-        return move(partial(context.run, drive, execute, step))
+        return move(lambda: context.run(drive, execute, step))
     finally:
         for variable, value in context.items():
             if variable not in original or original[variable] is not value:

@@ -192,7 +192,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         from ...core.claim_checks import ClaimChecks
 
         workers = self.runtime.new_workers(lambda: checks.has_claims)
-        spawn = partial(self.runtime.spawn, workers=workers)
+        spawn = partial(self.runtime.spawn_on, workers)
         checks: ClaimChecks = ClaimChecks(self._own_caller, self._set_timer, spawn, workers.reserve)
         return checks
 

@@ -214,16 +214,17 @@ class SyncRuntime:
 
     # Background work
 
-    def spawn(
-        self, flow: Flow[T], then: Callable[[T], None], workers: Workers | None = None
-    ) -> None:
-        """Run a flow on a new thread or on ``workers``, and call ``then`` with its result.
+    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
+        """Run a flow on a separate thread, and call ``then`` with its result.
 
         The thread skips :meth:`begin`, which may still be running and raises if the client has
         been closed. The flow handles a closed client itself.
         """
-        start = self.in_background if workers is None else workers.enqueue
-        start(lambda: then(self._drive(flow, self._execute)))
+        self.in_background(lambda: then(self._drive(flow, self._execute)))
+
+    def spawn_on(self, workers: Workers, flow: Flow[T], then: Callable[[T], None]) -> None:
+        """Run a flow like :meth:`spawn`, on a pool."""
+        workers.enqueue(lambda: then(self._drive(flow, self._execute)))
 
     def new_workers(self, is_reserved: Callable[[], bool] = bool) -> Workers:
         """Create a thread pool that closes with the client."""
