@@ -43,7 +43,7 @@ CODE: Final = {
     "Awaitable[T]": "T",
     "Awaitable[TxnResult]": "TxnResult",
     "Awaitable[object]": "object",
-    "self._runtime.abandon()": "self.close(timeout=0)  # the code that dropped it must not wait",
+    "self._runtime.abandon()": "self._runtime.abandon(lambda: self.close(timeout=0))",
 }
 """Code that differs."""
 

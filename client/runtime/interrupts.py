@@ -25,9 +25,11 @@ from __future__ import annotations
 import math
 import sys
 import threading
+import weakref
 from _thread import get_ident
 from collections.abc import Callable, Generator
 from functools import partial, update_wrapper
+from inspect import GEN_SUSPENDED, getgeneratorstate
 from types import FrameType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
@@ -120,7 +122,10 @@ def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], 
 
 
 def finalize(work: Callable[[], None]) -> None:
-    """Run the cleanup of a generator, which the garbage collector may start under any lock."""
+    """Run the cleanup of a dropped object, which the garbage collector may start under any lock.
+
+    Re-entrancy detection misses the client's own finalizers, because it looks for application code.
+    """
     if get_ident() in reentrancy.threads:
         _do_later(work)
     else:
@@ -194,6 +199,9 @@ class ShieldedGenerator(Generic[T]):
 
     def __init__(self, steps: Generator[T, None, None]) -> None:
         self._steps = steps
+        # This reference keeps the garbage collector from closing the generator directly
+        self._finalizer = weakref.finalize(self, _close_generator, steps)
+        self._finalizer.atexit = False
 
     def __iter__(self) -> Self:
         return self
@@ -202,7 +210,14 @@ class ShieldedGenerator(Generic[T]):
         return run_shielded(self._steps.__next__, lambda _: self._steps.close())
 
     def close(self) -> None:
-        run_shielded(self._steps.close, None)
+        self._finalizer()  # the caller may be a dropped generator that wraps this one
+
+
+def _close_generator(steps: Generator[object, None, None]) -> None:
+    if getgeneratorstate(steps) == GEN_SUSPENDED:
+        finalize(steps.close)
+    else:
+        steps.close()  # runs no code
 
 
 def wait(

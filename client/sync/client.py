@@ -455,7 +455,7 @@ class Client(Namespace):
             return
         if core.caller.channel.in_use:
             warnings.warn(f"unclosed {self!r}", ResourceWarning, source=self, stacklevel=2)
-            self.close(timeout=0)  # the code that dropped it must not wait
+            self._runtime.abandon(lambda: self.close(timeout=0))
 
     def __reduce__(self) -> NoReturn:
         """Reject copying and pickling, because both copies would use the same connections."""

@@ -40,6 +40,7 @@ from ...runtime.interrupts import (
     Handover,
     call_blocking,
     current_shield,
+    finalize,
     join,
     reject_simulation,
     run_shielded,
@@ -291,6 +292,10 @@ class SyncRuntime:
             thread.await_start()
             while thread.is_alive() and thread not in self._looking_up | self._standing_in:
                 join(thread, RESOLVER_SECONDS)
+
+    def abandon(self, close: Callable[[], None]) -> None:
+        """Close a client that was dropped. Any thread may call it, so ``close`` must be quick."""
+        finalize(close)
 
     def end(self) -> None:
         """Close all connections, and wait until all background work has ended."""

@@ -21,6 +21,7 @@ from ...channel.endpoint_view import ConnectivityState
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
 from ...errors import InvalidArgument
+from ...runtime import reentrancy
 from ...runtime.flow import (
     AttemptFailed,
 )
@@ -225,7 +226,7 @@ def _watcher(
                 else "",
             )
 
-    return update
+    return lambda connectivity: reentrancy.work(partial(update, connectivity))
 
 
 def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
