@@ -4,6 +4,7 @@ A plan's seed is the one that found it. When a finding is fixed, delete it from 
 plan stays here as a regression test.
 """
 
+import sys
 from dataclasses import replace
 
 import pytest
@@ -445,7 +446,8 @@ OPEN_SEEDS = {
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.xfail(reason="open seed", raises=Reproduced, strict=True)
+# A seed's timing depends on the Python version, and on 3.11 some of these miss their violation
+@pytest.mark.xfail(reason="open seed", raises=Reproduced, strict=sys.version_info >= (3, 12))
 @pytest.mark.parametrize("seed", OPEN_SEEDS)
 def test_open_seed_breaks_no_rule(seed):
     """These seeds have no condition in findings.py, so they hide no other bug."""
