@@ -16,7 +16,6 @@ waiting happens in the interceptors. A *login* is one Authenticate RPC.
 from __future__ import annotations
 
 import math
-import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeAlias
@@ -123,7 +122,7 @@ class Tokens:
         """The number of logins started."""
         self.has_logged_in = False
         self.stale_password: StalePassword | None = None
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         self._in_flight = False
         self._rejection: CallError | None = None
         self._rejected_login = 0

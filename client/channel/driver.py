@@ -14,13 +14,13 @@ connection to another cluster (cluster_guard.py) counts as a failed attempt.
 from __future__ import annotations
 
 import math
-import threading
 import weakref
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from ... import environment
 from ...balancers.adapter import as_request_aware, is_request_aware
 from ...balancers.api import (
     Balancer,
@@ -104,7 +104,7 @@ class BalancerDriver:
         self._attempts = partial(
             ReconnectBackoff, max_backoff_seconds, attempt_timeout_seconds=attempt_timeout_seconds
         )
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         self._subchannels: dict[str, Subchannel] = {}
         self._retired: OrderedSet[Subchannel] = OrderedSet()
         """Subchannels that close after their last call or stream. All have ``retired`` set."""
@@ -552,7 +552,7 @@ class BalancerDriver:
         the sockets belong to the parent.
         """
         if self.in_use:
-            self._lock = threading.Lock()
+            self._lock = environment.new_lock()
             text = "this belongs to the parent of a forked process; create one in the child"
             self._closed = ClientForked(text)
 

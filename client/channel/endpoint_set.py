@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Generic, TypeVar
 
+from ... import environment
 from ..config import Config
 from ..endpoints import Endpoint, EndpointLike, parse_endpoints
 from ..errors import ConfigError
@@ -30,7 +30,7 @@ class EndpointSet(Generic[Setup]):
     def __init__(self, config: Config, prepare: Callable[[Config, Endpoint], Setup]) -> None:
         self._config = config
         self._prepare = prepare
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         """Serializes endpoint changes."""
         self._channel: Channel | None = None
         """None until the client is first used."""

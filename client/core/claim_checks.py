@@ -8,7 +8,6 @@ TTL. A claim that is released within a sixth of its TTL costs no request.
 
 from __future__ import annotations
 
-import threading
 from collections import defaultdict
 from collections.abc import Callable
 from contextvars import Context
@@ -17,6 +16,7 @@ from functools import partial
 from math import inf
 from typing import Final, TypeAlias
 
+from ... import environment
 from ...protos.etcdserverpb import RangeRequest, RequestOp, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..error_handler.decision import Idempotency
@@ -98,7 +98,7 @@ class ClaimChecks:
         self._caller = caller
         self._set_timer = set_timer
         self._spawn = spawn
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         self._held: dict[HeldKey, None] = {}
         self._wakes_at = inf
         self._is_closed = False

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -52,7 +51,7 @@ class ClientCore(Generic[AnyPump]):
         self._own_caller = caller.internal()
         """Sends the calls of the shared streams, whose keys include any namespace prefix."""
         self._background = runtime
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         self._watches: WeakValueDictionary[_WatchKey, AnyPump] = WeakValueDictionary()
         self._keep_alives: WeakValueDictionary[Metadata, AnyPump] = WeakValueDictionary()
         """By the token in a view's metadata, which must renew the view's leases too."""

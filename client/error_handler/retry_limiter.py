@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import threading
 from random import Random
 from typing import Final
 
+from ... import environment
 from .backoff import Backoff
 
 FIRST_POLL_SECONDS: Final = 0.005
@@ -21,7 +21,7 @@ class RetryLimiter:
 
     def __init__(self, limit: int, random: Random) -> None:
         self._limit = limit
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         self._taken = 0
         self._backoff = Backoff(
             random,

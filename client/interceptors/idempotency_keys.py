@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import math
 import re
-import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import Random
@@ -79,7 +78,7 @@ class IdempotencyKeys:
         self._random = random or environment.current().random
         self._ttl_seconds = max(MIN_TTL_SECONDS, _whole(CALLS_PER_TTL * timeout_seconds))
         self._timeout_seconds = timeout_seconds
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         self._by_tokens: dict[Metadata, IdempotencyKeys] = {}
         """The least recently used comes first."""
         self._owner = b""

@@ -12,13 +12,13 @@ Rule 3: batching ends for good once a server turns out to be unfit for it.
 from __future__ import annotations
 
 import sys
-import threading
 from collections.abc import Hashable
 from copy import copy
 from functools import partial
 from math import frexp, inf
 from typing import Any, Final
 
+from ... import environment
 from ...protos.errors import BY_TEXT, TOO_MANY_OPS, Code
 from ...protos.etcdserverpb import RangeResponse, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN
@@ -84,7 +84,8 @@ class ReadBatchingInterceptor(Interceptor):
 
     def __init__(self, tracker: AttemptTracker) -> None:
         self._tracker = tracker
-        self._lock = threading.RLock()  # the garbage collector may finalize a flow while it is held
+        # The garbage collector may finalize a flow while the lock is held
+        self._lock = environment.current().new_rlock()
         self._in_progress: set[Call] = set()
         self._open: dict[Hashable, _Batch] = {}
         self._max_gets = MAX_GETS

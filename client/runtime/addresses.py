@@ -8,6 +8,8 @@ from collections.abc import Iterable
 from itertools import chain, zip_longest
 from typing import Any, Final, TypeAlias
 
+from ... import environment
+
 ATTEMPT_DELAY_SECONDS: Final = 0.25
 """The delay before the next address is tried in parallel (the Connection Attempt Delay)."""
 
@@ -26,7 +28,7 @@ def numeric_addresses(host: str, port: int) -> list[Address]:
 
 def resolve(host: str, port: int) -> list[Address]:
     """Return the addresses of a name, which may block indefinitely. Raises OSError."""
-    return interleaved(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+    return interleaved(environment.current().getaddrinfo(host, port))
 
 
 def interleaved(found: Iterable[tuple[Any, ...]]) -> list[Address]:

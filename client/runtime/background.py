@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
+from ...ordered_set import OrderedSet
 from . import uwsgi
 from .callbacks import report
 from .clock import monotonic
@@ -22,7 +23,7 @@ STOP_SECONDS: Final = 4.0
 class Background:
     """A thread that runs until it finishes, is stopped, or the client is closed."""
 
-    def __init__(self, work: Work, running: set[Background]) -> None:
+    def __init__(self, work: Work, running: OrderedSet[Background]) -> None:
         uwsgi.check_threads()
         self._work = work
         self._running = running
@@ -67,7 +68,7 @@ class Background:
             join(self._thread, seconds)
 
 
-def stop_all(running: set[Background], seconds: float) -> bool:
+def stop_all(running: OrderedSet[Background], seconds: float) -> bool:
     """Stop all background work, waiting up to ``seconds``. Return whether there was any."""
     stopping = list(running)
     deadline = monotonic() + seconds

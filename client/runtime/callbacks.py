@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, ParamSpec
 
+from ... import environment
 from . import reentrancy
 
 P = ParamSpec("P")
@@ -45,9 +46,7 @@ def report(error: BaseException) -> None:
     asyncio = sys.modules.get("asyncio")  # avoid importing asyncio in threaded applications
     loop = None if asyncio is None else asyncio._get_running_loop()
     if loop is None:
-        thread = threading.current_thread()
-        arguments = threading.ExceptHookArgs((type(error), error, error.__traceback__, thread))
-        threading.excepthook(arguments)
+        environment.current().report(error)
     else:
         message = "etcd-pinwheel: exception in a callback"
         loop.call_exception_handler({"message": message, "exception": error})

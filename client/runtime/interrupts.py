@@ -34,6 +34,7 @@ from types import FrameType
 from typing import Any, Final, Generic, NoReturn, ParamSpec, Self, TypeVar
 
 from ... import environment
+from ...environment import Environment
 from ..errors import InvalidArgument
 from ..platforms import MAX_WAIT_SECONDS
 from . import forks, reentrancy
@@ -121,22 +122,19 @@ def undone_by(undo: Callable[[Any, Any], object]) -> Callable[[Callable[P, T]], 
     return shield
 
 
-def finalize(work: Callable[[], None]) -> None:
+def finalize(work: Callable[[], None], owner: Environment) -> None:
     """Run the cleanup of a dropped object, which the garbage collector may start under any lock.
 
     Re-entrancy detection misses the client's own finalizers, because it looks for application code.
     """
-    if get_ident() in reentrancy.threads:
-        _do_later(work)
-    else:
-        run_shielded(work, None, _do_later)
-
-
-def reject_simulation() -> None:
-    """Raise SimulationError inside a simulation, whose only thread a blocking call would stop."""
-    environment.reject_in_simulation(
-        "the blocking Client", "use AsyncClient, or test in real time with LocalCluster"
-    )
+    if not owner.can_block:
+        owner.retain(work)  # the end of the simulation reclaims the object
+        return
+    with environment.cleaning_up(owner):
+        if get_ident() in reentrancy.threads:
+            _do_later(work)
+        else:
+            run_shielded(work, None, _do_later)
 
 
 def _reject(_: object) -> NoReturn:
@@ -159,9 +157,10 @@ def run_shielded(
     ``*args``: Python runs signal handlers when such a call returns, which could lose the result.
     """
     forks.notice()
-    if environment.simulations and if_busy is _reject:  # a finalizer may still close something
-        reject_simulation()
     me = get_ident()
+    # A finalizer may still close something on a simulation's event loop
+    if environment.simulations and if_busy is _reject and me not in reentrancy.threads:
+        environment.current().before_call()
     if reentrancy.is_reentrant(me, 2):
         return if_busy(work)
     if me != _state.main or _state.shield is not None:
@@ -197,10 +196,10 @@ def run_shielded(
 class ShieldedGenerator(Generic[T]):
     """A generator with shielded steps. It closes if an item fails to reach the caller."""
 
-    def __init__(self, steps: Generator[T, None, None]) -> None:
+    def __init__(self, steps: Generator[T, None, None], owner: Environment) -> None:
         self._steps = steps
         # This reference keeps the garbage collector from closing the generator directly
-        self._finalizer = weakref.finalize(self, _close_generator, steps)
+        self._finalizer = weakref.finalize(self, _close_generator, steps, owner)
         self._finalizer.atexit = False
 
     def __iter__(self) -> Self:
@@ -213,9 +212,9 @@ class ShieldedGenerator(Generic[T]):
         self._finalizer()  # the caller may be a dropped generator that wraps this one
 
 
-def _close_generator(steps: Generator[object, None, None]) -> None:
+def _close_generator(steps: Generator[object, None, None], owner: Environment) -> None:
     if getgeneratorstate(steps) == GEN_SUSPENDED:
-        finalize(steps.close)
+        finalize(steps.close, owner)
     else:
         steps.close()  # runs no code
 

@@ -10,6 +10,7 @@ from contextvars import copy_context
 from functools import partial
 from typing import Any, Final, ParamSpec, TypeVar
 
+from ... import environment
 from . import reentrancy
 
 P = ParamSpec("P")
@@ -95,6 +96,6 @@ class Job:
 
 def locked() -> Any:
     """Return a new lock that is already acquired."""
-    lock = allocate_lock()
+    lock = environment.new_lock() if environment.simulations else allocate_lock()
     lock.acquire()
     return lock

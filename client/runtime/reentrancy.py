@@ -26,9 +26,12 @@ from contextlib import suppress
 from sys import _getframe, is_finalizing
 from types import CodeType, FrameType
 from typing import Any, Final, TypeVar
+from weakref import WeakKeyDictionary
 
+from ... import environment
 from ..errors import InvalidArgument
 from . import forks
+from .daemon import Daemon
 from .log_queue import Report, Reports
 
 T = TypeVar("T")
@@ -207,11 +210,11 @@ def defer_log(report: Report) -> None:
     if me not in threads:
         report()
     elif me in _serving:
-        _reports.add((report,))
-        if not _reports.is_flushing:
-            name = "etcd-pinwheel reports"
+        reports = _reports.setdefault(environment.current(), Reports())
+        reports.add((report,))
+        if not reports.is_flushing:
             with suppress(RuntimeError):  # no thread available; the next report flushes this one
-                threading.Thread(target=_reports.tell, name=name, daemon=True).start()
+                Daemon(reports.tell, "reports").start()
     else:
         postponed.setdefault(me, []).append(report)
 
@@ -223,13 +226,11 @@ def flush_deferred_logs() -> None:
         report()
 
 
-_reports = Reports()
-"""The reports from the client's background threads. A dedicated thread delivers them."""
+_reports: Final = WeakKeyDictionary[environment.Environment, Reports]()
+"""The reports from each process's background threads. A dedicated thread delivers them."""
 
 
 @forks.in_child
 def _in_forked_child() -> None:
-    global _reports
-    for each in (threads, _serving, _suspended, postponed):
+    for each in (threads, _serving, _suspended, postponed, _reports):
         each.clear()
-    _reports = Reports()

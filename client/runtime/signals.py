@@ -6,6 +6,8 @@ import signal
 from collections.abc import Callable
 from types import FrameType
 
+from ... import environment
+
 
 def close_on_signal(close: Callable[[], None], number: int) -> None:
     """Close a client on a signal, then chain to the previous handler.
@@ -16,6 +18,8 @@ def close_on_signal(close: Callable[[], None], number: int) -> None:
     Raises:
         ValueError: Called outside the main thread.
     """
+    if environment.current().is_simulated:  # a real handler would outlive the simulation
+        return
     previous = signal.getsignal(number)
 
     def received(_: int, frame: FrameType | None) -> None:

@@ -7,18 +7,19 @@ import sys
 import threading
 from collections.abc import Callable
 from functools import partial
-from time import sleep
 from typing import Final
 
+from ...environment import Environment
 from ..errors import InvalidArgument
 from . import reentrancy
 from .clock import monotonic
+from .daemon import Daemon
 
 START_SECONDS: Final = 2.0
 """The maximum wait for a thread to start. Its starter may have been interrupted."""
 
 
-class ClientThread(threading.Thread):
+class ClientThread(Daemon):
     """A daemon thread owned by the client.
 
     At interpreter shutdown, daemon threads stop wherever they are and new threads never run.
@@ -28,11 +29,12 @@ class ClientThread(threading.Thread):
     thread may therefore join it before ``start`` has returned.
     """
 
-    def __init__(self, work: Callable[[], None], name: str = "") -> None:
+    def __init__(
+        self, work: Callable[[], None], name: str = "", owner: Environment | None = None
+    ) -> None:
         """Create the thread. ``name`` describes its purpose and is added to the thread name."""
-        full_name = f"etcd-pinwheel {name}".rstrip()
         served = partial(reentrancy.serve, work, reentrancy.current_depth())
-        super().__init__(target=served, name=full_name, daemon=True)
+        super().__init__(served, name, owner)
         self.is_starting = True
         """Whether ``start`` has yet to return or raise."""
 
@@ -53,7 +55,7 @@ class ClientThread(threading.Thread):
         deadline = monotonic() + (START_SECONDS if timeout is None else min(timeout, START_SECONDS))
         # Poll, because a signal handler could interrupt the starter while it holds a lock
         while self.is_starting and not sys.is_finalizing() and monotonic() < deadline:
-            sleep(0.001)
+            self.environment.sleep(0.001)
 
     def join(self, timeout: float | None = None) -> None:
         began = monotonic()

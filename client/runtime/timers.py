@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
+from ... import environment
 from .callbacks import call_back
 from .clock import clock_that_counts_sleep
 from .interrupts import join
@@ -17,7 +18,8 @@ class Timers:
 
     def __init__(self, clock: Callable[[], float] = clock_that_counts_sleep) -> None:
         self._clock = clock
-        self._changed = threading.Condition()
+        self._environment = environment.current()
+        self._changed = self._environment.new_condition()
         self._times: dict[Callable[[], None], float] = {}
         self._thread: threading.Thread | None = None
         """The most recent timer thread, which may have exited."""
@@ -40,7 +42,7 @@ class Timers:
             else:
                 self._times[wake] = moment
                 if not self._is_running:
-                    thread = ClientThread(self._run, "timers")
+                    thread = ClientThread(self._run, "timers", self._environment)
                     thread.start()  # blocks on the lock until this method returns
                     self._thread, self._is_running = thread, True
             self._changed.notify()

@@ -18,6 +18,7 @@ from inspect import iscoroutine
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar
 
+from ... import environment
 from .. import arguments
 from ..errors import InvalidArgument
 from . import callbacks, reentrancy
@@ -73,7 +74,7 @@ class Condition:
     """A threading.Condition whose lock is released properly when a signal handler raises."""
 
     def __init__(self, lock: threading.Lock | None = None) -> None:
-        self._lock = lock or threading.Lock()
+        self._lock = lock or environment.new_lock()
         self._waiting: deque[Any] = deque()
 
     def __enter__(self) -> None:
@@ -209,10 +210,13 @@ def closes(work: Callable[P, None]) -> Callable[P, None]:
     shielded_work = postponable(work)
 
     def method(*args: P.args, **kwargs: P.kwargs) -> None:
+        client: Any = args[0]
+        if (owner := client._bound_core.runtime.environment).has_ended:
+            return
         if sys.is_finalizing():
-            client: Any = args[0]
             client._bound_core.revoke_held()
             return
-        shielded_work(*args, **kwargs)
+        with environment.cleaning_up(owner):
+            shielded_work(*args, **kwargs)
 
     return update_wrapper(method, work)

@@ -7,12 +7,12 @@ request would keep the interpreter from exiting.
 from __future__ import annotations
 
 import sys
-import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, TypeAlias
 
+from ... import environment
 from .callbacks import report
 from .jobs import locked
 
@@ -41,7 +41,7 @@ class Workers:
     ) -> None:
         self._in_background = in_background
         self._is_reserved = is_reserved
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         self._queue: deque[tuple[Work, Work]] = deque()
         self._idle: list[Any] = []
         """The lock that each idle thread sleeps on, most recently used last."""

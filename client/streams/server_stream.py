@@ -6,7 +6,6 @@ The responses show one member at one moment, so a stream that breaks later canno
 from __future__ import annotations
 
 import math
-import threading
 from typing import Any, Final
 
 from ... import environment
@@ -54,7 +53,7 @@ class ServerStreamAttempt(StreamAttempt):
 
     def __init__(self, caller: Caller, rpc: Rpc[Any, Any]) -> None:
         super().__init__(caller, rpc)
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
 
     def answered(self, response: Any = None) -> None:
         with self._lock:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import Any, Final, TypeAlias
 
+from ... import environment
 from ...client import endpoints
 from ...client.endpoints import Tls
 from . import lazy_grpc as grpc
@@ -104,11 +104,11 @@ class Endpoint:
 
     def fail(self) -> None:
         """Mark the endpoint as failed for ``time_retry`` seconds."""
-        self.in_use, self.last_failed = False, time.time()
+        self.in_use, self.last_failed = False, environment.wall_time()
 
     def is_failed(self) -> bool:
         """Return whether the endpoint failed within the last ``time_retry`` seconds."""
-        return time.time() < self.last_failed + self.time_retry
+        return environment.wall_time() < self.last_failed + self.time_retry
 
     def close(self) -> None:
         """Close the grpcio channel, if one was created."""

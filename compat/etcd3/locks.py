@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import math
 import os
-import threading
 from contextlib import suppress
 from typing import Any, Self
 
 from ...client.runtime.clock import monotonic
+from ...client.runtime.daemon import Timer
 from ...client.runtime.threads import wait_seconds
 from ...protos.etcdserverpb import LeaseKeepAliveResponse, WatchCreateRequest
 from .exceptions import RevisionCompactedError, WatchTimedOut
@@ -88,8 +88,7 @@ class Lock:
         events, cancel = self.etcd_client.watch(
             self.key, start_revision=self.revision + 1, filters=[WatchCreateRequest.NOPUT]
         )
-        timer = threading.Timer(wait_seconds(seconds), cancel)
-        timer.daemon = True
+        timer = Timer(wait_seconds(seconds), cancel)
         try:
             timer.start()
             next(events, None)

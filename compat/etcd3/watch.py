@@ -10,15 +10,16 @@ import heapq
 import itertools
 import os
 import queue
-import threading
 from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, Self, TypeAlias
 
+from ... import environment
 from ...client.arguments import patience, plain_function
 from ...client.errors import ClientClosed, Compacted, EtcdError, TimedOut, WaitTimedOut
 from ...client.runtime.clock import monotonic
+from ...client.runtime.daemon import Daemon
 from ...client.runtime.waiting import shielded
 from ...client.streams import watch as options
 from ...client.streams.watcher import RawBatch
@@ -179,9 +180,9 @@ class Watcher:
     def _reset(self) -> None:
         """Start with no watches. A forked child calls this too, leaving watches to its parent."""
         self._pid = os.getpid()
-        self._lock = threading.Lock()
+        self._lock = environment.new_lock()
         self._watches: dict[int, tuple[ResponseWatch, Callback]] = {}
-        self._ready: queue.SimpleQueue[int] = queue.SimpleQueue()
+        self._ready: queue.SimpleQueue[int] = environment.current().new_queue()
         """IDs of the watches that may have a response or have ended."""
         self._is_running = False
 
@@ -224,8 +225,7 @@ class Watcher:
             with self._lock:
                 self._watches[watch_id] = responses, callback
                 if not self._is_running:
-                    name = "etcd-pinwheel callbacks"
-                    threading.Thread(target=self._run, name=name, daemon=True).start()
+                    Daemon(self._run, "callbacks").start()
                     self._is_running = True
         except BaseException:
             self.cancel(watch_id)

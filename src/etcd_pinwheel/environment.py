@@ -1,14 +1,17 @@
 """The seam between this package and the machine: clocks, randomness, sockets, threads and fsync.
 
-The asyncio client and the server reach these only through :func:`current` and their event loop. A
-simulation replaces both for its own thread, so it patches nothing and affects no other thread.
+The clients and the server reach these only through :func:`current` and their event loop. A
+simulation replaces both for its own threads, so it patches nothing and affects no other thread.
 Only the durations in spans and in the server's metrics stay real.
 """
 
 from __future__ import annotations
 
 import os
+import select
+import selectors
 import socket
+import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -20,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
+    from queue import SimpleQueue
 
 
 class SimulationError(RuntimeError):
@@ -34,6 +38,8 @@ class Environment:
     """A shared generator that is unpredictable, and differs between forked processes."""
     address: str | None = None
     """The machine's IP address, if it is known to have only one."""
+
+    # Clocks, randomness and identity
 
     def monotonic(self) -> float:
         """Return the seconds on the clock of asyncio's event loop."""
@@ -64,13 +70,36 @@ class Environment:
         """Return a name by which an operator can find this process."""
         return f"{self.hostname()} pid {os.getpid()}"
 
+    # Sockets and files
+
+    def getaddrinfo(self, host: str, port: int) -> list[Any]:
+        """Resolve a name for TCP, which may block indefinitely."""
+        return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+
     def new_socket(self, family: int) -> socket.socket:
-        """Create a stream socket for the event loop to connect."""
+        """Create a stream socket, which the caller must make non-blocking."""
         return socket.socket(family, socket.SOCK_STREAM)
+
+    def socket_pair(self) -> tuple[socket.socket, socket.socket]:
+        """Create two connected sockets, with which one thread interrupts another's ``poll``."""
+        return socket.socketpair()
+
+    def new_poll(self) -> Any:
+        """Create a ``select.poll`` object, or return None if the system has none."""
+        return select.poll() if hasattr(select, "poll") else None
+
+    def new_selector(self) -> selectors.BaseSelector:
+        return selectors.DefaultSelector()
 
     def listen(self, address: tuple[Any, ...], **options: Any) -> socket.socket:
         """Create a listening socket. The options are those of ``socket.create_server``."""
         return socket.create_server(address, **options)
+
+    def fsync(self, descriptor: int, *, data_only: bool = False) -> None:
+        """Make a file durable. ``data_only`` skips its timestamps where the system allows that."""
+        (getattr(os, "fdatasync", os.fsync) if data_only else os.fsync)(descriptor)
+
+    # Threads
 
     def new_executor(self, workers: int, name: str) -> Executor:
         """Create a thread pool."""
@@ -78,13 +107,63 @@ class Environment:
 
         return ThreadPoolExecutor(workers, thread_name_prefix=name)
 
-    def fsync(self, descriptor: int, *, data_only: bool = False) -> None:
-        """Make a file durable. ``data_only`` skips its timestamps where the system allows that."""
-        (getattr(os, "fdatasync", os.fsync) if data_only else os.fsync)(descriptor)
+    def start_thread(self, thread: threading.Thread, start: Callable[[], None]) -> None:
+        """Start a thread in this environment. ``start`` is the standard library's method."""
+        start()
+
+    def join_thread(
+        self, thread: threading.Thread, join: Callable[[float | None], None], seconds: float | None
+    ) -> None:
+        """Wait for a thread of this environment. ``join`` is the standard library's method."""
+        join(seconds)
+
+    def report(self, error: BaseException) -> None:
+        """Report an exception on a thread where no caller can catch it."""
+        details = type(error), error, error.__traceback__, threading.current_thread()
+        threading.excepthook(threading.ExceptHookArgs(details))
+
+    def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    def new_lock(self) -> threading.Lock:
+        return threading.Lock()
+
+    def new_rlock(self) -> threading.RLock:
+        return threading.RLock()
+
+    def new_condition(self) -> threading.Condition:
+        return threading.Condition()
+
+    def new_queue(self) -> SimpleQueue[Any]:
+        from queue import SimpleQueue
+
+        return SimpleQueue()
 
     def new_context(self) -> Context:
         """Create a context without the application's variables, for work in this process."""
         return Context()
+
+    # Hooks for a simulation
+
+    @property
+    def can_block(self) -> bool:
+        """Whether the calling thread can wait for this environment's locks and sockets."""
+        return True
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether this environment's threads and sockets are gone."""
+        return False
+
+    def check_can_block(self) -> None:
+        """Raise ``SimulationError`` if the calling code cannot use a ``Client`` created here."""
+        reject_in_simulation(
+            "a Client that was created outside the simulation",
+            "create it in the scenario, or use the etcd_client fixture",
+        )
+
+    def before_call(self) -> None:
+        """Let another thread run before the application's next call of a ``Client``."""
 
     def record(self, event: str, fields: Mapping[str, object]) -> None:
         """Add an event to a simulation's timeline."""
@@ -114,6 +193,19 @@ def simulated(find: Callable[[], Environment]) -> Iterator[None]:
         yield
     finally:
         del simulations[get_ident()]
+
+
+@contextmanager
+def cleaning_up(owner: Environment) -> Iterator[None]:
+    """Surround the cleanup of a blocking object. A real one may be finalized in a simulation."""
+    if owner.is_simulated:
+        owner.check_can_block()
+    find = None if owner.is_simulated else simulations.pop(get_ident(), None)
+    try:
+        yield
+    finally:
+        if find is not None:
+            simulations[get_ident()] = find
 
 
 def reject_in_simulation(feature: str, advice: str) -> None:
@@ -151,3 +243,8 @@ def utc_now() -> datetime:
 def new_random() -> Random:
     """Create a fast generator, for jitter and for choices."""
     return current().new_random()
+
+
+def new_lock() -> threading.Lock:
+    """Create a lock for an object that stays in the current environment."""
+    return current().new_lock()

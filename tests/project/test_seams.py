@@ -1,4 +1,4 @@
-"""Code that runs in a simulation reaches clocks, randomness and sockets only through a seam."""
+"""Code that runs in a simulation reaches clocks, threads and sockets only through a seam."""
 
 import ast
 import re
@@ -11,23 +11,32 @@ DIRECT_ACCESS = re.compile(
     r"time\.(time|monotonic)(_ns)?|datetime\.now|Random\(\)|random\.Random\(\)|SystemRandom"
     r"|socket\.(socket\(.*|create_server|create_connection|gethostname)|os\.(urandom|getpid)"
     r"|ThreadPoolExecutor|import (getpass|random|secrets|uuid)|from (secrets|uuid) import .*"
+    r"|threading\.(R?Lock|Condition|Event|Semaphore|Thread|Timer)\(.*|(queue\.)?(Simple)?Queue\(\)"
+    r"|time\.sleep|socket\.socketpair|select\.poll|selectors\.DefaultSelector"
 )
 NEVER_SIMULATED = (
     "client/doctor/",
     "client/integrations/",
+    "client/recipes/discovery/channel.py",
+    "client/runtime/forks.py",
     "client/runtime/thread_pool.py",
-    "client/sync/",
-    "client/transport/http2/thread_",
+    "client/transport/grpcio/",
     "client/transport/version_page.py",
     "server_stub/local/",
     "server_stub/process.py",
     "server_stub/self_signed.py",
+    "server_stub/simulation/",
     "server_stub/system.py",
 )
 EXCEPTIONS = {
+    ("client/platforms.py", "time.sleep"),  # waits for a real file
+    ("client/runtime/events.py", "threading.Lock()"),  # no holder waits or is preempted
+    ("client/runtime/log_queue.py", "threading.Lock()"),  # never waited for
+    ("client/runtime/waiting.py", "time.sleep"),  # at interpreter shutdown
     ("client/telemetry/spans.py", "time.time_ns"),  # OpenTelemetry's own clock
     ("client/recipes/discovery/address.py", "socket.socket(family, kind, protocol)"),  # guarded
     ("server_stub/acceptor.py", "socket.socket(unix_family())"),
+    ("server_stub/replication/state_transfer.py", "threading.Event()"),  # only a flag
     ("server_stub/services/passwords.py", "os.urandom"),  # a password that never matches
 }
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 import os
-import threading
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from .... import environment
 from ....nesting import check_depth
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
@@ -38,7 +38,7 @@ class InstanceCacheFile:
         self.latest: Mapping[str, Instance] = {}
         """The instances to save. :meth:`save` reads this, so a delayed thread writes fresh data."""
         self._saved: Mapping[str, Instance] | None = None
-        self._saving = threading.Lock()
+        self._saving = environment.new_lock()
 
     @property
     def is_saved(self) -> bool:

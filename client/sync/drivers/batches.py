@@ -29,8 +29,8 @@ class SyncBatchSender:
         self._source = source
         self._jobs: dict[Job, Batch] = {}
         self._threads: list[ClientThread] = []
-        self._pending: SimpleQueue[Job | None] = SimpleQueue()
-        self._wakeups: SimpleQueue[None] = SimpleQueue()
+        self._pending: SimpleQueue[Job | None] = core.runtime.environment.new_queue()
+        self._wakeups: SimpleQueue[None] = core.runtime.environment.new_queue()
 
     def fill(self) -> None:
         """Consume the input for the next batch."""

@@ -12,6 +12,7 @@ from math import inf
 from sys import is_finalizing
 from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Self, TypeVar
 
+from ....ordered_set import OrderedSet
 from ....protos.rpc import Rpc
 from ...config import Config
 from ...core.assembly import assemble
@@ -44,13 +45,14 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         super().__init__(runtime, caller)
         self.run = runtime.run
         self.runtime = runtime
-        self._running: set[Background] = set()
+        self._running: OrderedSet[Background] = OrderedSet()
         begin = partial(self.in_background, self._drain_backlog)
         self.backlog: Backlog[Work] = Backlog(begin, caller.timeout_seconds)
         """Releases that timed out and are retried in the background."""
         self._timers = Timers()
         self._reentrant_cores: dict[int, SyncCore] = {}
-        _cores.add(self)
+        if not runtime.environment.is_simulated:
+            _cores.add(self)
 
     for_watches = shielded(ClientCore["SyncPump[Any, Any]"].for_watches)
     for_leases = shielded(ClientCore["SyncPump[Any, Any]"].for_leases)
@@ -91,7 +93,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
                 yield self.runtime.run(flows.next())
         finally:
             if flows.needs_closing:
-                finalize(flows.close)
+                finalize(flows.close, self.runtime.environment)
 
     def wait_in_queue(self, work: Work, seconds: float, undo: Work) -> None:
         """Run work that leaves a lock's queue after ``seconds``, even during a signal handler.
@@ -163,7 +165,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
 
         During interpreter shutdown, no thread can be started, so this one does all the work.
         """
-        ended: queue.SimpleQueue[None] = queue.SimpleQueue()
+        ended: queue.SimpleQueue[None] = self.runtime.environment.new_queue()
 
         def help_out() -> None:
             work()

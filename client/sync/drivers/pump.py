@@ -42,11 +42,12 @@ class SyncPump(Pump[Q, R]):
         metadata: Metadata,
     ) -> None:
         super().__init__(runtime, caller, rpc, machine, metadata)
-        self.lock = threading.Lock()
+        self._environment = runtime.environment
+        self.lock = self._environment.new_lock()
         """Held while the machine is used, and never across a wait."""
         self._run = runtime.run
         self._timers = timers
-        self._threads: set[threading.Thread] = set()
+        self._threads: list[threading.Thread] = []
         self._unstarted: list[tuple[StreamAttempt, int, NotSent]] = []
         """The streams for which no thread could be started, with their numbers and errors."""
 
@@ -83,13 +84,15 @@ class SyncPump(Pump[Q, R]):
     def _open(self, number: int = 0) -> None:
         uwsgi.check_threads()
         attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
-        thread = ClientThread(lambda: self._serve(attempt, number), self._rpc.name)
+        thread = ClientThread(
+            lambda: self._serve(attempt, number), self._rpc.name, self._environment
+        )
         # Pruned here, because a thread that removed itself could no longer be joined
-        self._threads = {thread, *(each for each in self._threads if each.is_alive())}
+        self._threads = [thread, *(each for each in self._threads if each.is_alive())]
         try:
             thread.start()
         except (RuntimeError, MemoryError) as error:
-            self._threads.discard(thread)
+            self._threads.remove(thread)
             failure = NotSent(f"{error}", code=Code.UNAVAILABLE, rpc=self._rpc.path)
             self._unstarted.append((attempt, number, failure))
 

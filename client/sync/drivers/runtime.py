@@ -5,12 +5,13 @@ from __future__ import annotations
 import math
 import sys
 import threading
-import time
 import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, TypeVar
 
+from .... import environment
+from ....ordered_set import OrderedSet
 from ...channel.channel import Channel
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
@@ -42,7 +43,6 @@ from ...runtime.interrupts import (
     current_shield,
     finalize,
     join,
-    reject_simulation,
     run_shielded,
     shielded,
 )
@@ -66,7 +66,9 @@ class SyncRuntime:
     """Runs the flows of one client; any number of threads may use it at once."""
 
     def __init__(self, config: Config) -> None:
-        reject_simulation()
+        self.environment = environment.current()
+        """The machine that has the client's threads and connections. It may be a simulated one."""
+        self.environment.check_can_block()
         self._pools: list[Workers] = []
         self._workers = self.new_workers()
         """The threads that wait on behalf of callers."""
@@ -81,16 +83,18 @@ class SyncRuntime:
         self._timers = Timers(monotonic)
         self._wake: Callable[[], None] | None = None
         """The callback of the pending timer."""
-        self._threads: set[ClientThread] = set()
+        self._threads: OrderedSet[ClientThread] = OrderedSet()
         self._looking_up: set[threading.Thread] = set()
         """Threads that wait for a resolver, which may take any time."""
         self._standing_in: set[threading.Thread] = set()
         """Workers that run the main thread's call. Closing does not wait for callers."""
-        _runtimes.add(self)
+        if not self.environment.is_simulated:
+            _runtimes.add(self)
 
     @shielded
     def begin(self) -> None:
         """Start connecting, unless that is already done. Raises ClientClosed, InvalidArgument."""
+        self.environment.check_can_block()
         self.channel.check_open()
         if not self._begun:
             self._transport.begin()
@@ -118,6 +122,8 @@ class SyncRuntime:
     def _run(self, flow: Flow[T]) -> T:
         if not self._begun:
             self.begin()
+        elif environment.simulations or self.environment.is_simulated:
+            self.environment.check_can_block()
         shield = current_shield()
         if shield is None or not shield.has_application_handlers:
             return self._drive(flow, self._execute)
@@ -169,7 +175,7 @@ class SyncRuntime:
             case Resume(function):
                 return function()
             case LetOthersRun():
-                time.sleep(0)
+                self.environment.sleep(0)
             case Receive(stream, seconds):
                 return self._receive(stream, seconds)
             case LookUp(resolver, name):
@@ -244,7 +250,7 @@ class SyncRuntime:
         for earlier in list(self._threads):  # one that removed itself could no longer be joined
             if not (earlier.is_starting or earlier.is_alive()):
                 self._threads.discard(earlier)
-        thread = ClientThread(work)
+        thread = ClientThread(work, owner=self.environment)
         self._threads.add(thread)
         try:
             thread.start()
@@ -288,14 +294,16 @@ class SyncRuntime:
         self._transport.close_all(subchannels)
         self._close_pools()
         self._timers.end()
-        for thread in self._threads - {threading.current_thread()}:
+        for thread in list(self._threads):
+            if thread is threading.current_thread():
+                continue
             thread.await_start()
             while thread.is_alive() and thread not in self._looking_up | self._standing_in:
                 join(thread, RESOLVER_SECONDS)
 
     def abandon(self, close: Callable[[], None]) -> None:
         """Close a client that was dropped. Any thread may call it, so ``close`` must be quick."""
-        finalize(close)
+        finalize(close, self.environment)
 
     def end(self) -> None:
         """Close all connections, and wait until all background work has ended."""
@@ -308,7 +316,7 @@ class SyncRuntime:
         self._timers.join()
         self._transport.at_exit()
         self._close_pools()
-        for thread in self._threads - self._looking_up:
+        for thread in set(self._threads) - self._looking_up:
             thread.join(EXIT_SECONDS)
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Generator
 
 from ....protos.rpc import Reply, Request, Rpc
 from ...arguments import Duration
+from ...runtime.daemon import Timer
 from ...runtime.flow import AttemptFailed, T
 from ...runtime.interrupts import ShieldedGenerator
 from ...runtime.threads import wait_seconds
@@ -23,7 +23,8 @@ def responses(
     convert: Callable[[Reply], T],
 ) -> ShieldedGenerator[T]:
     """Yield the converted responses of the first endpoint that starts to send them."""
-    return ShieldedGenerator(_responses(core, rpc, request, endpoint, timeout, convert))
+    steps = _responses(core, rpc, request, endpoint, timeout, convert)
+    return ShieldedGenerator(steps, core.runtime.environment)
 
 
 def _responses(
@@ -40,8 +41,7 @@ def _responses(
         attempt = ServerStreamAttempt(core.caller, rpc)
         subchannel = core.run(source.place(attempt))
         failed: AttemptFailed | None = None
-        timer = threading.Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
-        timer.daemon = True
+        timer = Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
         try:
             attempt.attach(subchannel, attempt.cancel_if_client_closed, picked=source.is_picked)
             attempt.stream = stream = subchannel.connection.stream(
@@ -67,7 +67,7 @@ def _responses(
         core.run(source.prepare_retry(ended, attempt.has_begun))
 
 
-def _stop(timer: threading.Timer) -> None:
+def _stop(timer: Timer) -> None:
     """Cancel a timer and wait for its thread, which could otherwise outlive the client."""
     timer.cancel()
     if timer.is_alive():

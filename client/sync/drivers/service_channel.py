@@ -8,6 +8,7 @@ from typing import Any, Final, Self, TypeAlias
 
 import grpc
 
+from .... import environment
 from ...recipes.discovery.channel import (
     RESOLVE_SECONDS,
     PresentChannels,
@@ -40,6 +41,7 @@ class ServiceChannel(grpc.Channel):
         options: Sequence[tuple[str, Any]],
         authority: str | None = None,
     ) -> None:
+        environment.reject_in_simulation("a grpcio channel", "test it with LocalCluster")
         self._credentials = credentials
         self._targets = Targets(credentials, options, authority)
         self._present: PresentChannels[grpc.Channel] = PresentChannels(

@@ -7,12 +7,13 @@ import select
 import socket
 from typing import Any
 
+from .... import environment
 from ...platforms import POLLIN, POLLOUT
 
 
 def new_poll() -> Any:
     """Return a ``select.poll`` object, or a :class:`SelectPoll` if that is unavailable."""
-    return select.poll() if hasattr(select, "poll") else SelectPoll()
+    return environment.current().new_poll() or SelectPoll()
 
 
 def close_poll(poll: Any) -> None:

@@ -19,15 +19,15 @@ from __future__ import annotations
 import math
 import socket
 import sys
-import threading
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, Protocol
 
+from .... import environment
 from ....http2.client import PATIENCE_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...platforms import POLLIN, POLLOUT
-from ...runtime.clock import real_monotonic
+from ...runtime.clock import request_clock
 from ...runtime.interrupts import SignalDeferred, max_wait_seconds, resumable_wait, run_handlers
 from ...runtime.jobs import locked
 from .calls import GrpcCall
@@ -77,9 +77,10 @@ class SharedSocket:
         on_goaway: Callable[[GoAway], None],
     ) -> None:
         """``on_lost`` and ``on_goaway`` are each called at most once, without the lock."""
-        self.lock: Final = threading.Lock()
+        self.lock: Final = environment.new_lock()
         self.http2: Final = session.http2
         self.session: Final = session
+        self._clock = request_clock()
         self._socket = connected
         self._on_lost = on_lost
         self._on_goaway = on_goaway
@@ -99,7 +100,7 @@ class SharedSocket:
         """The latest time at which :meth:`watch` wakes up and flushes deferred output."""
         self._watcher_sleep = locked()
         """Released to end :meth:`watch`, which sleeps on it."""
-        self._woken, self._waker = socket.socketpair()
+        self._woken, self._waker = environment.current().socket_pair()
         """A socket pair that interrupts threads blocked in ``poll``."""
         self._woken.setblocking(False)
         self._poll = self._make_poll()
@@ -112,7 +113,7 @@ class SharedSocket:
 
         If the server has closed the connection, that is detected before the request is written.
         """
-        if self._reader is None and real_monotonic() - self.session.received_at > FRESH_SECONDS:
+        if self._reader is None and self._clock() - self.session.received_at > FRESH_SECONDS:
             self._read_available()
         with self.lock:
             self.http2.start(call)
@@ -150,7 +151,7 @@ class SharedSocket:
             try:
                 if wake is None:
                     return self._read_until(waiter, deadline)
-                left = max(deadline - real_monotonic(), 0.0)
+                left = max(deadline - self._clock(), 0.0)
                 seconds = min(left, max_wait_seconds())
                 if (
                     not resumable_wait(wake.release, wake.acquire, True, seconds)
@@ -180,9 +181,9 @@ class SharedSocket:
 
     def _read_until(self, waiter: Waiter, deadline: float) -> bool:
         """Read for all threads until ``waiter`` has a result. Return False on timeout."""
-        self._check_at = min(self._check_at, real_monotonic() + EARLY_PING_SECONDS)
+        self._check_at = min(self._check_at, self._clock() + EARLY_PING_SECONDS)
         while not waiter.is_settled:
-            now = real_monotonic()
+            now = self._clock()
             if now >= deadline:
                 return False
             if now >= self._check_at:
@@ -219,10 +220,10 @@ class SharedSocket:
                     return
                 is_busy = self._reader is not None
             if is_busy:
-                self._watcher_wakes_at = real_monotonic() + BUSY_SECONDS
+                self._watcher_wakes_at = self._clock() + BUSY_SECONDS
                 self._watcher_sleep.acquire(True, BUSY_SECONDS)
                 continue
-            now = real_monotonic()
+            now = self._clock()
             if now >= self._check_at:
                 self._check_alive(now)
             self._watcher_wakes_at = self._check_at

@@ -11,6 +11,7 @@ import socket
 from collections.abc import Callable
 from typing import Any, Final, cast
 
+from .... import environment
 from ...channel.failure_reason import SERVER_CLOSED, ConnectCause, ConnectFailed, lookup_failed
 from ...platforms import unix_family
 from ...runtime.addresses import (
@@ -19,7 +20,7 @@ from ...runtime.addresses import (
     numeric_addresses,
     resolve,
 )
-from ...runtime.clock import real_monotonic
+from ...runtime.clock import monotonic
 from .reasons import failure_at, failure_of_all
 from .session import Http2Session
 from .setup import ConnectionSetup
@@ -49,14 +50,14 @@ class DialAttempt:
     def __init__(self, address: Address, session: Http2Session) -> None:
         self.address = address
         self.session, setup = session, session.setup
-        self.until = real_monotonic() + setup.connect_seconds
+        self.until = monotonic() + setup.connect_seconds
         self.events = selectors.EVENT_WRITE
         """The selector events to wait for."""
         self._steps = self.session.opening()
         self.is_connected = False
         self._unsent = b""
         family, where = address
-        self.socket = socket.socket(family, socket.SOCK_STREAM)
+        self.socket = environment.current().new_socket(family)
         self.socket.setblocking(False)
         if not setup.is_unix:
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -99,7 +100,7 @@ def connect(
     waiting = list(reversed(addresses))
     failures: list[ConnectFailed] = []
     next_at = 0.0
-    with selectors.DefaultSelector() as selector:
+    with environment.current().new_selector() as selector:
         attempts: dict[DialAttempt, None] = {}
 
         def fail(attempt: DialAttempt, error: BaseException) -> None:
@@ -110,7 +111,7 @@ def connect(
 
         try:
             while (waiting or attempts) and is_wanted():
-                now = real_monotonic()
+                now = monotonic()
                 if waiting and (now >= next_at or not attempts):
                     address, session = waiting.pop(), new_session()
                     next_at = now + ATTEMPT_DELAY_SECONDS
@@ -131,7 +132,7 @@ def connect(
                         selector.modify(attempt.socket, attempt.events, attempt)
                     except Exception as error:
                         fail(attempt, error)
-                for attempt in [each for each in attempts if each.until <= real_monotonic()]:
+                for attempt in [each for each in attempts if each.until <= monotonic()]:
                     fail(attempt, TimeoutError())
             raise failure_of_all(failures)
         finally:

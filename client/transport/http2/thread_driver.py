@@ -18,7 +18,7 @@ from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import cause
 from ...channel.runtime import SubchannelChanged
 from ...channel.subchannel import Subchannel
-from ...runtime.clock import real_monotonic
+from ...runtime.clock import monotonic, request_clock
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,
@@ -108,6 +108,7 @@ class Http2Connection:
         self._setup: Final = setup
         self._look_up = look_up
         self._report = report
+        self._clock = request_clock()
         self._socket: SharedSocket | None = None
         self._failed: str | None = None
         """Why connecting failed or was abandoned."""
@@ -142,7 +143,7 @@ class Http2Connection:
             raise
 
     def _new_session(self) -> Http2Session:
-        session = Http2Session(self._setup, real_monotonic, self._on_goaway_frame)
+        session = Http2Session(self._setup, self._clock, self._on_goaway_frame)
         session.send_early(partial(_Unary, session.http2))
         return session
 
@@ -222,7 +223,7 @@ class Http2Connection:
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         heads, parse = self._setup.heads(rpc), rpc.reply.FromString
-        max_bytes = self._setup.max_receive_bytes
+        max_bytes, clock = self._setup.max_receive_bytes, self._clock
 
         def send(
             request: Any,
@@ -230,7 +231,7 @@ class Http2Connection:
             metadata: Metadata | None,
             patience: float | None = None,
         ) -> Any:
-            deadline = math.inf if timeout is None else real_monotonic() + timeout
+            deadline = math.inf if timeout is None else clock() + timeout
             shared = self._socket
             if shared is None:
                 try:
@@ -242,7 +243,7 @@ class Http2Connection:
             block = heads.block(timeout, metadata)
             call = _Unary(shared.http2, block, max_bytes, request.SerializeToString())
             shared.start(call)
-            until = math.inf if patience is None else real_monotonic() + patience
+            until = math.inf if patience is None else clock() + patience
             return receive(shared, call, until, deadline)
 
         def receive(shared: SharedSocket, call: _Unary, until: float, deadline: float) -> Any:
@@ -289,7 +290,7 @@ class Http2Connection:
         block = self._setup.heads(rpc).block(timeout_seconds, metadata)
         call = _Stream(self._socket.http2, block, self._setup.max_receive_bytes)
         if timeout_seconds is not None:
-            call.deadline = real_monotonic() + timeout_seconds
+            call.deadline = monotonic() + timeout_seconds
         if only is not None:
             call.send(only.SerializeToString())
             call.end_requests()
@@ -297,7 +298,7 @@ class Http2Connection:
 
 
 def _left(deadline: float) -> float | None:
-    return None if deadline == math.inf else max(deadline - real_monotonic(), 0.0)
+    return None if deadline == math.inf else max(deadline - monotonic(), 0.0)
 
 
 def _await_response(
@@ -309,7 +310,7 @@ def _await_response(
 
 
 def _await_early_call(shared: SharedSocket, seconds: float, parse: Callable[[Any], Any]) -> Any:
-    return _await_response(shared, shared.session.early_call, real_monotonic() + seconds, parse)
+    return _await_response(shared, shared.session.early_call, monotonic() + seconds, parse)
 
 
 class _Unary(UnaryCall):

@@ -24,6 +24,7 @@ from etcd_pinwheel.client.runtime.interrupts import (
 )
 from etcd_pinwheel.client.runtime.jobs import Interrupted
 from etcd_pinwheel.client.runtime.waiting import Condition, Event, call, sleep
+from etcd_pinwheel.environment import REAL
 from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
 
 interrupt = partial(signal.raise_signal, signal.SIGINT)
@@ -268,7 +269,7 @@ def test_a_generator_runs_shielded(on_alarm: Any) -> None:
         finally:
             observed.append("closed")
 
-    generator = ShieldedGenerator(steps())  # type: ignore[arg-type]
+    generator = ShieldedGenerator(steps(), REAL)  # type: ignore[arg-type]
     assert next(generator) is not signal.getsignal(signal.SIGALRM)
     generator.close()
     assert observed == ["closed"]
@@ -284,7 +285,7 @@ def test_a_generator_closes_after_losing_an_item(on_alarm: Any) -> None:
         yield 2
         yield 3
 
-    generator = ShieldedGenerator(steps())  # type: ignore[arg-type]
+    generator = ShieldedGenerator(steps(), REAL)  # type: ignore[arg-type]
     assert next(generator) == 1
     with pytest.raises(TimeLimit):
         next(generator)

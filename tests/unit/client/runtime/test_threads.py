@@ -13,6 +13,7 @@ from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.client.runtime.interrupts import wait
 from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
+from etcd_pinwheel.environment import Environment
 
 PATIENCE = 30.0
 
@@ -41,7 +42,7 @@ def delayed_start(monkeypatch, launch, *, fails=False):
     launcher = threading.Thread(target=run)
     monkeypatch.setattr(threading.Thread, "start", delayed)
     monkeypatch.setattr(threads, "START_SECONDS", PATIENCE)
-    monkeypatch.setattr(threads, "sleep", lambda _: released.set())
+    monkeypatch.setattr(Environment, "sleep", lambda *_: released.set())
     start(launcher)
     try:
         assert arrived.wait(PATIENCE)

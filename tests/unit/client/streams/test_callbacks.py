@@ -20,10 +20,11 @@ from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason
 from etcd_pinwheel.client.sync.claim import ClaimLoss
 from etcd_pinwheel.client.sync.drivers.pump import SyncPump
 from etcd_pinwheel.client.sync.lease import LeaseLoss
+from etcd_pinwheel.environment import REAL
 from etcd_pinwheel.protos.etcdserverpb import LeaseKeepAliveResponse
 from etcd_pinwheel.protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 
-WORLD: Any = SimpleNamespace(run=None, has_outlived_loop=lambda: False)
+WORLD: Any = SimpleNamespace(run=None, environment=REAL, has_outlived_loop=lambda: False)
 CALL: Any = None
 LONG_SECONDS = 60.0
 
