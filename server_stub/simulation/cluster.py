@@ -7,12 +7,14 @@ from collections.abc import Callable, Coroutine, Iterator, Sequence
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Final, ParamSpec, Self, TypeVar
 
 from ...protos.errors import Refused
 from ..local.cluster import CHANGE_SECONDS, LEADER_SECONDS, REMOVED_SECONDS
 from ..local.errors import LocalMemberError
-from . import administration
+from . import administration, locks
+from .blocking import ThreadFuture, blocks_in_threads
+from .host import check_seconds
 from .member import SimulatedMember
 from .network_loop import NetworkLoop
 from .topology import Topology
@@ -20,6 +22,7 @@ from .topology import Topology
 if TYPE_CHECKING:
     from ..member.member import Member
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 _POLL_SECONDS: Final = 0.02
@@ -31,8 +34,10 @@ class SimulatedCluster(Topology):
     """An etcd cluster in virtual time, with its network. :func:`simulate` creates it.
 
     The methods have the names of :class:`LocalCluster`'s. Those that take virtual time are
-    coroutines. They act on the members directly, so they need no password and work while ``app``
-    is partitioned. A cluster supports iteration, indexing and ``len``.
+    coroutines in async code, and block on a simulated thread. They act on the members directly, so
+    they need no password and work while ``app`` is partitioned.
+
+    A cluster supports iteration, indexing and ``len``.
     """
 
     def __init__(self, loop: NetworkLoop, directory: Path, size: int, flags: Sequence[str]) -> None:
@@ -71,6 +76,7 @@ class SimulatedCluster(Topology):
         """
         return self._loop.kernel.local_now()
 
+    @blocks_in_threads
     async def start(self) -> Self:
         """Start the members that are not running, and wait until they serve clients.
 
@@ -86,6 +92,68 @@ class SimulatedCluster(Topology):
         for member in started:
             await member.wait_until_ready()
         return self
+
+    # Threads
+
+    @blocks_in_threads
+    async def sleep(self, seconds: float) -> None:
+        """Let virtual time pass.
+
+        Args:
+            seconds: The time to wait.
+
+        Raises:
+            ValueError: ``seconds`` is negative or not finite.
+        """
+        check_seconds(seconds)
+        await asyncio.sleep(seconds)
+
+    def submit(
+        self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> ThreadFuture[T]:
+        """Run a function on a new simulated thread of the caller's host.
+
+        Args:
+            function: A plain function, which may use the blocking ``Client``.
+            *args: Its positional arguments.
+            **kwargs: Its keyword arguments.
+
+        Returns:
+            A future whose ``result()`` waits in virtual time. Async code awaits it instead.
+
+        Raises:
+            TypeError: The function is async.
+        """
+        address = self._loop.current_process().address
+        host = next((each for each in self.hosts if each.address == address), self.app)
+        return host.submit(function, *args, **kwargs)
+
+    def new_lock(self, *, reentrant: bool = False) -> locks.Lock:
+        """Create a lock for simulated threads.
+
+        Args:
+            reentrant: Let the holder acquire it again, like a ``threading.RLock``.
+
+        Returns:
+            An object with the methods of ``threading.Lock``.
+        """
+        return (locks.RLock if reentrant else locks.Lock)(self._loop.scheduler)
+
+    def new_event(self) -> locks.Event:
+        """Create an event for simulated threads.
+
+        Returns:
+            An object with the methods of ``threading.Event``.
+        """
+        return locks.Event(self._loop.scheduler)
+
+    def new_queue(self) -> locks.Queue[Any]:
+        """Create a queue for simulated threads.
+
+        Returns:
+            An object with the methods of ``queue.SimpleQueue``.
+        """
+        return locks.Queue(self._loop.scheduler)
 
     # Leadership
 
@@ -109,6 +177,7 @@ class SimulatedCluster(Topology):
                     return member
         return None
 
+    @blocks_in_threads
     async def wait_for_leader(
         self, timeout_seconds: float = LEADER_SECONDS, *, other_than: SimulatedMember | None = None
     ) -> SimulatedMember:
@@ -132,6 +201,7 @@ class SimulatedCluster(Topology):
             await asyncio.sleep(_POLL_SECONDS)
         return leader
 
+    @blocks_in_threads
     async def move_leader(
         self, member: SimulatedMember, timeout_seconds: float = CHANGE_SECONDS
     ) -> None:
@@ -149,6 +219,7 @@ class SimulatedCluster(Topology):
 
     # Membership
 
+    @blocks_in_threads
     async def add_member(
         self, *flags: str, start: bool = True, timeout_seconds: float = CHANGE_SECONDS
     ) -> SimulatedMember:
@@ -167,6 +238,7 @@ class SimulatedCluster(Topology):
         """
         return await self._add(self._new_member(*flags), False, start, timeout_seconds)
 
+    @blocks_in_threads
     async def add_learner(
         self, *flags: str, start: bool = True, timeout_seconds: float = CHANGE_SECONDS
     ) -> SimulatedMember:
@@ -185,6 +257,7 @@ class SimulatedCluster(Topology):
         """
         return await self._add(self._new_member(*flags), True, start, timeout_seconds)
 
+    @blocks_in_threads
     async def promote(
         self, learner: SimulatedMember, timeout_seconds: float = CHANGE_SECONDS
     ) -> None:
@@ -200,6 +273,7 @@ class SimulatedCluster(Topology):
         promote = partial(administration.promote, learner.peer_url)
         await self._on_leader(f"promote {learner.name}", promote, timeout_seconds)
 
+    @blocks_in_threads
     async def remove(
         self, member: SimulatedMember, timeout_seconds: float = CHANGE_SECONDS
     ) -> None:
@@ -219,6 +293,7 @@ class SimulatedCluster(Topology):
             await asyncio.wait([member._started()], timeout=REMOVED_SECONDS)
         member.kill()
 
+    @blocks_in_threads
     async def replace(
         self, member: SimulatedMember, timeout_seconds: float = CHANGE_SECONDS
     ) -> None:
@@ -259,6 +334,7 @@ class SimulatedCluster(Topology):
 
     # Data
 
+    @blocks_in_threads
     async def compact(
         self, revision: int | None = None, timeout_seconds: float = CHANGE_SECONDS
     ) -> int:
@@ -277,6 +353,7 @@ class SimulatedCluster(Topology):
         compact = partial(administration.compact, revision)
         return await self._on_leader("compact", compact, timeout_seconds)
 
+    @blocks_in_threads
     async def snapshot(self, timeout_seconds: float = CHANGE_SECONDS) -> Path:
         """Back up the leader's data.
 
@@ -292,6 +369,7 @@ class SimulatedCluster(Topology):
         save = partial(administration.snapshot, self._directory)
         return await self._on_leader("snapshot", save, timeout_seconds)
 
+    @blocks_in_threads
     async def restore(
         self,
         snapshot: Path | str,

@@ -3,69 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-import errno
+import inspect
 import math
-import socket
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine
 from contextvars import copy_context
+from functools import partial
 from typing import Any, ParamSpec, TypeVar
 
-from .disk import Disk, Worker
-from .loop import Process
+from .blocking import ThreadFuture
+from .disk import Disk
 from .network_loop import NetworkLoop
-from .sockets import ListeningSocket, Socket, StreamSocket
+from .process import HostProcess
+from .threads import CALL_CHANCE
 from .timeline import Kind
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-
-class HostProcess(Process):
-    """The process on a host, from its start until it is killed."""
-
-    loop: NetworkLoop
-
-    def __init__(self, loop: NetworkLoop, name: str, address: str, disk: Disk) -> None:
-        super().__init__(loop, name)
-        self.address = address
-        self.is_killed = False
-        self._disk = disk
-        self._workers: list[Worker] = []
-
-    def new_socket(self, family: int) -> Any:
-        self._check_alive()
-        if family != socket.AF_INET:
-            raise OSError(errno.EAFNOSUPPORT, "only TCP over IPv4 can be simulated")
-        return StreamSocket(self.loop.tcp, self)
-
-    def listen(self, address: tuple[Any, ...], **options: Any) -> Any:
-        self._check_alive()
-        return ListeningSocket(self.loop.tcp, self, address[1])
-
-    def new_executor(self, workers: int, name: str) -> Worker:
-        self._workers.append(Worker(self, self._disk))
-        return self._workers[-1]
-
-    def fsync(self, descriptor: int, *, data_only: bool = False) -> None:
-        self._disk.fsyncs += 1
-
-    def record(self, event: str, fields: Mapping[str, object]) -> None:
-        self.loop.timeline._add("client", self.name, event, **fields)
-
-    def sockets(self) -> list[Socket]:
-        return [each for each in self.loop.tcp.sockets if each.process is self]
-
-    def kill(self) -> None:
-        """Close the sockets and allow no more. Whatever still runs has no effect on others."""
-        self.is_killed = True
-        for each in self.sockets():
-            each.close()
-        for worker in self._workers:
-            self.new_context().run(worker.detach)
-
-    def _check_alive(self) -> None:
-        if self.is_killed:
-            raise OSError(errno.ENETDOWN, "the process was killed")
 
 
 class SimulatedHost:
@@ -104,6 +57,38 @@ class SimulatedHost:
         """
         return self._loop.create_task(coroutine, context=self._process.adopt(copy_context()))
 
+    def submit(
+        self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> ThreadFuture[T]:
+        """Run a function on a new simulated thread of this host.
+
+        Args:
+            function: A plain function, which may use the blocking ``Client``.
+            *args: Its positional arguments.
+            **kwargs: Its keyword arguments.
+
+        Returns:
+            A future whose ``result()`` waits in virtual time. Async code awaits it instead.
+
+        Raises:
+            TypeError: The function is async.
+        """
+        if not callable(function) or inspect.iscoroutinefunction(function):
+            raise TypeError(
+                f"function must be a plain function, or use create_task(); got {function!r}"
+            )
+        scheduler, context = self._loop.scheduler, self._process.adopt(copy_context())
+        name, work = (
+            name_of(function).rpartition("<locals>.")[2],
+            partial(function, *args, **kwargs),
+        )
+        future = ThreadFuture(scheduler, self._process, context, name, work)
+        future._thread.wake()
+        if caller := scheduler.current():
+            caller.begin_blocking()
+            scheduler.preempt(CALL_CHANCE)
+        return future
+
     def call(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Call a function on this host, as in ``host.call(AsyncClient, cluster.endpoints)``.
 
@@ -131,8 +116,8 @@ class SimulatedHost:
     def kill(self) -> None:
         """Kill the process, as SIGKILL would. New tasks on this host belong to a new process.
 
-        Its connections close. Its tasks neither continue nor clean up before the simulation ends,
-        so do not await them.
+        Its connections close. Its tasks and threads neither continue nor clean up before the
+        simulation ends, so do not wait for them.
         """
         self._record("fault", "kill")
         self._process.is_paused = True
@@ -140,7 +125,7 @@ class SimulatedHost:
         self._process = self._new_process()
 
     def resources(self) -> list[str]:
-        """List the process's tasks, timers and sockets, to check for leaks.
+        """List the process's threads, tasks, timers and sockets, to check for leaks.
 
         Returns:
             A description of each.
@@ -148,7 +133,9 @@ class SimulatedHost:
         loop, process = self._loop, self._process
         tasks = [each for each in loop.tasks if each.process is process and not each.done()]
         timers = [each for each in loop.timers() if each.process is process]
+        threads = [each for each in loop.scheduler.threads.values() if each.process is process]
         return [
+            *(f"thread {each.thread.name}" for each in threads),
             *(f"task {name_of(each.get_coro())}" for each in tasks),
             *(f"timer {name_of(each.callback)}" for each in timers),
             *(f"socket on port {each.local[1]}" for each in process.sockets()),

@@ -85,6 +85,10 @@ class Process(Environment):
         context.run(_process.set, self)
         return context
 
+    def of_context(self) -> Process:
+        """Return the process that has adopted the current context, or else this one."""
+        return _process.get(self)
+
     def resume(self) -> None:
         """End a pause. As in asyncio, the process handles its I/O before its overdue timers."""
         self.is_paused = False
@@ -190,6 +194,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
 
     def run_for(self, seconds: float, until: asyncio.Future[Any] | None = None) -> None:
         """Run for some virtual time, or until a future is done or :meth:`stop` is called."""
+        __tracebackhide__ = True
         end, busy_iterations = _rounded(self.now + seconds), 0
         ready, timers = self.ready, self._timers
         with self._running():
@@ -204,6 +209,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
                             break
                         step = min(self.now + _BUSY_ITERATION_SECONDS, end)
                         self.now = due if self.now < due < step else step
+                elif not self._can_advance_to(min(due, end)):
+                    continue
                 elif due > end:
                     self.now = end
                     break
@@ -218,7 +225,12 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         if failure is not None:
             raise failure
 
+    def _can_advance_to(self, moment: float) -> bool:
+        """Return whether the idle loop may jump to a moment."""
+        return True
+
     def _run_ready(self) -> None:
+        __tracebackhide__ = True
         ready = self.ready
         for _ in range(len(ready)):
             handle = ready.popleft()
@@ -299,9 +311,12 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> Any:
         if self._is_running and not environment.current().is_simulated:
-            text = "a real thread called into the simulation, so the seed cannot replay this run"
-            self.call_soon(warnings.warn, RuntimeWarning(text))
+            self._on_real_thread()
         return self.call_soon(callback, *args, context=context)
+
+    def _on_real_thread(self) -> None:
+        text = "a real thread called into the simulation, so the seed cannot replay this run"
+        self.call_soon(warnings.warn, RuntimeWarning(text))
 
     def call_at(
         self,
@@ -372,7 +387,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         return self.create_task(call())
 
     def set_default_executor(self, executor: Any) -> None:
-        """Do nothing, because this loop uses no threads."""
+        """Do nothing, because this loop uses no executor."""
 
     def add_signal_handler(self, sig: int, callback: Callable[[*Ts], object], *args: *Ts) -> None:
         """Do nothing, because a simulated process receives no signals."""

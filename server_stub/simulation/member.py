@@ -17,8 +17,10 @@ from ..local.base_member import READY_SECONDS, STOP_SECONDS
 from ..local.errors import LocalMemberError
 from ..local.in_process_member import GRACE_SECONDS
 from ..race import completes
-from .host import HostProcess, SimulatedHost, check_seconds
+from .blocking import blocks_in_threads
+from .host import SimulatedHost, check_seconds
 from .network_loop import NetworkLoop
+from .process import HostProcess
 
 if TYPE_CHECKING:  # the server's dependencies are optional, so it is imported at launch
     from ..config import Settings
@@ -30,7 +32,10 @@ PEER_PORT: Final = 2380
 
 
 class SimulatedMember(SimulatedHost):
-    """A member of a simulated cluster. Methods that take virtual time are coroutines."""
+    """A member of a simulated cluster.
+
+    Methods that take virtual time are coroutines in async code, and block on a simulated thread.
+    """
 
     def __init__(self, loop: NetworkLoop, name: str, directory: Path, flags: Sequence[str]) -> None:
         super().__init__(loop, name)
@@ -64,6 +69,7 @@ class SimulatedMember(SimulatedHost):
         """Whether the member is running, and has begun to serve clients."""
         return self.is_alive and self._ready.is_set()
 
+    @blocks_in_threads
     async def start(self) -> Self:
         """Start the member and wait until it serves clients, which requires a quorum.
 
@@ -93,6 +99,7 @@ class SimulatedMember(SimulatedHost):
         main = self._main(process, settings, self._run, self._stopping)
         self._run = self._loop.create_task(main, context=process.new_context())
 
+    @blocks_in_threads
     async def wait_until_ready(self, timeout_seconds: float = READY_SECONDS) -> None:
         """Wait until the member serves clients, and kill it on timeout.
 
@@ -122,6 +129,7 @@ class SimulatedMember(SimulatedHost):
             self._stopping.set()
             self._process.resume()  # it has to release its files
 
+    @blocks_in_threads
     async def stop(self, timeout_seconds: float = STOP_SECONDS) -> int:
         """Shut the member down gracefully, as SIGTERM would, and kill it on timeout.
 
@@ -144,6 +152,7 @@ class SimulatedMember(SimulatedHost):
             raise LocalMemberError(f"member {self.name} did not stop within {timeout_seconds} s")
         return int(bool(self.output))
 
+    @blocks_in_threads
     async def restart(self) -> Self:
         """Stop the member if it is running, and start it with the same address and data.
 

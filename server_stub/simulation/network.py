@@ -8,7 +8,7 @@ import struct
 from collections import deque
 from collections.abc import Callable
 from ipaddress import IPv4Address, ip_address
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from ...ordered_set import OrderedSet
 from .loop import VirtualLoop
@@ -67,6 +67,13 @@ class Network:
         if not self.is_shuffled.get(record, True):
             return addresses
         return self._dns_random.sample(addresses, len(addresses))
+
+    def getaddrinfo(self, name: str, port: int) -> list[Any]:
+        """Resolve a name like ``socket.getaddrinfo``."""
+        return [
+            (socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", (address, port))
+            for address in self.resolve(name)
+        ]
 
     def link(self, sender: str, receiver: str) -> Link:
         """Return the link from one address to another."""
@@ -134,6 +141,11 @@ class Pipe:
     def excess_bytes(self) -> int:
         """The queued bytes that a kernel would not have accepted from the process yet."""
         return max(0, self._queued_bytes - SEND_BUFFER_BYTES)
+
+    @property
+    def free_bytes(self) -> int:
+        """The space in the send buffer."""
+        return max(0, SEND_BUFFER_BYTES - self._queued_bytes)
 
     def send(self, data: bytes) -> None:
         self._queue.append(memoryview(data))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import sys
 from collections.abc import Callable
 from concurrent.futures import Executor
 from contextvars import copy_context
@@ -14,15 +15,19 @@ from ...environment import SimulationError
 from .disk import Worker
 from .loop import VirtualLoop
 from .network import LOOPBACK, Network
+from .real_threads import RealThreads
 from .sockets import ListeningSocket, Socket, StreamSocket, Tcp
+from .threads import Scheduler
 from .timeline import Timeline
 from .transport import SimulatedTransport
+from .watchdog import STUCK_SECONDS
 
 Ts = TypeVarTuple("Ts")
 S = TypeVar("S", bound=Socket)
 
 _START_SECONDS: Final = 1000.0
 """A real monotonic clock is never near zero, so code may use zero for "long ago"."""
+_WRAP_FUTURE: Final = asyncio.wrap_future.__code__
 
 
 def _unsupported(feature: str) -> Any:
@@ -35,11 +40,13 @@ def _unsupported(feature: str) -> Any:
 class NetworkLoop(VirtualLoop):
     """The event loop of a simulation. It supports DNS and plaintext TCP over IPv4."""
 
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, stuck_seconds: float = STUCK_SECONDS) -> None:
         super().__init__(seed, _START_SECONDS)
         self.timeline = Timeline(lambda: self.elapsed_seconds)
         self.network = Network(self, self.timeline)
         self.tcp = Tcp(self.network)
+        self.scheduler = Scheduler(self, stuck_seconds)
+        self._real_threads = RealThreads(self.scheduler)
 
     set_task_factory = _unsupported("a task factory")
     start_tls = _unsupported("TLS")
@@ -49,6 +56,22 @@ class NetworkLoop(VirtualLoop):
     connect_read_pipe = connect_write_pipe = _unsupported("a pipe")
     add_writer = sock_accept = sock_recv = sock_sendall = _unsupported("a real socket")
 
+    # Threads
+
+    def _can_advance_to(self, moment: float) -> bool:
+        self._real_threads.hold_clock(moment)
+        return not self.ready
+
+    def _on_real_thread(self) -> None:
+        super()._on_real_thread()
+        self._real_threads.on_callback()
+
+    def create_future(self) -> asyncio.Future[Any]:
+        future, caller = super().create_future(), sys._getframe(1)
+        if caller.f_code is _WRAP_FUTURE:  # asyncio tells its loop in no other way
+            self._real_threads.add(caller.f_locals["future"], future)
+        return future
+
     def run_in_executor(
         self, executor: Executor | None, func: Callable[[*Ts], object], *args: *Ts
     ) -> Any:
@@ -56,15 +79,12 @@ class NetworkLoop(VirtualLoop):
             return asyncio.wrap_future(executor.submit(func, *args), loop=self)
         return super().run_in_executor(executor, func, *args)
 
+    # Connecting
+
     async def getaddrinfo(self, host: Any, port: Any, **_: Any) -> list[Any]:
         await asyncio.sleep(0)
         name = host.decode() if isinstance(host, bytes) else host or LOOPBACK
-        return [
-            (socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", (address, int(port or 0)))
-            for address in self.network.resolve(name)
-        ]
-
-    # Connecting
+        return self.network.getaddrinfo(name, int(port or 0))
 
     async def sock_connect(self, sock: Any, address: Any) -> None:
         connecting, ended = _simulated(sock, StreamSocket), asyncio.Event()

@@ -1,4 +1,4 @@
-"""The ``etcd_simulation`` marker, which runs an async test in a simulation, once per seed.
+"""The ``etcd_simulation`` marker, which runs a plain or async test in a simulation, once per seed.
 
     @pytest.mark.etcd_simulation(seeds=20)
     async def test_a_write_survives_the_leader(etcd_cluster, etcd_async_client):
@@ -20,8 +20,8 @@ import shlex
 import subprocess
 import sys
 from argparse import ArgumentTypeError
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from contextlib import AsyncExitStack
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AsyncExitStack, ExitStack
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 import pytest
@@ -30,10 +30,11 @@ if TYPE_CHECKING:
     from .cluster import SimulatedCluster
 
 MARKER: Final = "etcd_simulation"
-_OPTIONS: Final = ("seeds", "size", "faults", "deadline_seconds")
-_SIMULATED_FIXTURES: Final = frozenset({"etcd_cluster", "etcd_member", "etcd_async_client"})
+_OPTIONS: Final = ("seeds", "size", "faults", "deadline_seconds", "stuck_seconds")
+_SIMULATED_FIXTURES: Final = frozenset(
+    {"etcd_cluster", "etcd_member", "etcd_client", "etcd_async_client"}
+)
 _REAL_TIME_FIXTURES: Final = {
-    "etcd_client": "etcd_async_client",
     "etcd_session_cluster": "etcd_cluster",
     "etcd_session_member": "etcd_member",
 }
@@ -72,8 +73,8 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the marker."""
     config.addinivalue_line(
         "markers",
-        f"{MARKER}(*flags, seeds=1, size=3, faults=False, deadline_seconds=3600):"
-        " run an async test against a simulated cluster in virtual time, once per seed",
+        f"{MARKER}(*flags, seeds=1, size=3, faults=False, deadline_seconds=3600,"
+        " stuck_seconds=10): run a test against a simulated cluster in virtual time, per seed",
     )
 
 
@@ -185,13 +186,13 @@ class SimulatedTest:
 
     def __init__(self, item: pytest.Function) -> None:
         self._item = item
-        self._function: Callable[..., Awaitable[object]] = item.obj
+        self._function: Callable[..., Any] = item.obj
         self.deferred = _dependent_fixtures(item)
         """The fixtures to set up inside the simulation."""
         self.cluster: SimulatedCluster | None = None
         """The cluster, while the simulation runs."""
         self.cleanup = AsyncExitStack()
-        """Callbacks that run inside the simulation, after the test."""
+        """Callbacks that run inside the simulation, after an async test."""
 
     def run(self, /, **arguments: object) -> object:
         """Call the test function in a new simulation."""
@@ -200,18 +201,29 @@ class SimulatedTest:
 
         item = self._item
 
-        async def scenario(cluster: SimulatedCluster) -> object:
+        def call(cluster: SimulatedCluster, cleanup: ExitStack | AsyncExitStack) -> Any:
             __tracebackhide__ = True
             self.cluster = cluster
-            async with self.cleanup:
-                for name in self.deferred:
-                    item.funcargs[name] = item._request.getfixturevalue(name)
-                request: Any = item._request
-                for name in self.deferred:
-                    for definition in _definitions(item, name):
-                        self.cleanup.callback(definition.finish, request)
-                return await self._function(**{name: item.funcargs[name] for name in arguments})
+            request: Any = item._request
+            for name in self.deferred:
+                item.funcargs[name] = request.getfixturevalue(name)
+            for name in self.deferred:
+                for definition in _definitions(item, name):
+                    cleanup.callback(definition.finish, request)
+            return self._function(**{name: item.funcargs[name] for name in arguments})
 
+        async def async_test(cluster: SimulatedCluster) -> object:
+            __tracebackhide__ = True
+            async with self.cleanup:
+                return await call(cluster, self.cleanup)
+
+        def plain_test(cluster: SimulatedCluster) -> object:
+            __tracebackhide__ = True
+            cluster._loop.scheduler.require("a plain test")  # hides the event loop from it
+            with ExitStack() as cleanup:
+                return call(cluster, cleanup)
+
+        scenario = async_test if inspect.iscoroutinefunction(self._function) else plain_test
         flags, options = _marked(item)
         options.pop("seeds", None)
         if "etcd_member" in item.fixturenames:
@@ -226,8 +238,11 @@ class SimulatedTest:
 
 def _validate(item: pytest.Function) -> None:
     """Fail a test that cannot run in a simulation."""
-    if not inspect.iscoroutinefunction(item.obj):
-        _reject(item, "requires an `async def` test; a synchronous test can call simulate()")
+    if inspect.iscoroutinefunction(item.obj):
+        if "etcd_client" in item.fixturenames:
+            _reject(item, "cannot use etcd_client in an `async def` test; use etcd_async_client")
+    elif "etcd_async_client" in item.fixturenames:
+        _reject(item, "cannot use etcd_async_client in a plain test; use etcd_client")
     if not hasattr(item, "callspec") or "etcd_seed" not in item.callspec.params:
         _reject(item, "must mark a function, class or module, not a pytest.param() or a TestCase")
     if any(marker.name == "etcd_options" for marker in item.own_markers):

@@ -16,8 +16,11 @@ from types import FrameType
 from typing import Any, Final
 
 from .host import name_of
-from .loop import Task
+from .loop import Process, Task
 from .network_loop import NetworkLoop
+from .scenario import call_on_thread
+from .threads import SimulatedThread
+from .watchdog import frames_of, module_of
 
 SEED_VARIABLE: Final = "PINWHEEL_SEED"
 _MAX_EVENTS: Final = {"fault": 12, "member": 6, "client": 12}
@@ -25,7 +28,8 @@ _MAX_EVENTS: Final = {"fault": 12, "member": 6, "client": 12}
 _WIDTH: Final = 72
 """With pytest's prefix, this fits 80 columns."""
 _ENDPOINT: Final = re.compile(r"(?:http://)?(\d+\.\d+\.\d+\.\d+)(?::2379)?")
-_LIBRARIES: Final = (__name__.partition(".")[0], "asyncio", "contextlib")
+_PLUMBING: Final = (".runtime.interrupts", ".runtime.reentrancy", ".simulation.threads")
+_LIBRARIES: Final = (__name__.partition(".")[0], "asyncio", "contextlib", "threading")
 
 
 def describe_failure(loop: NetworkLoop, replay: str) -> str:
@@ -61,24 +65,41 @@ def replay_command(seed: int) -> str:
     return f"{SEED_VARIABLE}={seed} {shlex.join(words)}"
 
 
-def describe_tasks(tasks: Iterable[Task]) -> str:
-    """Say what each task waits for. Tasks that wait at the same place are listed once."""
-    counts = Counter(map(_describe_task, tasks))
+def describe_waits(tasks: Iterable[Task], threads: Iterable[SimulatedThread]) -> str:
+    """Say what each thread and task waits for. Those at the same place are listed once."""
+    counts = Counter(("thread", _describe_thread(thread)) for thread in threads)
+    counts.update(("task", _describe_task(task)) for task in tasks if not _is_stand_in(task))
     return "\n".join(
-        f"{f'{count} tasks' if count > 1 else 'Task'} {text}" for text, count in counts.items()
+        f"{f'{count} {kind}s' if count > 1 else kind.title()} {text}"
+        for (kind, text), count in counts.items()
     )
 
 
+def _is_stand_in(task: Task) -> bool:
+    """Return whether a task only waits for the thread of a plain scenario."""
+    return any(frame.f_code is call_on_thread.__code__ for frame in _await_chain(task.get_coro()))
+
+
+def _describe_thread(thread: SimulatedThread) -> str:
+    return _describe(thread.thread.name, thread.process, reversed(frames_of(thread.thread)))
+
+
 def _describe_task(task: Task) -> str:
-    """List the application's frames, and the library function that the last of them awaits."""
     name = task.get_name()
     if name.startswith("Task-"):
         name = name_of(task.get_coro()).rpartition("<locals>.")[2]
-    state = " (paused or killed)" if task.process.is_paused else ""
-    lines, awaited = [f"{name} on {task.process.name}{state}"], list[str]()
-    for frame in _await_chain(task.get_coro()):
+    return _describe(name, task.process, _await_chain(task.get_coro()))
+
+
+def _describe(name: str, process: Process, frames: Iterable[FrameType]) -> str:
+    """List the application's frames, and the library function that the last of them waits for."""
+    state = " (paused or killed)" if process.is_paused else ""
+    lines, awaited = [f"{name} on {process.name}{state}"], list[str]()
+    for frame in frames:
         code = frame.f_code
-        if frame.f_globals.get("__name__", "").partition(".")[0] in _LIBRARIES:
+        if module_of(frame).endswith(_PLUMBING):
+            continue
+        if module_of(frame).partition(".")[0] in _LIBRARIES:
             awaited.append(code.co_qualname)
         else:
             awaited.clear()

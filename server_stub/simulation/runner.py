@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
 import os
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, overload
 
 from ...environment import REAL, SimulationError
 from .cluster import SimulatedCluster
@@ -17,26 +16,59 @@ from .faults import inject_random_faults
 from .host import SimulatedHost
 from .loop import Task, reject_running_loop
 from .network_loop import NetworkLoop
-from .report import SEED_VARIABLE, describe_failure, describe_tasks, replay_command
+from .report import SEED_VARIABLE, describe_failure, describe_waits, replay_command
+from .scenario import run_scenario
+from .threads import SimulatedThread
 from .topology import check_positive
+from .watchdog import STUCK_SECONDS
 
 T = TypeVar("T")
 
 DEADLINE_SECONDS: Final = 3600.0
 MAX_SIZE: Final = 15
 _CLEANUP_SECONDS: Final = 30.0
+_POLL_SECONDS: Final = 0.1
 _CLEANUP_ROUNDS: Final = 5
 """A task may ignore a cancellation or start another task, so cleanup repeats, but not forever."""
 
 
+@overload
 def simulate(
     scenario: Callable[[SimulatedCluster], Awaitable[T]],
+    *,
+    seed: int | None = ...,
+    size: int = ...,
+    flags: Sequence[str] = ...,
+    faults: bool = ...,
+    deadline_seconds: float = ...,
+    stuck_seconds: float = ...,
+    replay: str | None = ...,
+) -> T: ...
+
+
+@overload
+def simulate(
+    scenario: Callable[[SimulatedCluster], T],
+    *,
+    seed: int | None = ...,
+    size: int = ...,
+    flags: Sequence[str] = ...,
+    faults: bool = ...,
+    deadline_seconds: float = ...,
+    stuck_seconds: float = ...,
+    replay: str | None = ...,
+) -> T: ...
+
+
+def simulate(
+    scenario: Callable[[SimulatedCluster], Awaitable[T] | T],
     *,
     seed: int | None = None,
     size: int = 3,
     flags: Sequence[str] = (),
     faults: bool = False,
     deadline_seconds: float = DEADLINE_SECONDS,
+    stuck_seconds: float = STUCK_SECONDS,
     replay: str | None = None,
 ) -> T:
     """Run a scenario against a cluster of the bundled server, in virtual time.
@@ -54,19 +86,22 @@ def simulate(
         assert simulate(scenario, seed=7) is None
 
     Args:
-        scenario: An async function that takes the running cluster.
+        scenario: A function that takes the running cluster. A plain function runs on a simulated
+            thread, where it can use ``Client``, and where the cluster's methods block.
         seed: The seed. None uses the variable ``PINWHEEL_SEED``, or else a random seed.
         size: The number of initial members, up to 15.
         flags: etcd flags for every member.
         faults: Inject random faults, one at a time, until the scenario ends.
         deadline_seconds: The virtual time after which the scenario counts as stuck.
+        stuck_seconds: The real time for which a thread may hold up the simulation.
         replay: The command that a failure suggests. None stands for the current test or program.
 
     Returns:
-        The scenario's result. Tasks that it leaves running are canceled.
+        The scenario's result. Tasks and threads that it leaves running are canceled.
 
     Raises:
-        SimulationError: The deadline passed, or this thread already runs an event loop.
+        SimulationError: The deadline passed, a thread was stuck on something real, or this thread
+            already runs an event loop.
         LocalMemberError: The cluster failed to start, for example because of an invalid flag.
         TypeError: An argument has the wrong type.
         ValueError: An argument is out of range.
@@ -75,8 +110,9 @@ def simulate(
     seed = _default_seed() if seed is None else seed
     _check_arguments(scenario, seed, size, flags)
     check_positive("deadline_seconds", deadline_seconds)
+    check_positive("stuck_seconds", stuck_seconds)
     reject_running_loop()
-    loop = NetworkLoop(seed)  # type: ignore[abstract]
+    loop = NetworkLoop(seed, stuck_seconds)  # type: ignore[abstract]
     with TemporaryDirectory(prefix="etcd-pinwheel-") as directory, closing(loop):
         cluster = SimulatedCluster(loop, Path(directory), size, tuple(flags))
         try:
@@ -100,7 +136,7 @@ def _default_seed() -> int:
 
 def _check_arguments(scenario: object, seed: int, size: int, flags: Sequence[str]) -> None:
     if not callable(scenario):
-        raise TypeError(f"scenario must be an async function; got {scenario!r}")
+        raise TypeError(f"scenario must be a plain or async function; got {scenario!r}")
     if not isinstance(seed, int):
         raise TypeError(f"seed must be an integer; got {seed!r}")
     if not isinstance(size, int) or not 1 <= size <= MAX_SIZE:
@@ -112,17 +148,11 @@ def _check_arguments(scenario: object, seed: int, size: int, flags: Sequence[str
 def _run(
     loop: NetworkLoop,
     cluster: SimulatedCluster,
-    scenario: Callable[[SimulatedCluster], Awaitable[T]],
+    scenario: Callable[[SimulatedCluster], Awaitable[T] | T],
     faults: bool,
     deadline_seconds: float,
 ) -> T:
     __tracebackhide__ = True
-
-    async def run_scenario() -> T:
-        __tracebackhide__ = True
-        if not inspect.isawaitable(running := scenario(cluster)):
-            raise TypeError(f"scenario must be an async function; got {scenario!r}")
-        return await running
 
     async def run_faults() -> None:
         try:
@@ -133,7 +163,7 @@ def _run(
     loop.run_until_complete(cluster.start())
     if faults:
         loop.create_task(run_faults())
-    main = cluster.app.create_task(run_scenario())
+    main: asyncio.Task[T] = cluster.app.create_task(run_scenario(scenario, cluster))
     main.set_name("scenario")
     main.add_done_callback(_ignore_error)  # Ctrl-C propagates through the loop instead
     deadline = loop.now + deadline_seconds
@@ -146,6 +176,9 @@ def _run(
         if task.has_unseen_error and (error := task.exception()):
             error.add_note(f"This error ended a task on {task.process.name} that nothing awaited.")
             raise error
+    for thread, error in loop.scheduler.unseen_errors.items():
+        error.add_note(f"This error ended the thread {thread}, whose result nothing retrieved.")
+        raise error
     if main.done():
         return main.result()
     if loop.now < deadline:
@@ -153,7 +186,7 @@ def _run(
     raise SimulationError(
         f"the scenario did not finish within {deadline_seconds:g} virtual s;"
         " raise deadline_seconds if it needs longer\n"
-        + describe_tasks(task for task in tasks if not task.done())
+        + describe_waits([task for task in tasks if not task.done()], _application_threads(loop))
     )
 
 
@@ -163,12 +196,18 @@ def _tasks_outside(loop: NetworkLoop, cluster: SimulatedCluster) -> list[Task]:
     return [task for task in loop.tasks if task.process.address not in members and not task.done()]
 
 
+def _application_threads(loop: NetworkLoop) -> list[SimulatedThread]:
+    return [thread for thread in loop.scheduler.threads.values() if thread.is_application]
+
+
 def _shut_down(loop: NetworkLoop, cluster: SimulatedCluster) -> None:
     """Cancel the application while the cluster can still serve its cleanup, and stop the rest."""
     loop.timeline._close()
     try:
         _cancel(loop, lambda: _tasks_outside(loop, cluster))
+        _interrupt_threads(loop)
     finally:
+        loop.scheduler.kill_all()
         for member in cluster._created:
             member.kill()
         for member in cluster._created:
@@ -189,6 +228,15 @@ def _cancel(loop: NetworkLoop, unfinished: Callable[[], list[Task]]) -> None:
         for task in tasks:
             loop.run_for(max(deadline - loop.now, 0), until=task)
             _ignore_error(task)  # cleanup is expected to fail after a fault
+
+
+def _interrupt_threads(loop: NetworkLoop) -> None:
+    deadline = loop.now + _CLEANUP_SECONDS
+    for thread in _application_threads(loop):
+        thread.interrupt()
+        thread.process.resume()
+    while _application_threads(loop) and loop.now < deadline:
+        loop.run_for(_POLL_SECONDS)
 
 
 def _ignore_error(task: asyncio.Task[Any]) -> None:

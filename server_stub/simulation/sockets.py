@@ -166,6 +166,10 @@ class StreamSocket(Socket):
         if self._peer is not None and self.error is None:
             self.outgoing.signal(self._peer._on_eof)
 
+    @property
+    def is_readable(self) -> bool:
+        return bool(self._received or self.at_eof or self.error)
+
     def read(self) -> bytes:
         """Return everything that has arrived."""
         data = b"".join(self._received)

@@ -135,7 +135,7 @@ def test_a_test_that_cannot_be_simulated_fails_in_setup_with_the_fix(pytester, r
 
         @simulated
         class TestMarked:
-            def test_sync(self): ...
+            def test_sync(self, etcd_async_client): ...
             async def test_blocking(self, etcd_client): ...
             async def test_session(self, etcd_session_cluster): ...
             async def test_both(self, etcd_cluster, etcd_member): ...
@@ -153,7 +153,7 @@ def test_a_test_that_cannot_be_simulated_fails_in_setup_with_the_fix(pytester, r
     result.assert_outcomes(errors=9)
     result.stdout.fnmatch_lines(
         [
-            "test_sync*requires an `async def` test*",
+            "test_sync*cannot use etcd_async_client*; use etcd_client",
             "test_blocking*cannot use etcd_client*; use etcd_async_client",
             "test_session*cannot use etcd_session_cluster*; use etcd_cluster",
             "test_both*use either etcd_cluster or etcd_member",

@@ -270,7 +270,6 @@ async def test_simulate_is_rejected_inside_an_event_loop():
     ("arguments", "error", "text"),
     [
         ({"scenario": None}, TypeError, "async function"),
-        ({"scenario": len}, TypeError, "async function"),
         ({"seed": "7"}, TypeError, "seed must"),
         ({"size": 0}, ValueError, "size must"),
         ({"size": 1000}, ValueError, "size must"),

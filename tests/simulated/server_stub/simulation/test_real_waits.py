@@ -1,0 +1,147 @@
+"""Simulated threads that wait for real, and real threads that a simulation waits for."""
+
+import asyncio
+import io
+import pdb  # noqa: T100
+import threading
+import time
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
+
+import anyio
+import pytest
+
+from etcd_pinwheel import AsyncClient, Client
+from etcd_pinwheel.testing import SimulationError, simulate
+from tests.support.waiting import eventually
+
+pytestmark = pytest.mark.usefixtures("default_transport")
+run = partial(simulate, seed=0, size=1)
+
+
+def share_a_real_lock(cluster):
+    lock = threading.Lock()
+
+    def culprit():
+        with lock:
+            cluster.sleep(1)
+
+    cluster.submit(culprit)
+    culprit()
+
+
+def spin(cluster):
+    def culprit():
+        while not worker.done():
+            pass
+
+    worker = cluster.submit(cluster.sleep, 1)
+    culprit()
+
+
+def poll_in_real_time(cluster):
+    def culprit():
+        while True:
+            cluster.sleep(0.001)
+            time.sleep(0.2)
+
+    culprit()
+
+
+async def block_the_loop(cluster):
+    lock = threading.Lock()
+
+    def hold():
+        with lock:
+            cluster.sleep(2)
+
+    def culprit():
+        with lock:
+            pass
+
+    cluster.submit(hold)
+    await asyncio.sleep(1)
+    culprit()
+
+
+@pytest.mark.timing
+@pytest.mark.parametrize("scenario", [share_a_real_lock, spin, poll_in_real_time, block_the_loop])
+def test_a_real_wait_fails_with_its_stack_and_the_alternative(scenario):
+    before = set(threading.enumerate())
+    with pytest.raises(SimulationError, match=r"stuck for 0.5 real s") as raised:
+        run(scenario, stuck_seconds=0.5)
+    raised.match(r"(?s)in culprit\n.*cluster.sleep\(\).*cluster.new_lock\(\)")
+    eventually(lambda: set(threading.enumerate()) <= before)
+
+
+@pytest.mark.timing
+def test_a_breakpoint_is_not_a_stuck_thread():
+    class Keyboard:
+        def readline(self):
+            time.sleep(1.5)
+            return "continue"
+
+    def scenario(cluster):
+        pdb.Pdb(stdin=Keyboard(), stdout=io.StringIO(), nosigint=True, readrc=False).set_trace()
+        return "finished"
+
+    assert run(scenario, stuck_seconds=1) == "finished"
+
+
+def test_a_short_real_wait_takes_no_virtual_time():
+    def scenario(cluster):
+        with Client() as etcd:
+            etcd.get("key")
+            start = cluster.timeline.seconds
+            time.sleep(0.2)
+            return cluster.timeline.seconds - start
+
+    assert run(scenario) == 0
+
+
+async def in_anyio(pool, work):
+    await anyio.to_thread.run_sync(work, limiter=anyio.CapacityLimiter(1))
+
+
+async def in_older_pool(pool, work):
+    await asyncio.wrap_future(pool.submit(work))
+
+
+async def in_new_thread(pool, work):
+    loop, ended = asyncio.get_running_loop(), asyncio.Event()
+    threading.Thread(target=lambda: (work(), loop.call_soon_threadsafe(ended.set))).start()
+    await ended.wait()
+
+
+@pytest.mark.parametrize("in_thread", [in_anyio, in_older_pool, in_new_thread])
+def test_the_clock_does_not_outrun_a_real_thread(in_thread):
+    async def scenario(cluster):
+        for _ in range(2):  # the second time, the worker exists and is idle
+            virtual, real = cluster.timeline.seconds, time.perf_counter()
+            await in_thread(pool, partial(time.sleep, 0.15))
+            assert cluster.timeline.seconds - virtual < time.perf_counter() - real + 0.05
+        await asyncio.sleep(600)  # an idle worker does not hold the clock
+
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(int).result()
+        with pytest.warns(RuntimeWarning, match="cannot replay"):
+            run(scenario, stuck_seconds=1000)
+
+
+def test_a_real_thread_can_wait_for_the_simulation():
+    async def scenario(cluster):
+        async with AsyncClient() as etcd:
+            await anyio.to_thread.run_sync(anyio.from_thread.run, etcd.put, "key", "v")
+            return (await etcd.get("key")).text
+
+    with pytest.warns(RuntimeWarning, match="cannot replay"):
+        assert run(scenario) == "v"
+
+
+def test_endless_real_work_holds_the_clock_only_until_the_limit():
+    async def scenario(cluster):
+        (endless := Future()).set_running_or_notify_cancel()
+        await asyncio.wait([asyncio.wrap_future(endless)], timeout=600)
+
+    with pytest.warns(RuntimeWarning, match="raise stuck_seconds"):
+        run(scenario, stuck_seconds=0.1)
