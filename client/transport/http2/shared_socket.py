@@ -98,6 +98,7 @@ class SharedSocket:
         self._is_watched = True
         self._watcher_wakes_at = math.inf
         """The latest time at which :meth:`watch` wakes up and flushes deferred output."""
+        self._watcher_events = POLLIN
         self._watcher_sleep = locked()
         """Released to end :meth:`watch`, which sleeps on it."""
         self._woken, self._waker = environment.current().socket_pair()
@@ -176,6 +177,8 @@ class SharedSocket:
         if self._reader is None:
             if self._followers:
                 release(next(iter(self._followers)).wake)
+            elif self._unsent and self._watcher_events == POLLIN:
+                self._interrupt()  # the reader may have consumed the watcher's interrupt
             if self._has_ended:
                 self._close_if_unused()
 
@@ -219,6 +222,8 @@ class SharedSocket:
                     self._close_if_unused()
                     return
                 is_busy = self._reader is not None
+                self._watcher_events = self._events()
+                poll.modify(self._socket, self._watcher_events)
             if is_busy:
                 self._watcher_wakes_at = self._clock() + BUSY_SECONDS
                 self._watcher_sleep.acquire(True, BUSY_SECONDS)
@@ -346,20 +351,22 @@ class SharedSocket:
             with self.lock:
                 self._is_writing = False
                 was_blocked, self._unsent = bool(self._unsent), data[sent:]
-                if was_blocked or self._unsent:
-                    self._await_writable(bool(self._unsent))
-                    data = b"" if self._unsent else self._take()
-                else:
-                    data = b"" if self.http2.outbox.is_empty else self._take()
+                if was_blocked != bool(self._unsent):
+                    self._await_writable(not was_blocked)
+                has_more = was_blocked or not self.http2.outbox.is_empty
+                data = self._take() if has_more and not self._unsent else b""
                 if self._has_ended:
                     self._close_if_unused()
 
     def _await_writable(self, is_blocked: bool) -> None:
         """Start or stop polling the socket for writability. Requires the lock."""
         self.http2.outbox.writable = not is_blocked
-        events = POLLIN | POLLOUT if is_blocked else POLLIN
-        self._poll.modify(self._socket, events)
-        self._interrupt()
+        if not self._has_ended:
+            self._poll.modify(self._socket, self._events())
+            self._interrupt()
+
+    def _events(self) -> int:
+        return POLLIN | POLLOUT if self._unsent else POLLIN
 
     def _check_alive(self, now: float) -> None:
         """Ping a silent server, or fail the connection if the ping has timed out."""
