@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from ..client.config import Config
-from ..client.endpoints import Endpoint, Tls, tls_name
+from ..client.endpoints import Endpoint, Tls, isolated_endpoints, tls_name
 from ..client.errors import ConfigError
 from ..client.runtime.thread_pool import threads
 from ..client.transport.certificates import read_certificates
@@ -42,6 +42,8 @@ def pin_server_certificates(config: Config, *, may_lack_tls: bool = False) -> Co
 def _pin(endpoint: Endpoint, config: Config, may_lack_tls: bool) -> Endpoint:
     tls = config.tls_of(endpoint)
     if tls is None or endpoint.url.startswith("unixs:"):
+        return endpoint
+    if endpoint not in isolated_endpoints((endpoint,)):  # the client will use a test server instead
         return endpoint
     address = endpoint.url if endpoint.scheme_given else endpoint.target
     try:

@@ -11,17 +11,23 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field, fields
 from ipaddress import ip_address
-from typing import Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
+from .. import environment
 from ..balancers.pickling import accepts_older_pickles
 from .arguments import is_text
 from .errors import ConfigError
 
+if TYPE_CHECKING:
+    from ..isolation import Isolation
+
 DEFAULT_PORT: Final = 2379
+_ISOLATION_MODULE: Final = f"{__name__.rpartition('.client.')[0]}.isolation"
 
 PathLike: TypeAlias = str | os.PathLike[str]
 
@@ -273,7 +279,33 @@ def find_url(written: str, urls: Container[str]) -> str:
     The result may not be in ``urls``. Raises ConfigError if the address is malformed.
     """
     url = normalize(written)
-    return url if url in urls or _has_scheme(written) else _with_tls(url)
+    if url not in urls and not _has_scheme(written):
+        url = _with_tls(url)
+    if url not in urls and (isolation := active_isolation()) and isolation.url in urls:
+        return isolation.url
+    return url
+
+
+def active_isolation() -> Isolation | None:
+    """Return the state of ``pytest --etcd-isolate``, or None if it does not apply to the caller."""
+    if _ISOLATION_MODULE not in sys.modules and "PINWHEEL_TEST_SERVER" not in os.environ:
+        return None  # spares applications the import
+    from ..isolation import active
+
+    return None if environment.current().is_simulated else active
+
+
+def isolated_endpoints(
+    endpoints: tuple[Endpoint, ...], fallback: tuple[Endpoint, ...] = ()
+) -> tuple[Endpoint, ...]:
+    """Under ``pytest --etcd-isolate``, keep only the endpoints of servers that the tests started.
+
+    If there are none, return ``fallback``, or else the test server.
+    """
+    if (isolation := active_isolation()) is None:
+        return endpoints
+    allowed = tuple(each for each in endpoints if isolation.allows(each.target))
+    return allowed or fallback or (Endpoint(isolation.url),)
 
 
 def address_url(url: str, address: str) -> str:

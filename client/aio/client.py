@@ -18,7 +18,7 @@ from ...protos.rpc import Request, Rpc
 from ..arguments import Duration, flag, revision, seconds, whole_number
 from ..channel.endpoint_view import EndpointView, HeldWrites
 from ..config import Config, Settings, resolve_config
-from ..endpoints import Endpoint, EndpointLike, PathLike
+from ..endpoints import Endpoint, EndpointLike, PathLike, active_isolation
 from ..errors import ClientClosed, InvalidArgument
 from ..keys import KeyLike, to_bytes
 from ..operations import kv, raw
@@ -85,6 +85,10 @@ class AsyncClient(AsyncNamespace):
             arguments["endpoints"] = endpoints
         self.config = resolve_config(config, arguments=arguments)
         """The client's settings. A view shows those of its client."""
+        if isolation := active_isolation():
+            from ..redirection import redirect
+
+            self.config = redirect(self.config, isolation)
         core, prefix = AsyncCore.of(self.config), self.config.namespace
         super().__init__(core if prefix is None else core.within(prefix.encode()))
         _clients.add(self)

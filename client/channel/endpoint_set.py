@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 
 from ... import environment
 from ..config import Config
-from ..endpoints import Endpoint, EndpointLike, parse_endpoints
+from ..endpoints import Endpoint, EndpointLike, isolated_endpoints, parse_endpoints
 from ..errors import ConfigError
 from ..runtime import events
 from .channel import Channel
@@ -53,7 +53,7 @@ class EndpointSet(Generic[Setup]):
 
     def read(self, given: EndpointLike | Iterable[EndpointLike]) -> tuple[Endpoint, ...]:
         """Parse user-supplied endpoints and warn of plaintext credentials. Raises ConfigError."""
-        endpoints = parse_endpoints(given, has_tls=self._config.has_tls)
+        endpoints = isolated_endpoints(parse_endpoints(given, has_tls=self._config.has_tls))
         self._check_password(endpoints)
         return endpoints
 

@@ -31,7 +31,7 @@ from ..config_sources.srv import (
     records_of,
     srv_names,
 )
-from ..endpoints import Endpoint
+from ..endpoints import Endpoint, isolated_endpoints
 from ..error_handler.backoff import Backoff
 from ..errors import ClientClosed, ConfigError, DiscoveryFailed, EtcdError
 from ..interceptors.caller import Caller
@@ -135,6 +135,7 @@ class Discovery:
             )
             if not found:
                 raise DiscoveryFailed("no voting member advertises a usable client URL")
+            found = isolated_endpoints(found, self._endpoint_set.endpoints)
             yield from self._check_reachable(found, {member.id for member in listed}, deadline)
             self._endpoint_set.change(found, "sync")
         return self._endpoint_set.endpoints

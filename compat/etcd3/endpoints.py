@@ -82,6 +82,9 @@ class Endpoint:
     def channel(self) -> grpc.Channel:
         """A grpcio channel to this endpoint for the application's stubs, created on first use."""
         options = list(self.options.items())
+        if (isolation := endpoints.active_isolation()) and not isolation.allows(self.native.target):
+            target = endpoints.Endpoint(isolation.url).target
+            return grpc.insecure_channel(target, [("grpc.enable_http_proxy", 0), *options])
         if self.native.tls is None:
             return grpc.insecure_channel(self.netloc, options)
         from ...client.transport.grpcio.channels import credentials_of

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final, Self, TypedDict, Unpack
 
+from ... import isolation
 from .calls import Login, MemberStatus, status_of
 from .certificates import ClientSettings
 from .errors import LocalMemberError
@@ -173,6 +174,7 @@ class AnyMember(Startable):
         """
         if not self.is_ready_in(timeout_seconds):
             raise self.given_up(f"was not ready within {timeout_seconds} s")
+        isolation.allow(self.endpoint)  # until now, an explicit port could be another server's
 
     @abstractmethod
     def is_ready_in(self, timeout_seconds: float) -> bool:

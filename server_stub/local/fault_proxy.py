@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Self
 
+from ... import isolation
 from .loop_thread import LoopThread
 from .ports import HOST
 from .proxy import Connection, Proxy, check_delay
@@ -29,6 +30,8 @@ class FaultProxy:
     def __init__(self, target: str) -> None:
         _, _, port = target.rpartition(":")
         self._proxy = Proxy(int(port), self._admit, self._record_closed)
+        if isolation.active is not None:
+            isolation.active.restrict_proxy(self.endpoint, f"{HOST}:{port}")
         self._closed_client_bytes = 0
         self._delay_seconds = 0.0
         self._flowing = asyncio.Event()

@@ -9,6 +9,7 @@ from contextlib import ExitStack, suppress
 from random import SystemRandom
 from typing import Final
 
+from ... import isolation
 from ..system import CAN_RESERVE_PORTS, CAN_REUSE_ADDRESS, socket_error_text
 from .errors import LocalMemberError
 
@@ -66,6 +67,7 @@ class ReservedPorts:
         """Keep a socket bound until the release, and return its port."""
         port: int = bound.getsockname()[1]
         self._held.append(bound.detach())
+        isolation.allow(f"{HOST}:{port}")  # the port was free, so it is not a real cluster's
         return port
 
 

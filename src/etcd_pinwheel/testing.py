@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from .lazy import lazy_attributes
 
 if TYPE_CHECKING:
+    from .client.redirection import allow_endpoints
     from .environment import SimulationError
     from .server_stub.local import (
         AnyMember,
@@ -52,6 +53,7 @@ __all__ = [
     "SimulationError",
     "Timeline",
     "TimelineEvent",
+    "allow_endpoints",
     "simulate",
 ]
 
@@ -63,6 +65,7 @@ _HOMES = dict.fromkeys(__all__, ".server_stub.local") | {
     "simulate": ".server_stub.simulation.runner",
     "Timeline": ".server_stub.simulation.timeline",
     "TimelineEvent": ".server_stub.simulation.timeline",
+    "allow_endpoints": ".client.redirection",
     "SimulationError": ".environment",
 }
 
