@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, ItemsView, Iterator, Mapping, Sequence, ValuesView
 from functools import partial
@@ -24,7 +25,7 @@ from ...streams.watch import watch_after
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..watch import AsyncWatch
-from .watch_loop import AsyncWatchLoop
+from .watch_loop import AsyncWatchLoop, follow_resets
 
 V = TypeVar("V")
 T = TypeVar("T")
@@ -163,6 +164,10 @@ class AsyncLiveView(Mapping[TextKey, V]):
                 return
             await self._next_version(version, deadline)
 
+    async def _resync(self, seconds: float) -> None:
+        await self.sync(timeout=seconds)
+        self._update(lambda _: self._contents.woken(math.inf, synced=True))  # ends grace periods
+
     async def _discard_load(self, load: int) -> None:
         """Make the background worker load the keys again, unless it already has."""
         self._lost_load = max(self._lost_load, load)
@@ -298,6 +303,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         """Start the background workers."""
         self._start_callbacks()
         self._watch_loop.start(self._watch_loop.run)
+        follow_resets(self)
 
     @shielded
     async def close(self) -> None:

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final, TypeAlias
 
 from .... import environment
+from ...endpoints import active_isolation
 from ...error_handler.retry_modes import is_temporary
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
 from ...keys import to_bytes
@@ -21,7 +22,7 @@ from ..drivers.core import AsyncCore
 from ..key_deletion import KeyDeletion
 from ..kv import AsyncKV
 from ..lease import AsyncLease
-from .watch_loop import AsyncWatchLoop
+from .watch_loop import AsyncWatchLoop, follow_resets
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 DENIED_BACKOFF_SECONDS: Final = 60.0
@@ -89,6 +90,7 @@ class AsyncPresence:
     def start(self, after_seconds: float = 0.0) -> None:
         """Start writing and maintaining the keys in the background."""
         self._watch_loop.start(partial(self._keep, after_seconds))
+        follow_resets(self)
 
     @shielded
     def refresh(self) -> None:
@@ -104,6 +106,11 @@ class AsyncPresence:
     def last_entries(self, lease_id: int) -> Entries:
         """Return the entries to write just before the keys are deleted."""
         return {}
+
+    async def _resync(self, seconds: float) -> None:
+        if self._lease is not None:  # otherwise, the first write may not be due yet
+            self._on_resume()
+            await self._watch_loop.catch_up(seconds)
 
     # Background work
 
@@ -128,7 +135,8 @@ class AsyncPresence:
         await self._watch_loop.wait_for_wake(self._seconds_to_refresh())
         if self._is_lost:
             self._is_lost = False
-            await sleep(self._random.uniform(0, JITTER_SECONDS))
+            if active_isolation() is None:  # the next test would have to wait
+                await sleep(self._random.uniform(0, JITTER_SECONDS))
 
     async def _reconcile(self) -> None:
         """Make the store match the desired entries."""

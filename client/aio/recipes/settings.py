@@ -12,7 +12,7 @@ from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, Typ
 from .... import environment
 from ...arguments import Duration, in_seconds, patience
 from ...core.key_watch import KeyWatch
-from ...endpoints import PathLike
+from ...endpoints import PathLike, active_isolation
 from ...error_handler.retry_modes import is_temporary
 from ...errors import (
     Compacted,
@@ -52,7 +52,7 @@ from ...streams.watch import watch_after
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from .presence import AsyncPresence, Entries
-from .watch_loop import AsyncWatchLoop
+from .watch_loop import AsyncWatchLoop, follow_resets
 
 M = TypeVar("M")
 F = TypeVar("F", bound=Callable[[Any], object])
@@ -355,6 +355,7 @@ class AsyncLiveSettings(Generic[M]):
             raise
         if self._options.report:
             self._report.start(REPORT_AFTER_SECONDS)
+        follow_resets(self)
         return self
 
     async def _begin(self) -> None:
@@ -434,10 +435,15 @@ class AsyncLiveSettings(Generic[M]):
             except (OSError, InvalidArgument) as error:
                 self._report_problem(f"the cache file cannot be written: {error}")
 
+    async def _resync(self, seconds: float) -> None:
+        await self._watch_loop.catch_up(seconds)
+
     def _choose(self, layer: Layer, pointer: bytes | None) -> int:
         """Return the release number to use, or 0. Raise SettingsError if the pointer is gone."""
         if pointer is None and layer in self._releases:
-            raise SettingsError(f"the releases of {layer} have disappeared from the store")
+            isolation = active_isolation()
+            if isolation is None or not isolation.is_resetting:
+                raise SettingsError(f"the releases of {layer} have disappeared from the store")
         options = self._options
         return Pointer.from_json(pointer).chosen_by(options.instance, options.labels)
 

@@ -7,8 +7,9 @@ from collections.abc import Awaitable, Callable
 from typing import Final, Protocol, TypeVar
 
 from .... import environment
+from ...endpoints import active_isolation
 from ...error_handler.backoff import BackoffSequence
-from ...errors import ClientClosed
+from ...errors import ClientClosed, WaitTimedOut
 from ...runtime import events
 from ...runtime.async_background import Background, Work
 from ...runtime.async_waiting import Condition, sleep
@@ -24,6 +25,19 @@ class WakingWatch(Protocol):
     """A watch that calls :meth:`AsyncWatchLoop.wake`."""
 
     def stop(self) -> None: ...
+
+
+class Resettable(Protocol):
+    """A recipe that keeps data from the store in memory."""
+
+    async def _resync(self, seconds: float) -> None:
+        """Catch up with a store that was reset, and forget what the previous test did."""
+
+
+def follow_resets(recipe: Resettable) -> None:
+    """Under ``pytest --etcd-isolate``, have a running recipe resynchronized after each test."""
+    if isolation := active_isolation():
+        isolation.recipes[id(recipe)] = recipe
 
 
 class AsyncWatchLoop:
@@ -46,7 +60,7 @@ class AsyncWatchLoop:
         self._follow = follow
         self._on_error = on_error
         self._workers: list[Background] = []
-        self._is_woken = False
+        self._is_woken = self._is_idle = False
         self.backoff = BackoffSequence(
             environment.new_random(), first_backoff_seconds, MAX_BACKOFF_SECONDS
         )
@@ -89,14 +103,24 @@ class AsyncWatchLoop:
 
     def _take_wake(self) -> bool:
         was_woken, self._is_woken = self._is_woken, False
+        self._is_idle = not was_woken
         return was_woken
+
+    async def catch_up(self, seconds: float) -> None:
+        """Wake the loop, and wait until it has handled the wakeup. Raises WaitTimedOut."""
+        deadline = monotonic() + seconds
+        self.wake()
+        while not (self._is_idle or self.is_over):  # only tests wait, so the loop does not notify
+            if monotonic() > deadline:
+                raise WaitTimedOut(f"the background worker did not catch up within {seconds} s")
+            await sleep(0.001)
 
     # Callable from any thread or task
 
     def wake(self) -> None:
         """End the current wait in :meth:`wait_for_wake`, or the next one if none is in progress."""
         with self.condition:
-            self._is_woken = True
+            self._is_woken, self._is_idle = True, False
             self.condition.notify_all()
 
     async def until(self, predicate: Callable[[], T], deadline: float = math.inf) -> T:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, ItemsView, Iterator, Mapping, Sequence, ValuesView
 from functools import partial
@@ -25,7 +26,7 @@ from ...streams.watch import watch_after
 from ..drivers.core import SyncCore
 from ..kv import KV
 from ..watch import Watch
-from .watch_loop import WatchLoop
+from .watch_loop import WatchLoop, follow_resets
 
 V = TypeVar("V")
 T = TypeVar("T")
@@ -164,6 +165,10 @@ class LiveView(Mapping[TextKey, V]):
                 return
             self._next_version(version, deadline)
 
+    def _resync(self, seconds: float) -> None:
+        self.sync(timeout=seconds)
+        self._update(lambda _: self._contents.woken(math.inf, synced=True))  # ends grace periods
+
     def _discard_load(self, load: int) -> None:
         """Make the background worker load the keys again, unless it already has."""
         self._lost_load = max(self._lost_load, load)
@@ -299,6 +304,7 @@ class LiveView(Mapping[TextKey, V]):
         """Start the background workers."""
         self._start_callbacks()
         self._watch_loop.start(self._watch_loop.run)
+        follow_resets(self)
 
     @shielded
     def close(self) -> None:

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Final, TypeAlias
 
 from .... import environment
+from ...endpoints import active_isolation
 from ...error_handler.retry_modes import is_temporary
 from ...errors import ClientClosed, LeaseNotFound, PermissionDenied
 from ...keys import to_bytes
@@ -22,7 +23,7 @@ from ..drivers.core import SyncCore
 from ..key_deletion import KeyDeletion
 from ..kv import KV
 from ..lease import Lease
-from .watch_loop import WatchLoop
+from .watch_loop import WatchLoop, follow_resets
 
 FIRST_BACKOFF_SECONDS: Final = 0.1
 DENIED_BACKOFF_SECONDS: Final = 60.0
@@ -90,6 +91,7 @@ class Presence:
     def start(self, after_seconds: float = 0.0) -> None:
         """Start writing and maintaining the keys in the background."""
         self._watch_loop.start(partial(self._keep, after_seconds))
+        follow_resets(self)
 
     @shielded
     def refresh(self) -> None:
@@ -105,6 +107,11 @@ class Presence:
     def last_entries(self, lease_id: int) -> Entries:
         """Return the entries to write just before the keys are deleted."""
         return {}
+
+    def _resync(self, seconds: float) -> None:
+        if self._lease is not None:  # otherwise, the first write may not be due yet
+            self._on_resume()
+            self._watch_loop.catch_up(seconds)
 
     # Background work
 
@@ -129,7 +136,8 @@ class Presence:
         self._watch_loop.wait_for_wake(self._seconds_to_refresh())
         if self._is_lost:
             self._is_lost = False
-            sleep(self._random.uniform(0, JITTER_SECONDS))
+            if active_isolation() is None:  # the next test would have to wait
+                sleep(self._random.uniform(0, JITTER_SECONDS))
 
     def _reconcile(self) -> None:
         """Make the store match the desired entries."""
