@@ -1,4 +1,4 @@
-"""The client fixtures, which complement the bundled server's fixtures.
+"""The ``--etcd-isolate`` option, and the client fixtures that complement the server's fixtures.
 
 Every pytest run loads this module, so it imports the clients and asyncio only on first use.
 """
@@ -6,7 +6,8 @@ Every pytest run loads this module, so it imports the clients and asyncio only o
 from __future__ import annotations
 
 import sys
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Generator, Iterator
+from importlib import import_module
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -20,11 +21,38 @@ if TYPE_CHECKING:
 
 _LOOP_SCOPES: Final = ("function", "class", "module", "package", "session")
 _LOOPS_PLUGIN: Final = "etcd-pinwheel-loops"
+_ISOLATION_PLUGIN: Final = "etcd-pinwheel-isolation"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Add ``--etcd-isolate`` and its ini option."""
+    text = "Redirect every etcd client to a test server, and reset its store after each test."
+    parser.getgroup("etcd-pinwheel").addoption("--etcd-isolate", action="store_true", help=text)
+    parser.addini("etcd_isolate", text, type="bool", default=False)
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None, Any, Any]:
+    """Isolate clients before any conftest.py is imported, and before Django's settings are."""
+    _isolate(early_config, has_flag=early_config.known_args_namespace.etcd_isolate)
+    return (yield)
+
+
+def _isolate(config: pytest.Config, *, has_flag: bool) -> None:
+    plugins = config.pluginmanager
+    if (has_flag or config.getini("etcd_isolate")) and not plugins.has_plugin(_ISOLATION_PLUGIN):
+        # Loaded by name like any plugin, because it is a layer above the client and the server.
+        module = import_module("..isolation_plugin", __package__)
+        plugins.register(module.IsolationPlugin(), _ISOLATION_PLUGIN)
 
 
 @pytest.fixture
 def etcd_client(request: pytest.FixtureRequest) -> Iterator[Client]:
     """Provide a client for ``etcd_cluster`` if the test uses it, and for ``etcd_member`` otherwise.
+
+    With ``--etcd-isolate``, it connects to the application's test server, unless the test uses one
+    of those fixtures or the ``etcd_options`` marker. In a test with the ``etcd_simulation`` marker,
+    it connects to all members of the simulated cluster.
 
     Args:
         request: The requesting test, supplied by pytest.
@@ -42,8 +70,8 @@ def etcd_client(request: pytest.FixtureRequest) -> Iterator[Client]:
 def etcd_async_client(request: pytest.FixtureRequest) -> Iterator[AsyncClient]:
     """Provide an asyncio client for ``etcd_cluster`` if the test uses it, or for ``etcd_member``.
 
-    It works with pytest-asyncio and with anyio's asyncio backend. In a test with the
-    ``etcd_simulation`` marker, it connects to all members of the simulated cluster.
+    It works with pytest-asyncio and with anyio's asyncio backend. ``--etcd-isolate`` and the
+    ``etcd_simulation`` marker select its server as they do for ``etcd_client``.
 
     Args:
         request: The requesting test, supplied by pytest.
@@ -58,7 +86,7 @@ def etcd_async_client(request: pytest.FixtureRequest) -> Iterator[AsyncClient]:
 
     if request.node.get_closest_marker("etcd_simulation"):
         simulation = request.getfixturevalue("_etcd_simulation")
-        client = AsyncClient(simulation.cluster.endpoints)
+        client = AsyncClient(**_settings(request))
         simulation.cleanup.push_async_callback(client.close)
         yield client
         return
@@ -73,14 +101,41 @@ def etcd_async_client(request: pytest.FixtureRequest) -> Iterator[AsyncClient]:
 
 def _settings(request: pytest.FixtureRequest) -> dict[str, Any]:
     """Start the test's cluster or member, and return the arguments for a client of it."""
+    from .config import Config, resolve_config
+    from .endpoints import active_isolation
+    from .redirection import DIRECT_CONNECTION, NO_CREDENTIALS
+
+    if request.node.get_closest_marker("etcd_simulation"):
+        cluster = request.getfixturevalue("_etcd_simulation").cluster
+        # No variable applies, so that a seed replays in any shell.
+        return {"endpoints": cluster.endpoints, "config": Config()}
+    # Variables still select behavior, such as the transport, but nothing about the connection.
+    settings = {
+        **DIRECT_CONNECTION,
+        **NO_CREDENTIALS,
+        "grpc_options": {},
+        "metadata": None,
+        "sync_interval": None,
+    }
     if "etcd_cluster" in request.fixturenames:
         server = request.getfixturevalue("etcd_cluster")
         endpoints = server.endpoints
+    elif _uses_test_server(request) and (isolation := active_isolation()):
+        # Resolved without the endpoint, to share a namespace from the application's connection URL.
+        return {"endpoints": isolation.url, "config": resolve_config(arguments=settings)}
     else:
         server = request.getfixturevalue("etcd_member")
         endpoints = [server.endpoint]
     # A project may override those fixtures with objects that have only the endpoints.
-    return {"endpoints": endpoints, **getattr(server, "client_settings", {})}
+    return {**settings, "endpoints": endpoints, **getattr(server, "client_settings", {})}
+
+
+def _uses_test_server(request: pytest.FixtureRequest) -> bool:
+    return (
+        request.config.pluginmanager.has_plugin(_ISOLATION_PLUGIN)
+        and "etcd_member" not in request.fixturenames
+        and request.node.get_closest_marker("etcd_options") is None
+    )
 
 
 def _test_loop(request: pytest.FixtureRequest) -> AbstractEventLoop | None:
@@ -109,6 +164,13 @@ async def _etcd_anyio_loop() -> AsyncIterator[AbstractEventLoop]:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    """Register the plugins that depend on the options and on other plugins."""
+    # The earlier hook does not run if a conftest.py loads this plugin.
+    _isolate(config, has_flag=config.getoption("etcd_isolate"))
+    _register_loop_fixtures(config)
+
+
+def _register_loop_fixtures(config: pytest.Config) -> None:
     """Register a fixture for each loop scope of pytest-asyncio, if that plugin is active."""
     plugin = sys.modules.get("pytest_asyncio.plugin")
     if plugin is None or not config.pluginmanager.is_registered(plugin):
