@@ -69,6 +69,8 @@ class ClientCore(Generic[AnyPump]):
         self.sweeper: list[Any] = []
         """The sweeper of leftover claims, once it is needed."""
         self._claim_checks: list[ClaimChecks] = []
+        self._closed_by: EtcdError | None = None
+        """Set in the root once closing begins. The channel stays open longer, for the releases."""
 
     def __copy__(self) -> Self:
         core = object.__new__(type(self))
@@ -179,6 +181,8 @@ class ClientCore(Generic[AnyPump]):
         options = self._own_caller.options
         caller = self._own_caller.with_options(options._replace(metadata=metadata))
         pump = self._pump(caller, rpc, machine, own)
+        if self.root._closed_by is not None:  # close() has already listed the pumps
+            machine.close(self.root._closed_by)
         if is_named or metadata != options.metadata:  # these may differ for every web request
             machine.linger_seconds = 0.0
         else:
@@ -227,6 +231,7 @@ class ClientCore(Generic[AnyPump]):
 
         Their users have been notified of the loss by then.
         """
+        self.root._closed_by = error
         held = list(self.claims.values()), list(self.leases)
         for checks in self._claim_checks:
             checks.close()

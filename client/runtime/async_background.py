@@ -18,7 +18,7 @@ class Background:
 
     def __init__(self, work: Work, running: OrderedSet[Background]) -> None:
         self._work = work
-        self._is_interrupted = False
+        self._is_interrupted = self._has_begun = False
         self.is_ending = False
         """Whether the work has stopped itself, e.g. from a callback. It ends once that returns."""
         running.add(self)
@@ -26,6 +26,9 @@ class Background:
         self._task.add_done_callback(lambda _: running.discard(self))  # even if it never started
 
     async def _run(self) -> None:
+        self._has_begun = True
+        if self._is_interrupted:  # takes effect at the first wait, so the work can clean up
+            self._task.cancel()
         try:
             await self._work()
         except Exception as error:
@@ -42,7 +45,8 @@ class Background:
             self.is_ending = True
         elif not self._is_interrupted:
             self._is_interrupted = True
-            self._task.cancel()
+            if self._has_begun:
+                self._task.cancel()
 
     @cleanup
     async def stop(self) -> None:

@@ -120,6 +120,7 @@ class AsyncPresence:
             await self._watch_loop.run()
         finally:
             self.is_settled = False
+            self._watch_loop.end()  # in case the client closed before the loop began
             await self._leave()
 
     async def _follow(self) -> None:

@@ -270,7 +270,11 @@ class AsyncRegistration:
         check, seconds = self._options.check, self._options.check_interval_seconds
         assert check is not None
         while self._checks is None or not self._checks.is_ending:
-            result = await result_of(check)
+            try:
+                result = await result_of(check)
+            except BaseException:  # the client is closing, so open() must stop waiting
+                self._was_checked.set()
+                raise
             is_healthy = result is not False and not isinstance(result, BaseException)
             self._failure = "" if is_healthy else f"health check failed: {result!r}"
             lasts = MISSED_CHECKS * seconds if is_healthy else -math.inf

@@ -143,7 +143,10 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
     def start(self, work: Work) -> Background:
         """Start background work that runs until it ends, is stopped, or the client closes."""
         self.begin()
-        return Background(work, self._running)
+        background = Background(work, self._running)
+        if self.caller.channel.closed:  # another thread's close() may have missed it
+            background.interrupt()
+        return background
 
     def in_background(self, work: Work) -> None:
         """Start background work that continues while the client closes.

@@ -121,6 +121,7 @@ class Presence:
             self._watch_loop.run()
         finally:
             self.is_settled = False
+            self._watch_loop.end()  # in case the client closed before the loop began
             self._leave()
 
     def _follow(self) -> None:
