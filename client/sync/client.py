@@ -435,6 +435,8 @@ class Client(Namespace):
     def _end(self) -> None:
         subchannels = self._caller.channel.close()
         try:
+            # Calls that ran during the release may have created streams and claim checks
+            self._core.close(ClientClosed("the client is closed"))
             self._runtime.stop()  # not earlier, because the balancer may still set a timer
             self._core.stop_background(RELEASE_SECONDS)  # whatever remains fails fast now
             self._core.join()

@@ -2,6 +2,9 @@
 
 import asyncio
 
+import pytest
+
+from etcd_pinwheel import ClientClosed
 from tests.support.faults.simulated import followers, simulated, warm
 
 pytestmark = simulated
@@ -14,4 +17,18 @@ async def test_closing_with_an_open_watch_and_a_dead_member_leaves_no_timer(clus
     followers(cluster)[0].kill()
     await asyncio.sleep(0.5)
     await etcd.close()
+    assert cluster.app.resources() == before
+
+
+async def test_first_lock_that_is_granted_during_close_leaves_no_timer(cluster, etcd):
+    before = cluster.app.resources()
+    await warm(etcd)
+    for member in cluster:
+        cluster.delay(cluster.app, member, 0.02)
+    opening = asyncio.create_task(etcd.lock("door", ttl=10).open())
+    await asyncio.sleep(0.07)  # the lease is granted, and the claim is in flight
+    await etcd.close()
+    with pytest.raises(ClientClosed):
+        await opening
+    await asyncio.sleep(0.01)
     assert cluster.app.resources() == before
