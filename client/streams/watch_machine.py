@@ -129,6 +129,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """Start a watch."""
         if self.closed_by is not None:
             watcher.end(self.closed_by)
+            self._do(Notify(watcher))
         else:
             self._mark_down(watcher, now)
             self._enqueue(watcher, now, is_new=True)

@@ -1,4 +1,4 @@
-"""The resources that remain after ``close()``."""
+"""The resources and waiters that remain after ``close()``."""
 
 import asyncio
 
@@ -6,6 +6,7 @@ import pytest
 
 from etcd_pinwheel import ClientClosed
 from tests.support.faults.simulated import followers, simulated, warm
+from tests.support.waiting import eventually_async
 
 pytestmark = simulated
 
@@ -32,3 +33,18 @@ async def test_first_lock_that_is_granted_during_close_leaves_no_timer(cluster, 
         await opening
     await asyncio.sleep(0.01)
     assert cluster.app.resources() == before
+
+
+@pytest.mark.parametrize("fsync_seconds", [0, 1.5], ids=["before the new watch", "after it"])
+async def test_closing_wakes_a_holder_whose_watch_is_being_replaced(cluster, etcd, fsync_seconds):
+    lock = await etcd.lock("door", ttl=60).open()
+    waiting = asyncio.create_task(lock.lost.wait(120))
+    watch = lock._claim._deletion._watch
+    await cluster.restore(await cluster.snapshot(), new_cluster_id=True)
+    await eventually_async(lambda: watch._is_over)
+    assert not waiting.done()
+    for member in cluster:
+        member.slow_disk(fsync_seconds)
+    await etcd.close(timeout=5)
+    assert await asyncio.wait_for(waiting, 0.1)
+    assert lock.lost.reason.value == "closed"
