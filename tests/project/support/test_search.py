@@ -1,7 +1,9 @@
 """The random search draws every ingredient, shrinks plans and detects planted safety bugs."""
 
 import asyncio
+import hashlib
 from dataclasses import replace
+from itertools import islice
 
 import pytest
 
@@ -9,10 +11,14 @@ from etcd_pinwheel import AsyncClient, AsyncJobQueue, AsyncMirror, AsyncWatch, N
 from etcd_pinwheel.client.interceptors import Code
 from tests.support.search import __main__ as command
 from tests.support.search.faults import KINDS
-from tests.support.search.plan import FIRST_COMBINED_SEED, App, Fault, Plan, draw
+from tests.support.search.plan import FIRST_FEATURE_SEED, App, Fault, Plan, blocking_seeds, draw
+from tests.support.search.planted import BUGS, configuring, suitable_plans
 from tests.support.search.properties import check
 from tests.support.search.proxies import PROXIES
 from tests.support.search.recipes import RECIPES
+from tests.support.search.record import Violation
+from tests.support.search.report import Report, Result, examine, is_bug
+from tests.support.search.rules import RULES
 from tests.support.search.runner import run
 from tests.support.search.shrink import shrink
 
@@ -56,11 +62,82 @@ def test_client_with_every_recipe_survives_a_leader_kill():
 
 
 def test_seeds_draw_every_kind_of_fault_and_recipe():
-    plans = [draw(FIRST_COMBINED_SEED + number) for number in range(100)]
+    plans = [draw(FIRST_FEATURE_SEED + number) for number in range(100)]
     assert {plan.proxy for plan in plans} == set(PROXIES)
     assert {fault.kind for plan in plans for fault in plan.faults} == set(KINDS)
     assert {name for plan in plans for app in plan.apps for name in app.recipes} == set(RECIPES)
     assert {len(plan.faults) for plan in plans} == {1, 2, 3}
+
+
+def test_earlier_seeds_keep_their_plans(capsys):
+    for seed in [*range(0, 100_000, 997), FIRST_FEATURE_SEED - 1]:
+        command._print_plan(draw(seed))  # omits the fields that have their default
+    assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "cc14579853b1cb48"
+
+
+def test_about_half_of_the_plans_and_their_applications_are_blocking():
+    plans = [draw(seed) for seed in islice(blocking_seeds(0), 100)]
+    assert 160 < plans[-1].seed - FIRST_FEATURE_SEED < 240
+    assert all(plan.has_blocking_app for plan in plans)
+    apps = [app for plan in plans for app in plan.apps]
+    assert 0.4 < sum(app.is_blocking for app in apps) / len(apps) < 0.6
+    assert sum(app.is_blocking and app.closes_early for app in apps) > 60
+
+
+def test_every_rule_has_a_planted_bug():
+    assert {bug.rule for bug in BUGS.values()} == set(RULES)
+
+
+def test_every_planted_bug_still_applies_and_has_several_plans():
+    for name, bug in BUGS.items():
+        with bug.planted():
+            assert len(suitable_plans(bug)) >= 5, name
+
+
+@pytest.mark.parametrize(
+    ("rule", "faults", "is_permanent", "expected"),
+    [
+        ("safety.once", 3, False, True),
+        ("liveness.call", 1, False, True),
+        ("recovery.call", 2, True, True),
+        ("recovery.call", 2, False, False),
+    ],
+)
+def test_only_temporary_violations_under_several_faults_are_tolerated(
+    rule, faults, is_permanent, expected
+):
+    plan = Plan(0, faults=(Fault("kill", 1, 2),) * faults)
+    assert is_bug(plan, Violation(rule, None, 0, "", is_permanent)) is expected
+
+
+@pytest.mark.parametrize(("seeds", "allowed"), [(10, 1), (399, 1), (1000, 5)])
+def test_rate_of_violations_is_limited(seeds, allowed):
+    def passes(count):
+        violations = [{"liveness.call": ""} if seed < count else {} for seed in range(seeds)]
+        return Report(
+            Result(0, each, is_bug=False, regret={}, cpu_seconds=0) for each in violations
+        ).has_passed
+
+    assert passes(allowed)
+    assert not passes(allowed + 1)
+
+
+def test_regret_shows_wins_and_losses():
+    def regret(fault):
+        result = examine(Plan(0, apps=(App("c1", mix="reads"),), faults=(fault,)), twin_share=1)
+        lines = list(Report([result]).lines())
+        assert max(map(len, lines)) <= 80
+        return next(int(each.split()[-1]) for each in lines if each.startswith(fault.kind))
+
+    assert regret(Fault("pause", 2, 12, (1,))) < 0
+    with configuring(timeout=0.5)():
+        assert regret(Fault("latency", 2, 8, (0, 1, 2), "clients", 0.4)) > 0
+
+
+def test_jobs_report_each_seed_in_order(monkeypatch, capsys):
+    monkeypatch.setattr(command, "draw", lambda seed: replace(small_plan(), seed=seed))
+    assert command.main(["--first=7", "--seeds=2", "--jobs=2"]) == 0
+    assert capsys.readouterr().out.startswith("seed 7: ok\nseed 8: ok\n")
 
 
 def test_shrinking_keeps_only_what_the_failure_needs():
@@ -91,7 +168,7 @@ def test_duplicate_write_fails_the_command(plant, monkeypatch, capsys):
 
     monkeypatch.setattr(command, "draw", lambda _: small_plan())
     assert command.main(["--seeds=1"]) == 1
-    assert "[NEW] safety.once" in capsys.readouterr().out
+    assert "BUG\n  safety.once" in capsys.readouterr().out
 
 
 def test_applied_write_that_is_reported_as_not_sent_is_detected(plant):
@@ -103,6 +180,7 @@ def test_applied_write_that_is_reported_as_not_sent_is_detected(plant):
         return result
 
     assert broken_rules() >= {"safety.not_applied", "liveness.call", "recovery.call"}
+    assert any(each.is_permanent for each in check(run(small_plan()), ["recovery"]))
 
 
 def test_stale_read_is_detected(plant):

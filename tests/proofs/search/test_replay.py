@@ -3,15 +3,13 @@
 import pytest
 
 from tests.support.determinism import in_two_processes
-from tests.support.search.plan import FIRST_COMBINED_SEED
 
 SEEDS = 40
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("start", [0, FIRST_COMBINED_SEED])
-def test_seeds_give_identical_digests_in_two_processes(default_transport, start):
-    command = ["-m", "tests.support.search", "--digests", "--first", start, "--seeds", SEEDS]
+def test_seeds_give_identical_digests_in_two_processes(default_transport):
+    command = ["-m", "tests.support.search", "--digests", "--seeds", SEEDS]
     first, second = in_two_processes(command, command)
     assert len(first) == SEEDS
     assert first == second

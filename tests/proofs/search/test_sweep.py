@@ -1,18 +1,21 @@
-"""Random plans violate no property, except for the open findings."""
+"""Random plans show no bug, and rarely violate liveness or recovery."""
+
+from dataclasses import replace
 
 import pytest
 
-from tests.support.search.findings import attribute
-from tests.support.search.plan import FIRST_COMBINED_SEED, draw
+from tests.support.search.__main__ import main
+from tests.support.search.plan import FIRST_FEATURE_SEED, draw
 from tests.support.search.properties import check
-from tests.support.search.runner import COMMAND, run
+from tests.support.search.runner import run
 
 
-@pytest.mark.timeout(600)  # confirming a regret takes six runs
-@pytest.mark.parametrize(
-    "seed", [*range(60), *range(FIRST_COMBINED_SEED, FIRST_COMBINED_SEED + 60)]
-)
-def test_random_plan_has_only_known_violations(seed):
-    record = run(draw(seed))
-    new = [str(each) for each in check(record) if not attribute(record, each)]
-    assert not new, f"replay and shrink it with: {COMMAND} --seed {seed}"
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("first", [FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 30])
+def test_search_passes(first):
+    assert main([f"--first={first}", "--seeds=30", "--twins=0"]) == 0
+
+
+@pytest.mark.parametrize("seed", range(FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 10))
+def test_plan_without_faults_meets_every_limit(seed):
+    assert check(run(replace(draw(seed), faults=()))) == []

@@ -1,108 +1,116 @@
-"""Search for client bugs with random plans. Exits with 1 if a violation is not a known finding."""
+"""Search for client bugs with random plans.
+
+Exits with 1 on a bug, or if too many seeds violate liveness or recovery.
+"""
 
 import argparse
 import sys
 import textwrap
-import time
 import traceback
-from collections import Counter
-from contextlib import nullcontext
+from concurrent.futures import ProcessPoolExecutor
 from dataclasses import MISSING, fields
+from functools import partial
+from itertools import count, islice
+from multiprocessing import get_context
 
-from .findings import attribute
-from .plan import draw
-from .properties import check
-from .runner import COMMAND, run
+from .plan import FIRST_FEATURE_SEED, blocking_seeds, draw
+from .properties import check, violations_of
+from .report import TWIN_SHARE, Report, distinct, examine, is_bug
+from .rules import RULES
+from .runner import COMMAND, digests, run
 from .shrink import shrink
-from .tradeoffs import TRADEOFFS, without
 
-NEW = "NEW"
 _WIDTH = 80
 
 
 def main(arguments=None):
+    options = _parse(arguments)
+    if options.seed is not None and not options.digests:
+        return _replay(draw(options.seed), options.only, options.timeline)
+    seeds = islice((blocking_seeds if options.blocking else count)(options.first), options.seeds)
+    plans = map(draw, seeds if options.seed is None else [options.seed])
+    if options.digests:
+        for line in _map(digests, plans, options.jobs):
+            print(line, flush=True)
+        return 0
+    return _sweep(_map(partial(examine, twin_share=options.twins), plans, options.jobs))
+
+
+def _parse(arguments):
     parser = argparse.ArgumentParser(prog=COMMAND, description=__doc__)
     add = parser.add_argument
-    add("--first", type=int, default=0, metavar="N", help="the first seed (default: 0)")
-    add("--seeds", type=int, default=100, metavar="N", help="the number of seeds (default: 100)")
-    add("--seed", type=int, metavar="N", help="replay one seed, and shrink its plan")
-    add("--only", metavar="NAME", help="with --seed: the rule or finding to shrink for")
+    number = partial(add, type=int, metavar="N")
+    number("--first", default=FIRST_FEATURE_SEED, help="the first seed (default: %(default)s)")
+    number("--seeds", default=100, help="the number of seeds (default: %(default)s)")
+    number("--jobs", default=1, help="the number of processes (default: %(default)s)")
+    add("--blocking", action="store_true", help="use only seeds that draw the blocking client")
+    twins = "the share of seeds that measure regret (default: %(default)s)"
+    add("--twins", type=float, default=TWIN_SHARE, metavar="SHARE", help=twins)
+    number("--seed", help="replay one seed, and shrink its plan")
+    add("--only", choices=RULES, metavar="RULE", help="with --seed: the rule to shrink for")
     add("--timeline", action="store_true", help="with --seed: print the events and failed calls")
     add("--digests", action="store_true", help="print each seed's hashes, and check nothing")
-    add("--without", choices=TRADEOFFS, metavar="FEATURE", help="disable one of: %(choices)s")
     options = parser.parse_args(arguments)
-    if options.seeds < 1:
-        parser.error(f"--seeds must be at least 1; got {options.seeds}")
+    for name in ("seeds", "jobs"):
+        if (value := getattr(options, name)) < 1:
+            parser.error(f"--{name} must be at least 1; got {value}")
+    if not 0 <= options.twins <= 1:
+        parser.error(f"--twins must be between 0 and 1; got {options.twins}")
     if options.seed is None and (options.only or options.timeline):
         parser.error("--only and --timeline require --seed")
-    with without(options.without) if options.without else nullcontext():
-        return _run(options)
+    return options
 
 
-def _run(options):
-    seeds = range(options.first, options.first + options.seeds)
-    if options.digests:
-        return _print_digests(seeds if options.seed is None else [options.seed])
-    if options.seed is not None:
-        return _replay(draw(options.seed), options.only, options.timeline)
-    return _sweep(seeds)
+def _map(function, plans, jobs):
+    """Yield each plan's result, in order."""
+    if jobs == 1:
+        yield from map(function, plans)
+    else:
+        with ProcessPoolExecutor(jobs, get_context("spawn")) as pool:
+            yield from pool.map(function, plans)
 
 
-def _print_digests(seeds):
-    for seed in seeds:
-        record = run(draw(seed))
-        print(seed, record.timeline.digest[:32], record.digest()[:32], flush=True)
-    return 0
-
-
-def _sweep(seeds):
-    counts, start = Counter(), time.process_time()
-    for seed in seeds:
-        found = _distinct(run(draw(seed)))
-        names = sorted({name for name, _ in found})
-        counts.update(names)
-        _print(f"seed {seed}: {', '.join(names) or 'ok'}")
-        _print_violations({key: each for key, each in found.items() if key[0] == NEW})
-    print(f"\n{len(seeds)} seeds, {(time.process_time() - start) / len(seeds):.1f} CPU s each")
-    for name, count in counts.most_common():
-        print(f"{count:6} {name}")
-    if counts:
-        print(f"Replay and shrink one with: {COMMAND} --seed N")
-    return int(NEW in counts)
+def _sweep(pending):
+    results = []
+    for result in pending:
+        results.append(result)
+        verdict = "BUG" if result.is_bug else "degraded" if result.violations else "ok"
+        _print(f"seed {result.seed}: {verdict}")
+        _print_violations(result.violations)
+    report = Report(results)
+    for line in ("", *report.lines()):
+        _print(line)
+    if any(result.violations for result in results):
+        print(f"Replay and shrink a seed with: {COMMAND} --seed N")
+    return int(not report.has_passed)
 
 
 def _replay(plan, only, has_timeline):
-    _print_plan(plan)
-    found = _distinct(record := run(plan))
-    _print_violations(found)
-    wanted = [key for key in found if only is None or only in key]
-    if wanted:
-        _, rule = key = min(wanted, key=lambda key: key[0] != NEW)
+    record, found = _show(plan, only)
+    has_bug = any(is_bug(plan, each) for each in found.values())
+    if (rule := only or next(iter(found), None)) in found:
         print(f"\nShrinking for {rule}:", flush=True)
-        properties = [rule.partition(".")[0]]
-        plan = shrink(plan, lambda candidate: key in _distinct(run(candidate), properties))
-        _print_plan(plan)
-        _print_violations(_distinct(record := run(plan)))
+        record, _ = _show(shrink(plan, lambda candidate: violations_of(run(candidate), rule)), only)
     else:
-        print(f"No violation matches {only}." if only else "No violation.")
+        print(f"No violation of {only}." if only else "No violation.")
     if has_timeline:
         _print_timeline(record)
     if record.crash:
         traceback.print_exception(record.crash)
-    return int(any(name == NEW for name, _ in found))
+    return int(has_bug)
 
 
-def _distinct(record, *properties):
-    """Return the first violation for each pair of a finding and a rule."""
-    found = {}
-    for violation in check(record, *properties):
-        found.setdefault((attribute(record, violation) or NEW, violation.rule), violation)
-    return found
+def _show(plan, only):
+    _print_plan(plan)
+    record = run(plan)
+    found = distinct(plan, violations_of(record, only) if only else check(record))
+    _print_violations(found)
+    return record, found
 
 
 def _print_violations(found):
-    for (name, _), violation in found.items():
-        _print(f"  [{name}] {violation}")
+    for violation in found.values():
+        _print(f"  {violation}")
 
 
 def _print_timeline(record):

@@ -4,13 +4,17 @@ import zlib
 from bisect import bisect_right
 from dataclasses import dataclass, field, fields, is_dataclass, replace
 from math import inf
+from typing import NamedTuple
 
 from tests.support.consistency.conversion import to_stored
 from tests.support.consistency.history import Timeline
 from tests.support.consistency.model import Change, Stored, Txn
 
 SMALL, LARGE = b"small/", b"large/"
-_MAX_VALUE_BYTES = 40
+KEYS = [SMALL + b"%d" % number for number in range(4)]
+RECIPE_KEYS = b"recipes/"
+_MARKERS = b"__etcd_pinwheel/"
+_MAX_VALUE_BYTES = 1000
 
 
 def transform(value, function):
@@ -51,6 +55,9 @@ class Ledger:
     def __init__(self, namespace):
         self._namespace = namespace
         self.epochs = [Epoch(-inf)]
+        self.escaped_keys = []
+        """The keys that were written outside of the namespace."""
+        self._states = {}
 
     def begin_epoch(self, now, bump):
         self.epochs[-1].end = now
@@ -63,19 +70,70 @@ class Ledger:
             keys = [kv.key.removeprefix(self._namespace) for kv in kvs]
             values = [abridge(to_stored(kv)) if kv.version else None for kv in kvs]
             commits[revision] = now, dict(zip(keys, values, strict=True))
+            allowed = self._namespace, _MARKERS
+            self.escaped_keys += [kv.key for kv in kvs if not kv.key.startswith(allowed)]
 
     def was_restored(self, start=0, end=inf):
         return any(start <= epoch.start <= end for epoch in self.epochs)
 
     def histories(self, prefix):
         """Return the history of a prefix for each epoch that committed anything."""
-        commits, histories = {}, []
+        return [History(epoch, commits, prefix) for epoch, commits in self._with_snapshots()]
+
+    def epoch_at(self, seconds):
+        return next(epoch for epoch in self.epochs if seconds < epoch.end)
+
+    def states(self, seconds, prefix, namespace=b""):
+        """Return the states of a prefix in the epoch of a moment. The run must have ended."""
+        epoch = self.epoch_at(seconds)
+        if (key := (epoch.start, prefix, namespace)) not in self._states:
+            commits = next(commits for each, commits in self._with_snapshots() if each is epoch)
+            self._states[key] = States(commits, prefix, namespace)
+        return self._states[key]
+
+    def _with_snapshots(self):
+        """Yield each epoch that committed anything, with its own and its snapshot's commits."""
+        commits = {}
         for epoch in self.epochs:
             if epoch.commits:
                 first = min(epoch.commits) - epoch.bump
                 commits = {r: each for r, each in commits.items() if r < first} | epoch.commits
-                histories.append(History(epoch, commits, prefix))
-        return histories
+                yield epoch, commits
+
+
+class State(NamedTuple):
+    """The keys under a prefix after a commit."""
+
+    revision: int
+    seconds: float
+    values: dict
+
+
+class States:
+    """The successive states of a prefix, with keys that are relative to a namespace."""
+
+    def __init__(self, commits, prefix, namespace):
+        self._states = [State(0, -inf, {})]
+        for revision, (seconds, values) in sorted(commits.items()):
+            if keys := [key for key in values if key.startswith(namespace + prefix)]:
+                merged = self.last.values | {k.removeprefix(namespace): values[k] for k in keys}
+                existing = {key: each for key, each in merged.items() if each}
+                self._states.append(State(revision, seconds, existing))
+
+    @property
+    def last(self):
+        return self._states[-1]
+
+    def at_revision(self, revision):
+        return self._states[bisect_right(self._states, revision, key=lambda s: s.revision) - 1]
+
+    def at_time(self, seconds):
+        return self.between(seconds, seconds)[0]
+
+    def between(self, start=-inf, end=inf):
+        """Return the states that were current at some time in an interval."""
+        first, last = (bisect_right(self._states, t, key=lambda s: s.seconds) for t in (start, end))
+        return self._states[first - 1 : last]
 
 
 class History:

@@ -9,8 +9,16 @@ OBSERVATION_SECONDS = 4.0
 """The time for which the calls continue after that."""
 HEALTHY_CALL_SECONDS = 1.0
 """The longest call on a cluster without faults."""
+MAX_DRILL_SECONDS = 20.0
+"""The longest wait for a watch to leave a silent member at the end of a run."""
 STOP_SECONDS = 2.0
 """The longest graceful stop of a member in a cluster without other faults."""
+CLOSE_SECONDS = 2.0
+"""The documented limit of ``close()``."""
+SLACK_SECONDS = 0.5
+"""The allowance on a documented time limit, in which a thread may be preempted many times."""
+MAX_VIOLATION_RATE = 0.005
+"""The share of seeds that may violate liveness or recovery for a while, under several faults."""
 MIN_REGRET_CALLS = 3
 MIN_REGRET_SHARE = 0.2
 """Regret is material from this many more failed calls, and this share of those during faults."""

@@ -54,7 +54,7 @@ def _check_calls(record, app):
             is_avoidable = period or any(_long_service(record, app, call.start, call.end))
         if is_avoidable:
             states = ", ".join(record.oracle.periods(app, end=call.end)[-1].states.values())
-            yield Violation("liveness.call", app, call.start, f"{call}; members: {states}", call)
+            yield Violation("liveness.call", app, call.start, f"{call}; members: {states}")
 
 
 def _is_unforeseeable(call, period, failed):
@@ -126,4 +126,4 @@ def _check_maintenance(record):
         if call.error and kinds(call.start, call.end) in (["restart"], ["move_leader"]):
             was_in_flight = call.is_write and call.is_unknown and call.error.attempts == 1
             if has_failed(record, call) and not was_in_flight:
-                yield Violation("liveness.maintenance", call.app, call.start, str(call), call)
+                yield Violation("liveness.maintenance", call.app, call.start, str(call))

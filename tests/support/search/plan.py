@@ -4,18 +4,26 @@ Each ingredient has its own random stream, so a new ingredient leaves a seed's o
 The defaults are the simplest values, which the shrinker tries to restore.
 """
 
+import itertools
 import math
 from dataclasses import dataclass, replace
 from random import Random
 
 from .faults import KINDS
-from .recipes import COMBINED_RECIPES, RECIPES
+from .features import FEATURES
+from .recipes import BASIC_RECIPES, COMBINED_RECIPES
 
 CLIENTS = 6
 CHEAP_RECIPES = ("watch", "lease")
 """The recipes that any plan may have. Each of the others is limited to half of the plans."""
 FIRST_COMBINED_SEED = 54_000
 """Earlier seeds draw none of the ingredients of ``_combine``, because tests record their plans."""
+FIRST_FEATURE_SEED = 1_000_000
+"""Likewise, earlier seeds draw none of the ingredients of ``_add_features``."""
+FEATURE_SHARE = 0.2
+"""The share of those plans that has a given workload of the features package."""
+_COMPANIONS = {"observer": "election", "instance": "service_watcher", "publisher": "settings"}
+"""The workloads that are drawn only together with another."""
 INTERVAL_SECONDS = {"busy": (0.15, 0.6), "quiet": (1, 12), "new": (2, 5)}
 
 
@@ -43,6 +51,14 @@ class App:
     scope: str = "shared"
     """Where the namespace comes from: one object, the client's ``setting``, or an object
     ``per_call``, which also has a view with a request ID."""
+    is_blocking: bool = False
+    """Whether the application uses ``Client`` instead of ``AsyncClient``."""
+    closes_early: bool = False
+    """Whether the application runs the sessions of closing.py instead of calls and recipes."""
+    batch_reads: bool = False
+    """The client's setting. Each get then comes with concurrent gets of the other keys."""
+    has_strict_reads: bool = False
+    sync_interval_seconds: float | None = None
 
     @property
     def timeout_seconds(self):
@@ -81,6 +97,10 @@ class Plan:
 
     def has_fault(self, kind):
         return any(fault.kind == kind for fault in self.faults)
+
+    @property
+    def has_blocking_app(self):
+        return any(app.is_blocking for app in self.apps)
 
     @property
     def lists_members(self):
@@ -122,8 +142,7 @@ def draw(seed):
     access = {"direct": 5, "zones": 2, "dns": 1, "load_balancer": 1, "checked_load_balancer": 1}
     policies = {"health_aware": 17, "round_robin": 1, "pinned_single": 1, "pinned_multi": 1}
     count = dice.pick("faults", {1: 1, 2: 2, 3: 2})
-    recipes = [name for name in RECIPES if name not in COMBINED_RECIPES]
-    recipes = [name for name in recipes if name in CHEAP_RECIPES or dice.chance(name, 0.5)]
+    recipes = [name for name in BASIC_RECIPES if name in CHEAP_RECIPES or dice.chance(name, 0.5)]
     apps = [_draw_app(Dice(seed, "app", n), f"c{n + 1}", size, recipes) for n in range(CLIENTS)]
     faults = [_draw_fault(Dice(seed, "fault", number), size) for number in range(count)]
     spared = tuple(rank for rank in range(size) if rank != faults[0].targets[0])
@@ -140,7 +159,14 @@ def draw(seed):
         apps=tuple(apps),
         faults=_in_order(faults),
     )
-    return _combine(plan) if seed >= FIRST_COMBINED_SEED else plan
+    plan = _combine(plan) if seed >= FIRST_COMBINED_SEED else plan
+    return _add_features(plan) if seed >= FIRST_FEATURE_SEED else plan
+
+
+def blocking_seeds(first=FIRST_FEATURE_SEED):
+    """Return an endless iterator of the seeds whose plans have a blocking client."""
+    seeds = itertools.count(max(first, FIRST_FEATURE_SEED))
+    return (seed for seed in seeds if draw(seed).has_blocking_app)
 
 
 def _combine(plan):
@@ -166,6 +192,61 @@ def _combine_app(dice, app):
     recipes = [each for each in COMBINED_RECIPES if not app.is_new and dice.chance(each, 0.15)]
     scope = dice.pick("scope", {"shared": 1, "setting": 1, "per_call": 1})
     return replace(app, recipes=(*app.recipes, *recipes), scope=scope)
+
+
+def _add_features(plan):
+    """Add further workloads and settings, early closing, and the blocking client.
+
+    To keep the CPU time of a seed, these replace two applications and some of the earlier recipes.
+    """
+    dice = Dice(plan.seed, "features")
+    apps = [_configure(Dice(plan.seed, "features", a.name), a, plan) for a in plan.apps[:-1]]
+    closer = replace(
+        apps.pop(),
+        closes_early=True,
+        interval_seconds=0.3,
+        is_new=False,
+        start_seconds=0.0,
+        idle_after_seconds=None,
+        large_bytes=0,
+        recipes=(),
+    )
+    lasting = [index for index, app in enumerate(apps) if not app.is_new]
+    for name, count in FEATURES.items():
+        if dice.chance(_COMPANIONS.get(name, name), FEATURE_SHARE):
+            for index in dice.random(name).sample(lasting, min(count, len(lasting))):
+                apps[index] = replace(apps[index], recipes=(*apps[index].recipes, name))
+    apps.append(closer)
+    if dice.chance("blocking", 0.5):
+        chosen = [a for a in apps if dice.chance(a.name, 0.75 if a is closer else 0.45)] or [closer]
+        apps = [replace(app, is_blocking=app in chosen) for app in apps]
+    faults = list(plan.faults)
+    if fault := _draw_targeted_fault(Dice(plan.seed, "features", "fault"), plan.size):
+        faults[dice.random("replaced").randrange(len(faults))] = fault
+    return replace(plan, apps=tuple(apps), faults=_in_order(faults))
+
+
+def _configure(dice, app, plan):
+    # A sync would replace a DNS name or a load balancer with the members' own addresses
+    syncs = plan.lists_members and dice.chance("sync", 0.25)
+    return replace(
+        app,
+        recipes=tuple(each for each in app.recipes if dice.chance(each, 0.7)),
+        batch_reads=dice.chance("batch", 0.3),
+        has_strict_reads=dice.chance("strict", 0.3),
+        sync_interval_seconds=dice.uniform("sync", 1, 2.5) if syncs else None,
+    )
+
+
+def _draw_targeted_fault(dice, size):
+    """Return a fault that lets leases expire or followers lag, or None."""
+    kind = dice.pick("kind", {None: 15, "partition_clients": 2, "pause_clients": 1, "latency": 2})
+    if kind is None:
+        return None
+    fault = replace(_draw_fault(dice, size, kind), seconds=dice.uniform("seconds", 5, 20))
+    if kind == "latency":
+        return replace(fault, targets=(size - 1,), variant="peers")
+    return replace(fault, targets=tuple(range(size)))
 
 
 def _in_order(faults):

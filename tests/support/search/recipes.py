@@ -19,9 +19,10 @@ SMALL_BUFFER = BATCH_REVISIONS + 2
 """A smaller one would overflow after each response, and the new watch would hide a gap."""
 JOB_INTERVAL_SECONDS = 8
 _POLL_SECONDS = 0.25
-_EXPECTED = (CallError, StreamError, BreakerOpen)
+EXPECTED = (CallError, StreamError, BreakerOpen)
 
 RECIPES = {}
+BASIC_RECIPES = ("watch", "cache", "lease", "lock", "jobs")
 COMBINED_RECIPES = ("slow_watch", "fenced_lock", "registration", "bulk")
 """The recipes that only plan.py's ``_combine`` draws."""
 
@@ -31,7 +32,7 @@ def recipe(function):
 
     async def repeat(world, app, etcd):
         while not world.closing.is_set():
-            with suppress(*_EXPECTED):
+            with suppress(*EXPECTED):
                 await function(world, app, world.scope(app, etcd), world.record.apps[app])
             await asyncio.sleep(RETRY_SECONDS)
 
@@ -48,7 +49,7 @@ async def watch(world, app, etcd, seen):
         try:
             async for batch in events.batches():
                 watched.batches.append((world.now, to_watched(batch)))
-        except _EXPECTED as error:
+        except EXPECTED as error:
             watched.end, watched.error = world.now, error
 
 
@@ -69,7 +70,7 @@ async def slow_watch(world, app, etcd, seen):
                         async for batch in events.batches():
                             watched.batches.append((world.now, to_watched(batch)))
                 position = {"start_revision": events.revision + 1}
-    except _EXPECTED as error:
+    except EXPECTED as error:
         if watched is not None:
             watched.end = world.now
             watched.error = error if isinstance(error, StreamError) else None
@@ -95,14 +96,16 @@ async def lease(world, app, etcd, seen):
 @recipe
 async def lock(world, app, etcd, seen):
     async with etcd.lock("recipes/lock", ttl=TTL_SECONDS, value=app.name) as held:
-        start, index = world.now, len(seen.locks)
+        start = now = world.now  # read before `lost`, because a thread may be preempted after it
+        index = len(seen.locks)
         while not held.lost.is_set():
-            seen.locks[index:] = [Span(start, world.now, held.fence)]
+            seen.locks[index:] = [Span(start, now, held.fence)]
             # A partitioned holder keeps working, so only `lost` prevents a second holder
             is_served = world.record.oracle.periods(app)[-1].is_served
             if world.now >= start + HOLD_SECONDS and is_served:
                 break
             await asyncio.sleep(_POLL_SECONDS)
+            now = world.now
 
 
 @recipe
@@ -132,9 +135,14 @@ async def registration(world, app, etcd, seen):
 @recipe
 async def bulk(world, app, etcd, seen):
     keys = [f"recipes/bulk/{app.name}/{world.now:.3f}/{n}".encode() for n in range(3)]
-    with suppress(*_EXPECTED, BulkWriteError):
+    try:
         await etcd.put_many(dict.fromkeys(keys, b"v"), ttl=TTL_SECONDS, batch_size=2)
         seen.bulk_keys += keys
+    except BulkWriteError as error:
+        seen.bulk_keys += error.written
+        seen.unwritten_keys += error.not_written
+    except EXPECTED:
+        pass
     await asyncio.sleep(JOB_INTERVAL_SECONDS)
 
 
@@ -144,11 +152,12 @@ async def jobs(world, app, etcd, seen):
     async with asyncio.TaskGroup() as group:
         group.create_task(_produce(world, app, queue, seen))
         while not world.closing.is_set():
-            with suppress(*_EXPECTED):
+            with suppress(*EXPECTED):
                 start = world.now
                 async with queue.take(ttl=TTL_SECONDS, worker=app.name) as job:
+                    taken_at = world.now
                     if not job.lost.is_set():
-                        seen.jobs_taken.append(Span(start, world.now, job.text))
+                        seen.jobs_taken.append(Span(start, taken_at, job.text))
                     await asyncio.sleep(1)
                     await job.done()
                     seen.jobs_done.append(Span(start, world.now, job.text))

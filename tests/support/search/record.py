@@ -10,7 +10,9 @@ from etcd_pinwheel import OutcomeUnknown
 from tests.support.consistency.model import Get, Read
 
 from .ledger import Ledger
+from .limits import DETECTION_SECONDS
 from .oracle import Oracle
+from .rules import RULES
 
 
 class BreakerOpen(Exception):
@@ -28,9 +30,18 @@ class Span(NamedTuple):
         return self.start <= end and start <= self.end
 
 
+class Note(NamedTuple):
+    """An observation at ``end``, in a round of a workload that began at ``start``."""
+
+    app: Any
+    start: float
+    end: float
+    subject: Any
+
+
 @dataclass
 class Call:
-    """A key-value call. Its application and number identify it across runs of one schedule."""
+    """A key-value call."""
 
     app: Any
     number: int
@@ -41,6 +52,11 @@ class Call:
     header: Any = None
     outcome: Any = None
     error: Exception | None = None
+
+    @property
+    def id(self):
+        """The call's identity across runs of one schedule. Batched gets share a number."""
+        return self.app, self.number, getattr(self.request, "key", None)
 
     @property
     def is_write(self):
@@ -97,12 +113,20 @@ class AppRecord:
     """Spans in which a lock's condition was false although its key still existed afterward."""
     bulk_keys: list = field(default_factory=list)
     """The keys that ``put_many`` reported as written."""
+    unwritten_keys: list = field(default_factory=list)
+    """The keys that ``put_many`` reported as not written."""
     is_registered: bool = False
     """Whether the application's service instance existed at the end."""
     jobs_put: dict = field(default_factory=dict)
     """The span of each payload's ``put``, with its error."""
     jobs_taken: list = field(default_factory=list)
     jobs_done: list = field(default_factory=list)
+    notes: dict = field(default_factory=lambda: defaultdict(list))
+    """The notes of each workload in the features package."""
+    sessions: list = field(default_factory=list)
+    """The clients that were closed at random moments."""
+    unsynced: list = field(default_factory=list)
+    """The URLs that were either an endpoint or a member at the end, but not both."""
     ejected: list = field(default_factory=list)
     """The endpoints that were out of the rotation at the end."""
     failover_seconds: float | None = None
@@ -135,6 +159,24 @@ class Record:
     def faults_during(self, start, end):
         return [each.subject for each in self.faults if each.overlaps(start, end)]
 
+    def notes(self, feature):
+        """Yield a workload's notes, except for those that a restore leaves uncertain."""
+        for app in self.plan.apps:
+            for note in self.apps[app].notes.get(feature, ()):
+                epoch = self.ledger.epoch_at(note.start)
+                if epoch.commits and note.end < epoch.end:
+                    yield note
+
+    def was_paused(self, app, start, end):
+        faults = self.faults_during(start, end)
+        return any(fault.kind == "pause_clients" and app.zone in fault.targets for fault in faults)
+
+    def was_calm(self, app, start, end):
+        """Return whether an interval and the detection time before it were free of faults."""
+        start -= DETECTION_SECONDS
+        is_healthy = all(period.is_healthy for period in self.oracle.periods(app, start, end))
+        return is_healthy and end < self.finished_at and not self.faults_during(start, end)
+
     def is_from_stray(self, call):
         return call.header is not None and call.header.cluster_id in self.oracle.stray_ids
 
@@ -151,8 +193,13 @@ class Violation:
     app: Any
     seconds: float
     text: str
-    call: Call | None = None
+    is_permanent: bool = False
+    """Whether the client had still not recovered when the run ended."""
+
+    def __post_init__(self):
+        assert self.rule in RULES, f"add {self.rule} to rules.py"
 
     def __str__(self):
         subject = f" {self.app.name}" if self.app else ""
-        return f"{self.rule}{subject} at {self.seconds:.1f} s: {self.text}"
+        suffix = " (never recovered)" if self.is_permanent else ""
+        return f"{self.rule}{subject} at {self.seconds:.1f} s: {self.text}{suffix}"

@@ -3,15 +3,21 @@
 Under ``health_aware``, calls recover after the detection time. After the recovery time, busy
 clients use every endpoint and write to the leader, and a watch leaves a newly silent member within
 the detection time. That failover is not timed behind a load balancer.
+
+A violation is permanent if it still holds at the end of the run. Mere slowness is not.
 """
 
+from functools import partial
+
+from .features import FEATURES
 from .ledger import SMALL
-from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, RECOVERY_SECONDS
+from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, MAX_DRILL_SECONDS, RECOVERY_SECONDS
 from .proxies import is_oversized
 from .record import Violation
 
 _MIN_CALLS = 5
 """A client with fewer calls during the observation has too little traffic to judge its routing."""
+_permanent = partial(Violation, is_permanent=True)
 
 
 def check(record):
@@ -27,26 +33,35 @@ def _check_calls(record, app):
     seconds = DETECTION_SECONDS if record.plan.policy == "health_aware" else RECOVERY_SECONDS
     last = record.oracle.periods(app)[-1]
     if not last.is_healthy or last.start > record.repaired_at + RECOVERY_SECONDS:
-        yield Violation("recovery.cluster", app, last.start, f"the members are {last.states}")
+        text = f"the members are {last.states}"
+        yield Violation("recovery.cluster", app, last.start, text, is_permanent=not last.is_healthy)
     recovered_at = max(record.repaired_at + seconds, last.start + DETECTION_SECONDS)
+    final = {(call.prefix, call.is_write): call for call in record.apps[app].calls}
     for call in record.apps[app].calls:
         is_slow = call.end - call.start > HEALTHY_CALL_SECONDS
         is_failed = call.error and not is_oversized(call.error)
         if call.start > recovered_at and (is_failed or is_slow):
-            yield Violation("recovery.call", app, call.start, str(call), call)
+            is_permanent = bool(is_failed) and call is final[call.prefix, call.is_write]
+            yield Violation("recovery.call", app, call.start, str(call), is_permanent)
 
 
 def _check_recipes(record, app, last_revision):
     seen, end = record.apps[app], record.finished_at
     if seen.failover_seconds and seen.failover_seconds > DETECTION_SECONDS:
         text = f"the watch left a silent member after {seen.failover_seconds:.1f} s"
-        yield Violation("recovery.detection", app, end, text)
+        is_permanent = seen.failover_seconds >= MAX_DRILL_SECONDS
+        yield Violation("recovery.detection", app, end, text, is_permanent)
     if "watch" in app.recipes and not (seen.watches and seen.watches[-1].position >= last_revision):
-        yield Violation("recovery.watch", app, end, "the watch missed the last event")
+        yield _permanent("recovery.watch", app, end, "the watch missed the last event")
     if "registration" in app.recipes and not seen.is_registered:
-        yield Violation("recovery.registration", app, end, "the instance is absent")
+        yield _permanent("recovery.registration", app, end, "the instance is absent")
     if "lock" in app.recipes and not any(each.start > record.repaired_at for each in seen.locks):
-        yield Violation("recovery.lock", app, end, "never got the lock again")
+        yield _permanent("recovery.lock", app, end, "never got the lock again")
+    for name in filter(FEATURES.get, app.recipes):
+        if not any(note.end > record.repaired_at for note in seen.notes.get(name, ())):
+            yield _permanent("recovery.recipe", app, end, f"{name} never worked again")
+    if seen.unsynced:
+        yield _permanent("recovery.endpoints", app, end, f"is wrong about {seen.unsynced}")
 
 
 def _check_routing(record, app):
@@ -54,7 +69,7 @@ def _check_routing(record, app):
     start = record.repaired_at + RECOVERY_SECONDS
     calls = [call for call in seen.calls if call.start > start and call.header]
     if len(calls) >= _MIN_CALLS and seen.ejected:
-        yield Violation("recovery.rotation", app, end, f"still avoids {', '.join(seen.ejected)}")
+        yield _permanent("recovery.rotation", app, end, f"still avoids {', '.join(seen.ejected)}")
     writers = [call.header.member_id for call in calls if call.is_write]
     leader = record.oracle.periods(app)[-1].leader
     # Only root may ask a member whether it leads
@@ -63,4 +78,4 @@ def _check_routing(record, app):
         direct = writers.count(leader[0])
         if 2 * direct < len(writers):
             text = f"sent {direct} of {len(writers)} writes to the leader"
-            yield Violation("recovery.leader", app, end, text)
+            yield Violation("recovery.leader", app, end, text, is_permanent=not direct)

@@ -14,8 +14,15 @@ from tests.support.consistency.model import Put
 
 from .etcd_behavior import awaiting_token_indexes, dropping_proposals
 from .faults import inject
+from .features.reads import streaming_small_scans
 from .ledger import LARGE, SMALL
-from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, OBSERVATION_SECONDS, RECOVERY_SECONDS
+from .limits import (
+    DETECTION_SECONDS,
+    HEALTHY_CALL_SECONDS,
+    MAX_DRILL_SECONDS,
+    OBSERVATION_SECONDS,
+    RECOVERY_SECONDS,
+)
 from .plan import App
 from .proxies import PROXIES
 from .record import Call, Record
@@ -27,7 +34,6 @@ COMMAND = "python -m tests.support.search"
 _FLAGS = ["--heartbeat-interval=200"]
 """Half the heartbeats save CPU time. The election timeout keeps its default."""
 _DEADLINE_SECONDS = 400
-_MAX_DRILL_SECONDS = 20
 
 
 def run(plan, *, faults_only=False, original=None):
@@ -49,12 +55,19 @@ def run(plan, *, faults_only=False, original=None):
         if plan.awaits_token_indexes:
             cleanup.enter_context(awaiting_token_indexes())
         cleanup.enter_context(PROXIES[plan.proxy]())
+        cleanup.enter_context(streaming_small_scans())
         options = {"deadline_seconds": _DEADLINE_SECONDS, "replay": f"{COMMAND} --seed {plan.seed}"}
         try:
             simulate(scenario, seed=plan.seed, size=plan.size, flags=_FLAGS, **options)
         except Exception as error:
             record.crash = error
     return record
+
+
+def digests(plan):
+    """Return a line with the seed, and the hashes of its timeline and its observations."""
+    record = run(plan)
+    return f"{plan.seed} {record.timeline.digest[:32]} {record.digest()[:32]}"
 
 
 def _recording_commits(world):
@@ -111,7 +124,7 @@ async def _run_phases(world, faults_only):
             await _drill(world)
         world.closing.set()
         await asyncio.gather(*apps)
-    await asyncio.sleep(0.01)  # asyncio closes a socket in a later iteration of the loop
+    await world.settle(plan.apps)
     for app in plan.apps:
         record.apps[app].leaks = world.hosts[app.name].resources()
 
@@ -124,6 +137,9 @@ async def _recover(world):
         views = _member_views(world, client).items()
         ejected = [host.name for host, view in views if not (view and view.standing.eligible)]
         record.apps[app].ejected = ejected
+        if app.sync_interval_seconds:
+            urls = {member.client_url for member in world.members}
+            record.apps[app].unsynced = sorted(urls.symmetric_difference(client.endpoints))
 
 
 def _member_views(world, client):
@@ -158,7 +174,7 @@ async def _drill(world):
                 waiting.append(world.record.apps[app])
     revision = await _write(world, SMALL, Put(SMALL + b"last", b"last"))
     start = world.now
-    while waiting and world.now < start + _MAX_DRILL_SECONDS:
+    while waiting and world.now < start + MAX_DRILL_SECONDS:
         await asyncio.sleep(0.1)
         for seen in waiting:
             seen.failover_seconds = world.now - start

@@ -1,8 +1,6 @@
 """Property 1: nothing that a client reports is wrong, under any policy.
 
-Histories are linearizable. Rejected writes were not applied, and only ``at_least_once`` applies a
-write twice. Watches are complete, caches converge, a lock has one holder, and jobs are neither lost
-nor run after ``done()``. No task, timer or socket outlives ``close()``.
+rules.py lists the guarantees. The features package and closing.py check their own workloads.
 
 A stray is a wiped member that runs as its own cluster. Under ``health_aware``, it serves no call
 once a majority has been reachable for the detection time. A client's recipes are exempt from safety
@@ -19,11 +17,12 @@ from math import inf
 from etcd_pinwheel import Compacted, HistoryLost, NotSent, Refused
 from tests.support.consistency import history as checker
 from tests.support.consistency.history import Operation, WatchedRevision
-from tests.support.consistency.model import Delete, Put, Txn
+from tests.support.consistency.model import Delete, Put, Read, Txn
 from tests.support.consistency.watching import check_watch
 
+from . import closing, features
 from .ledger import LARGE, SMALL
-from .limits import DETECTION_SECONDS
+from .limits import DETECTION_SECONDS, SLACK_SECONDS
 from .recipes import TTL_SECONDS
 from .record import Violation
 
@@ -41,11 +40,19 @@ def check(record):
         yield from _check_watches(record, app, histories)
         yield from _check_cache(record, app, histories[-1])
         yield from _check_results(record, app)
+        yield from _check_monotonic_reads(record, app)
     yield from _check_locks(record, apps)
+    if len(apps) == len(record.plan.apps):
+        for check_feature in features.CHECKS:
+            yield from check_feature(record)
+    if keys := record.ledger.escaped_keys:
+        yield Violation("safety.namespace", None, 0, f"{keys[0]} is outside of the namespace")
     if all(app in apps for app in record.plan.apps if "jobs" in app.recipes):
         yield from _check_jobs(record)
     for app in record.plan.apps:
         yield from _check_cluster(record, app)
+        yield from _check_timeouts(record, app)
+        yield from closing.check(record, app)
         if leaks := record.apps[app].leaks:
             yield Violation("safety.leak", app, record.finished_at, ", ".join(leaks))
 
@@ -68,7 +75,42 @@ def _check_cluster(record, app):
         if record.is_from_stray(call) and _can_outvote(record.plan):
             periods = record.oracle.periods(app, call.start - DETECTION_SECONDS, call.end)
             if all(period.reaches_majority for period in periods):
-                yield Violation("safety.cluster", app, call.start, f"a stray served {call}", call)
+                yield Violation("safety.cluster", app, call.start, f"a stray served {call}")
+
+
+def _check_timeouts(record, app):
+    for call in record.apps[app].calls:
+        is_late = call.end - call.start > app.timeout_seconds + SLACK_SECONDS
+        if is_late and not record.was_paused(app, call.start, call.end):
+            yield Violation("safety.timeout", app, call.start, str(call))
+
+
+def _check_monotonic_reads(record, app):
+    if record.plan.policy != "health_aware" or app.is_new:
+        return
+    for start, end, known, revision in _serializable_reads(record, app):
+        # A restore resets the remembered revision, whenever the client notices it
+        if revision < known and not record.ledger.was_restored(end=end):
+            period = record.oracle.served_throughout(app, start - DETECTION_SECONDS, end)
+            # A load balancer decides which member the client can reach
+            had_choice = period and (period.is_healthy or not record.plan.has_load_balancer)
+            if app.has_strict_reads or had_choice:
+                text = f"read revision {revision} after seeing {known}"
+                yield Violation("safety.monotonic", app, start, text)
+
+
+def _serializable_reads(record, app):
+    """Yield each read's interval, the highest revision seen before it, and its own revision."""
+    seen = record.apps[app]
+    calls = [call for call in seen.calls if call.header and not record.is_from_stray(call)]
+    revisions = [(call.end, call.header.revision) for call in calls]
+    revisions += [(at, batch.revision) for each in seen.watches for at, batch in each.batches]
+    for call in calls:
+        if isinstance(call.request, Read) and call.request.serializable:
+            known = max((revision for at, revision in revisions if at < call.start), default=0)
+            yield call.start, call.end, known, call.header.revision
+    for note in seen.notes.get("read_back", ()):
+        yield note.start, note.end, *note.subject
 
 
 def _check_calls(record, history, prefix):
@@ -100,9 +142,9 @@ def _value(request):
 
 def _check_write(call, times):
     if times and isinstance(call.error, NotSent | Refused):
-        yield Violation("safety.not_applied", call.app, call.start, f"applied, but {call}", call)
+        yield Violation("safety.not_applied", call.app, call.start, f"applied, but {call}")
     if times > 1 and call.app.retry != "at_least_once":
-        yield Violation("safety.once", call.app, call.start, f"applied {times} times: {call}", call)
+        yield Violation("safety.once", call.app, call.start, f"applied {times} times: {call}")
 
 
 def _operations(record, history, call, times):
@@ -176,6 +218,8 @@ def _check_results(record, app):
     commits = [values for each in record.ledger.epochs for _, values in each.commits.values()]
     if missing := set(seen.bulk_keys).difference(*commits):
         yield Violation("safety.bulk", app, record.finished_at, f"never wrote {min(missing)}")
+    if written := set().union(*commits).intersection(seen.unwritten_keys):
+        yield Violation("safety.bulk", app, record.finished_at, f"did write {min(written)}")
 
 
 def _check_locks(record, apps):

@@ -10,11 +10,11 @@ from etcd_pinwheel import CallError, mod_revision
 from tests.support.consistency.conversion import to_op, to_outcome, to_state
 from tests.support.consistency.model import Delete, Get, Put, Read, Txn
 
-from .ledger import LARGE, SMALL, abridge
+from .closing import run_sessions
+from .ledger import KEYS, LARGE, SMALL, abridge
 from .recipes import RECIPES
 from .record import BreakerOpen, Call
 
-KEYS = [SMALL + b"%d" % number for number in range(4)]
 LARGE_KEY = LARGE + b"0"
 LARGE_INTERVAL_SECONDS = 4
 _LULL_DIVISOR = 5
@@ -27,6 +27,9 @@ async def run_app(world, app):
     """Run an application's calls and recipes, and close its client when the run ends."""
     idle_at = world.now + (app.idle_after_seconds or inf)
     await asyncio.sleep(app.start_seconds)
+    if app.closes_early:
+        await run_sessions(world, app)
+        return
     connection = nullcontext() if app.is_new else world.connect(app)
     async with connection as etcd, asyncio.TaskGroup() as group:
         tasks = [group.create_task(RECIPES[name](world, app, etcd)) for name in app.recipes]
@@ -47,8 +50,10 @@ async def _start_calls(world, app, etcd, group, idle_at):
             prefix, key, value = LARGE, LARGE_KEY, value.ljust(app.large_bytes, b".")
         request = _choose(world, random.choice(MIXES[app.mix]), key, value)
         if not world.is_lull or number % _LULL_DIVISOR == 0:
-            call = Call(app, number, prefix, request, world.now)
-            group.create_task(make_call(world, etcd, call))
+            is_batch = app.batch_reads and isinstance(request, Get) and prefix == SMALL
+            for each in map(Get, KEYS) if is_batch and not app.is_new else [request]:
+                call = Call(app, number, prefix, each, world.now)
+                group.create_task(make_call(world, etcd, call))
         due_at += random.uniform(0.5, 1.5) * app.interval_seconds
         await asyncio.sleep(due_at - world.now)
         if due_at > min(idle_at, world.record.finished_at):

@@ -135,9 +135,12 @@ class World:
         async with self._plain_client(leader.endpoint, **self._login()) as client:
             yield self._namespaced(client)
 
-    @asynccontextmanager
-    async def connect(self, app):
-        """Open an application's client, and yield its view or namespace."""
+    def client(self, app):
+        """Create an application's client. Every client under test comes from here."""
+        return AsyncClient(**self.settings(app))
+
+    def settings(self, app):
+        """Return the arguments for an application's client."""
         settings = {"balancer": self.plan.policy, **self._login(), **self._addresses(app)}
         interceptors = [Breaker(self)] if self.plan.has_fault("open_breakers") else []
         if app.interceptor:
@@ -146,14 +149,30 @@ class World:
             settings["namespace"] = self.plan.namespace
         if not app.view_timeout_seconds:
             settings["retry"] = app.retry
-        async with AsyncClient(**settings, **self._headers(), interceptors=interceptors) as client:
+        if app.has_strict_reads and self.plan.policy == "health_aware":
+            settings["balancer_options"] = {"monotonic_reads": "strict"}
+        settings.update(batch_reads=app.batch_reads, sync_interval=app.sync_interval_seconds)
+        return {**settings, **self._headers(), "interceptors": interceptors}
+
+    @asynccontextmanager
+    async def connect(self, app):
+        """Open an application's client, and yield its view or namespace."""
+        async with self.client(app) as client:
             if not app.is_new:
                 self.clients[app] = client
-            etcd = self._namespaced(client) if app.scope == "shared" else client
-            if app.view_timeout_seconds:
-                options = {"timeout": app.view_timeout_seconds, "metadata": {"x-app": app.name}}
-                etcd = etcd.with_options(retry=app.retry, **options)
-            yield etcd
+            yield self.view(app, client)
+
+    def view(self, app, client):
+        """Apply an application's namespace and options to its client."""
+        etcd = self._namespaced(client) if app.scope == "shared" else client
+        if app.view_timeout_seconds:
+            options = {"timeout": app.view_timeout_seconds, "metadata": {"x-app": app.name}}
+            etcd = etcd.with_options(retry=app.retry, **options)
+        return etcd
+
+    async def settle(self, apps):
+        """Let asyncio close the sockets of closed clients, and let their threads exit."""
+        await asyncio.sleep(0.2 if any(app.is_blocking for app in apps) else 0.01)
 
     def scope(self, app, etcd):
         """Return the object for one call or one run of a recipe on a connected client."""
@@ -184,4 +203,6 @@ class World:
         if self.plan.access == "zones":
             zoned = [Endpoint(each.endpoint, zone=f"z{n}") for n, each in enumerate(self.members)]
             return {"endpoints": zoned, "zone": f"z{app.zone % len(zoned)}"}
+        if app.sync_interval_seconds and not (app.is_new or app.closes_early or app.start_seconds):
+            return {"endpoints": self.members[0].endpoint}  # it finds the rest before any fault
         return {"endpoints": [member.endpoint for member in self.members]}

@@ -1,22 +1,15 @@
-"""The shrunk plan of each finding. An open finding is a strict expected failure.
+"""The plans that exposed bugs which are now fixed. A plan's seed is the one that found it."""
 
-A plan's seed is the one that found it. When a finding is fixed, delete it from findings.py. Its
-plan stays here as a regression test.
-"""
-
-import sys
 from dataclasses import replace
 
 import pytest
 
-from tests.support.search.findings import FINDINGS, attribute
 from tests.support.search.plan import App, Fault, Plan, draw
 from tests.support.search.properties import PROPERTIES, check
 from tests.support.search.runner import run
-from tests.support.search.tradeoffs import without
 
 TIMINGS = 40
-"""Some findings need a race or an unlucky choice of member, so each plan gets many seeds."""
+"""Some bugs need a race or an unlucky choice of member, so each plan gets many seeds."""
 
 PLANS = {
     "stray_member_behind_dns": (
@@ -299,17 +292,6 @@ PLANS = {
             faults=(Fault("bandwidth", 4.3, 20.4, variant="clients", amount=34000.0),),
         ),
     ),
-    "cluster_id_check_delays_first_call": (
-        "regret.calls",
-        Plan(
-            733,
-            apps=(App("c3", interval_seconds=3.5, is_new=True, retry="exactly_once"),),
-            faults=(
-                Fault("partition_clients", 6.5, 29.1, targets=(0, 2), variant="two_way"),
-                Fault("latency", 6.9, 24.1, targets=(1,), variant="clients", amount=0.44),
-            ),
-        ),
-    ),
     "checks_miss_a_narrow_peer_link": (
         "liveness.call",
         Plan(
@@ -332,28 +314,14 @@ PLANS = {
 }
 
 
-class Reproduced(Exception):
-    """The plan broke the expected rule in the expected way."""
-
-
-def expecting_failure(name):
-    mark = pytest.mark.xfail(
-        name in FINDINGS, reason="open finding", raises=Reproduced, strict=True
-    )
-    return pytest.param(name, marks=mark)
-
-
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", [expecting_failure(name) for name in PLANS])
+@pytest.mark.parametrize("name", PLANS)
 def test_shrunk_plan_breaks_no_rule(name):
     rule, plan = PLANS[name]
     properties = [each for each in PROPERTIES if each != "regret" or rule.startswith(each)]
     for seed in range(plan.seed, plan.seed + TIMINGS):
         record = run(replace(plan, seed=seed))
-        found = {(attribute(record, v), v.rule): str(v) for v in check(record, properties)}
-        assert not [text for (finding, _), text in found.items() if finding is None], seed
-        if (name, rule) in found:
-            raise Reproduced(found[name, rule])
+        assert not [str(each) for each in check(record, properties)], seed
 
 
 @pytest.mark.parametrize(
@@ -406,61 +374,4 @@ def test_shrunk_plan_breaks_no_rule(name):
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):
-    assert not [str(each) for each in check(run(draw(seed)))]
-
-
-OPEN_SEEDS = {
-    **dict.fromkeys([44125, 47077, 47861, 53799], "holding"),
-    **dict.fromkeys([41036, 46673, 47354, 47717], "draining"),
-    **dict.fromkeys([47249, 84401], "bulky_failover"),
-    # liveness.call: At a peer round trip of 0.5 s, a new client's login and first call take over 3
-    # s through a follower.
-    38288: None,
-    # regret.calls: Client links are slow, and the connection to the leader is reset while it has
-    # all writes in flight.
-    45983: None,
-    # regret.calls: All members resume from a pause, and are killed 2 ms later.
-    47134: None,
-    # recovery.call: At a peer round trip of 60 ms, a new client's large exactly-once write succeeds
-    # in just over 1 s behind a size limit.
-    57085: None,
-    # liveness.call: A load balancer sends a new client to a stray with a slow disk, which passes
-    # every quorum check.
-    73016: None,
-    # liveness.call: At a peer round trip of 0.5 s, a login through a follower leaves too little
-    # time for the first write.
-    82178: None,
-    83082: None,
-    # liveness.call: Three of four members behind a load balancer have narrow links, and a large
-    # write tries two of those.
-    83467: None,
-    # regret.calls: The password changes just as an outage ends, and the calls that round_robin has
-    # queued run just before that.
-    84877: None,
-    85638: None,
-    # liveness.call, liveness.watch: All five members behind a DNS name fall silent as a sixth
-    # joins, and the next lookup comes too late.
-    89655: None,
-}
-"""The seeds that still break a rule, and the trade-off that causes it, if any."""
-
-
-@pytest.mark.timeout(600)
-# A seed's timing depends on the Python version, and on 3.11 some of these miss their violation
-@pytest.mark.xfail(reason="open seed", raises=Reproduced, strict=sys.version_info >= (3, 12))
-@pytest.mark.parametrize("seed", OPEN_SEEDS)
-def test_open_seed_breaks_no_rule(seed):
-    """These seeds have no condition in findings.py, so they hide no other bug."""
-    if violations := check(run(draw(seed))):
-        raise Reproduced(violations[0])
-
-
-@pytest.mark.timeout(600)
-@pytest.mark.parametrize("seed", [seed for seed, tradeoff in OPEN_SEEDS.items() if tradeoff])
-def test_open_seed_breaks_no_rule_without_its_tradeoff(seed):
-    with without(OPEN_SEEDS[seed]):
-        assert not [str(each) for each in check(run(draw(seed)))]
-
-
-def test_every_finding_has_a_plan():
-    assert FINDINGS.keys() <= PLANS.keys()
+    assert not [str(each) for each in check(run(draw(seed)), PROPERTIES)]

@@ -1,0 +1,175 @@
+"""Clients that are closed at random moments, and the guarantees of ``close()``."""
+
+import asyncio
+import math
+from collections import Counter
+from dataclasses import dataclass, field
+from itertools import count
+from random import Random
+
+from etcd_pinwheel import ClaimLost, ClientClosed, LeaseNotFound, WaitTimedOut
+
+from .ledger import RECIPE_KEYS
+from .limits import CLOSE_SECONDS, SLACK_SECONDS
+from .recipes import EXPECTED, TTL_SECONDS
+from .record import BreakerOpen, Span, Violation
+
+_LIFETIME_SECONDS = (1e-4, 10)
+_NEAR_SECONDS = (1e-5, 0.03)
+"""The distance from ``close()`` of the operations that race with it."""
+_PATIENCE_SECONDS = 10
+"""The wait for an operation after ``close()``. It is longer than every timeout."""
+_OPERATIONS_PER_CLIENT = 5
+_CLOSING_ERRORS = (ClientClosed, LeaseNotFound, ClaimLost)
+"""An operation may also notice that ``close()`` has revoked its lease."""
+
+
+@dataclass
+class Session:
+    """The life of one client."""
+
+    name: str
+    start: float
+    closing_at: float = math.inf
+    closed_at: float = math.inf
+    operations: list = field(default_factory=list)
+    """A span for each operation, with its name and its error."""
+    held_keys: list = field(default_factory=list)
+    """The keys of the leases and locks that were open before ``close()``."""
+    leaks: list = field(default_factory=list)
+
+    def hold(self, key):
+        if self.closing_at == math.inf:
+            self.held_keys.append(key)
+
+
+async def _get(etcd, session):
+    await etcd.get(session.name)
+
+
+async def _put(etcd, session):
+    await etcd.put(session.name, "")
+
+
+async def _watch(etcd, session):
+    async with etcd.watch(session.name) as events:
+        async for _ in events:
+            pass
+
+
+async def _lease(etcd, session):
+    async with etcd.lease(TTL_SECONDS) as lease:
+        await etcd.put(key := f"{session.name}/{lease.id:x}".encode(), "", lease=lease)
+        session.hold(key)
+        await lease.lost.wait()
+
+
+async def _lock(etcd, session):
+    """Take a lock, and leave its release to ``close()``."""
+    held = await etcd.lock(f"{session.name}/lock", ttl=TTL_SECONDS, value="").open()
+    session.hold(held.key)
+    await held.lost.wait()
+
+
+async def _cache(etcd, session):
+    async with etcd.mirror(session.name) as cache:
+        async for _ in cache.changes():
+            pass
+
+
+_OPERATIONS = {_get: 2, _put: 2, _watch: 3, _lease: 2, _lock: 2, _cache: 1}
+
+
+async def run_sessions(world, app):
+    """Open and close one client after another, until shortly after the repair."""
+    for number in count():
+        random = Random(f"{world.plan.seed} {app.name} {number}")
+        session = Session(f"sessions/{app.name}-{number}", world.now)
+        resources = world.hosts[app.name].resources
+        before = Counter(resources())
+        async with world.client(app) as client:
+            await _use_and_close(world, app, client, session, random)
+            await world.settle([app])
+            session.leaks = list(Counter(resources()) - before)
+        world.record.apps[app].sessions.append(session)
+        await asyncio.sleep(random.uniform(0.5, 1.5) * app.interval_seconds)
+        if world.is_lull or world.now > world.record.finished_at:
+            return
+
+
+async def _use_and_close(world, app, client, session, random):
+    etcd = world.scope(app, world.view(app, client)).namespace(RECIPE_KEYS)
+
+    async def perform(operation, delay_seconds):
+        await asyncio.sleep(delay_seconds)
+        start, failure = world.now, None
+        try:
+            await operation(etcd, session)
+        except Exception as error:
+            failure = error
+        finally:
+            session.operations.append(Span(start, world.now, (operation.__name__[1:], failure)))
+
+    lifetime = _log_uniform(random, *_LIFETIME_SECONDS)
+    delays = [0, *(_delay(random, lifetime) for _ in range(_OPERATIONS_PER_CLIENT - 1))]
+    operations = random.choices(list(_OPERATIONS), list(_OPERATIONS.values()), k=len(delays))
+    async with asyncio.TaskGroup() as group:
+        tasks = [group.create_task(each) for each in map(perform, operations, delays)]
+        await asyncio.sleep(lifetime)
+        session.closing_at = world.now
+        await client.close()
+        session.closed_at = world.now
+        await asyncio.wait(tasks, timeout=_PATIENCE_SECONDS)
+        for task in tasks:
+            task.cancel()
+
+
+def _delay(random, lifetime):
+    near = _log_uniform(random, *_NEAR_SECONDS)
+    return random.choice([random.uniform(0, lifetime), lifetime - near, lifetime, lifetime + near])
+
+
+def _log_uniform(random, low, high):
+    return math.exp(random.uniform(math.log(low), math.log(high)))
+
+
+def check(record, app):
+    for session in record.apps[app].sessions:
+        end = max(session.closed_at, *(each.end for each in session.operations))
+        is_calm = record.was_calm(app, session.start, session.closed_at)
+        problems = {
+            "safety.close": () if record.was_paused(app, session.start, end) else _delays(session),
+            "safety.close_error": _wrong_outcomes(session, is_calm),
+            "safety.close_release": _remaining_keys(record, session) if is_calm else (),
+            "safety.leak": session.leaks,
+        }
+        for rule, texts in problems.items():
+            if text := ", ".join(texts):
+                yield Violation(rule, app, session.closing_at, f"{session.name}: {text}")
+
+
+def _delays(session):
+    if (seconds := session.closed_at - session.closing_at) > CLOSE_SECONDS + SLACK_SECONDS:
+        yield f"close() took {seconds:.1f} s"
+    for start, end, (name, error) in session.operations:
+        if (seconds := end - max(start, session.closed_at)) > SLACK_SECONDS:
+            yield f"{name} outlasted close() by {seconds:.1f} s, and ended with {error!r}"
+
+
+def _wrong_outcomes(session, is_calm):
+    for start, end, (name, error) in session.operations:
+        if start > session.closed_at:
+            is_right = isinstance(error, ClientClosed | BreakerOpen)
+        elif is_calm and end >= session.closing_at:
+            is_right = error is None or isinstance(error, _CLOSING_ERRORS)
+        else:
+            is_right = error is None or isinstance(error, (ClientClosed, WaitTimedOut, *EXPECTED))
+        if not is_right:
+            yield f"{name} ended with {error!r}"
+
+
+def _remaining_keys(record, session):
+    for key in session.held_keys:
+        history = record.ledger.states(session.start, key, RECIPE_KEYS)
+        if key in history.at_time(session.closed_at).values:
+            yield f"{key} remains"

@@ -1,0 +1,13 @@
+"""Workloads for the client's further features, each next to the check of its guarantees.
+
+A workload runs in rounds and takes notes, which its check compares with the ledger. A note from a
+round that spans a restore is not checked.
+
+Workloads also run on the blocking client. They therefore use only the public API and plain
+callbacks, and allow for time to pass between a call's return and its note.
+"""
+
+from . import claims, coordination, discovery, reads
+from .rounds import CHECKS, FEATURES
+
+__all__ = ["CHECKS", "FEATURES", "claims", "coordination", "discovery", "reads"]

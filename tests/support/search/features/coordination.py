@@ -1,0 +1,109 @@
+"""Counters, barriers, scheduled jobs, and delayed and unique jobs."""
+
+import asyncio
+from contextlib import suppress
+from itertools import pairwise
+
+from etcd_pinwheel import CallError, NotSent, Refused, WaitTimedOut
+
+from .rounds import TTL_SECONDS, checks, feature, states
+
+_PERIOD_SECONDS = 8
+_DELAY_SECONDS = 2
+_PARTICIPANTS = 2
+
+
+@feature(pause_seconds=1)
+async def counter(etcd, this):
+    await asyncio.sleep(-this.world.now % 2)  # collide with the other applications
+    amount = this.random.randrange(1, 2**48)  # identifies the call in the ledger
+    try:
+        this.note((amount, await etcd.counter("counter").add(amount)))
+    except (CallError, WaitTimedOut) as error:
+        this.note((amount, error))
+
+
+@checks("safety.counter", counter)
+def _add_is_applied_once(record, note):
+    amount, result = note.subject
+    history = states(record, note, b"counter").between()
+    totals = [sum(int(each.value) for each in state.values.values()) for state in history]
+    applied = [after for before, after in pairwise(totals) if after - before == amount]
+    if isinstance(result, int):
+        is_right = applied == [result]
+    else:
+        is_right = len(applied) <= (
+            0 if isinstance(result, NotSent | Refused | WaitTimedOut) else 1
+        )
+    return not is_right and f"adding {amount} gave {result!r}, but stored {applied}"
+
+
+@feature()
+async def barrier(etcd, this):
+    gate = etcd.barrier("barrier")
+    await gate.hold()
+    started_at, has_passed = this.world.now, False
+    with suppress(WaitTimedOut):
+        await gate.wait(timeout=2)
+        has_passed = True
+    this.note((started_at, has_passed))
+    await gate.release()
+
+
+@checks("safety.barrier", barrier)
+def _waiter_passes_only_after_a_release(record, note):
+    started_at, has_passed = note.subject
+    history = states(record, note, b"barrier").between(started_at, note.end)
+    return has_passed and all(each.values for each in history) and "passed a held barrier"
+
+
+@feature(pause_seconds=5)
+async def double_barrier(etcd, this):
+    try:
+        async with etcd.double_barrier("meeting", _PARTICIPANTS, ttl=TTL_SECONDS, timeout=5):
+            this.note("entered")
+    except WaitTimedOut:
+        this.note()
+
+
+@checks("safety.double_barrier", double_barrier)
+def _all_participants_have_arrived(record, note):
+    history = states(record, note, b"meeting.barrier/arrived/").between(note.start, note.end)
+    is_early = all(len(each.values) < _PARTICIPANTS for each in history)
+    return note.subject and is_early and "entered alone"
+
+
+@feature(pause_seconds=5)
+async def scheduled_job(etcd, this):
+    period, runs = str(int(this.start // _PERIOD_SECONDS)), []
+    await etcd.once("report", lambda _: runs.append(period), period=period, ttl=TTL_SECONDS)
+    this.note((period, bool(runs)))
+
+
+@checks("safety.scheduled_job", scheduled_job)
+def _job_runs_once_per_period(record, note):
+    period, has_run = note.subject
+    history = states(record, note, b"report.once/done/")
+    key = f"report.once/done/{period}".encode()
+    if key not in history.at_time(note.end).values:
+        return f"period {period} is not done"
+    return has_run and key in history.at_time(note.start).values and f"period {period} ran again"
+
+
+@feature(apps=1)
+async def delayed_job(etcd, this):
+    queue = etcd.queue(f"delayed/{this.id}")
+    ids = [await queue.put("job", delay=_DELAY_SECONDS, dedup_key="key") for _ in range(2)]
+    async with queue.take(ttl=TTL_SECONDS, worker=this.id, timeout=2 * _DELAY_SECONDS):
+        this.note(len(set(ids)))
+
+
+@checks("safety.job_delay", delayed_job)
+def _job_waits_until_it_is_due(_, note):
+    seconds = note.end - note.start
+    return seconds < _DELAY_SECONDS and f"took a delayed job after {seconds:.2f} s"
+
+
+@checks("safety.job_dedup", delayed_job)
+def _duplicate_adds_no_job(_, note):
+    return note.subject > 1 and "added two jobs with one dedup_key"

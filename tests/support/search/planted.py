@@ -1,0 +1,486 @@
+"""Bugs that are planted on purpose, to show that random plans exercise every rule.
+
+A bug that patches an ``Async`` class does not affect the blocking client, so each bug is tried only
+on plans in which an asyncio application has the ingredient.
+"""
+
+import asyncio
+from contextlib import ExitStack, contextmanager, suppress
+from functools import cache
+from pkgutil import resolve_name
+from unittest import mock
+
+from etcd_pinwheel import (
+    CallError,
+    ClaimLost,
+    ClientClosed,
+    NotSent,
+    OutcomeUnknown,
+    WatchFilter,
+    create_revision,
+)
+from etcd_pinwheel.client.interceptors import Code
+
+from .plan import FIRST_FEATURE_SEED, draw
+from .properties import violations_of
+from .runner import run
+from .world import World
+
+SEEDS = range(FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 200)
+_draw = cache(draw)
+
+
+class Bug:
+    """The rule that a bug must break, the plans that can expose it, and its patches."""
+
+    def __init__(self, rule, needs, *patches):
+        self.rule, self.needs, self.patches = rule, needs, patches
+
+    @contextmanager
+    def planted(self):
+        with ExitStack() as stack:
+            for patch in self.patches:
+                stack.enter_context(patch())
+            yield
+
+
+def suitable_plans(bug):
+    return [
+        plan
+        for plan in map(_draw, SEEDS)
+        if any(bug.needs(plan, app) for app in plan.apps if not app.is_blocking)
+    ]
+
+
+def attempts(bug):
+    """Run the suitable plans in order, and yield each seed with whether it exposes the bug."""
+    for plan in suitable_plans(bug):
+        with bug.planted():
+            is_found = bool(violations_of(run(plan), bug.rule))
+        # Unlike safety, the other properties may be violated without the bug
+        if is_found and not bug.rule.startswith("safety."):
+            is_found = not violations_of(run(plan), bug.rule)
+        yield plan.seed, is_found
+
+
+# Patches. A name is relative to etcd_pinwheel, and is resolved when the bug is planted.
+
+
+def wrapping(name, wrapper):
+    """Replace a function with one that gets the original as its first argument."""
+
+    def patch():
+        original = resolve_name(path := f"etcd_pinwheel.{name}")
+        return mock.patch(path, lambda *args, **kwargs: wrapper(original, *args, **kwargs))
+
+    return patch
+
+
+def returning(name, value=None):
+    return wrapping(name, lambda *_, **__: value)
+
+
+def skipping(name, value=None):
+    """Make a coroutine function return at once."""
+    return wrapping(name, lambda *_, **__: asyncio.sleep(0, value))
+
+
+def forcing(name, **forced):
+    """Override a function's keyword arguments."""
+    return wrapping(name, lambda original, *args, **kwargs: original(*args, **kwargs | forced))
+
+
+def configuring(**forced):
+    """Override the settings of the ``health_aware`` clients under test."""
+    original = World.settings
+
+    def settings(world, app):
+        return original(world, app) | (forced if world.plan.policy == "health_aware" else {})
+
+    return lambda: mock.patch.object(World, "settings", settings)
+
+
+def tuning(**options):
+    return configuring(balancer_options=options)
+
+
+# Ingredients
+
+
+def uses(recipe):
+    return lambda _, app: recipe in app.recipes
+
+
+def suffers(*kinds, variant=None, seconds=0, on_all=False):
+    return lambda plan, _: any(
+        fault.kind in kinds
+        and variant in (None, fault.variant)
+        and fault.seconds >= seconds
+        and (len(fault.targets) == plan.size or not on_all)
+        for fault in plan.faults
+    )
+
+
+def all_of(*conditions):
+    return lambda plan, app: all(condition(plan, app) for condition in conditions)
+
+
+def closes(_, app):
+    return app.closes_early
+
+
+def writes_often(_, app):
+    return app.mix != "reads" and app.interval_seconds < 0.7 and not app.closes_early
+
+
+def has_busy_keys(plan, _):
+    return any(writes_often(plan, app) for app in plan.apps)
+
+
+def balances(plan, _):
+    return plan.policy == "health_aware" and plan.size > 1 and plan.lists_members
+
+
+is_isolated = suffers("partition_clients", seconds=11, on_all=True)
+loses_a_member = suffers("pause", "partition_peers", "partition_clients", seconds=8)
+
+
+# Wrappers
+
+
+async def twice(original, *args, **kwargs):
+    await original(*args, **kwargs)
+    return await original(*args, **kwargs)
+
+
+def raising(expected, replacement):
+    async def wrapper(original, *args, **kwargs):
+        try:
+            return await original(*args, **kwargs)
+        except expected as error:
+            raise replacement() from error
+
+    return wrapper
+
+
+def not_sent():
+    return NotSent("planted", code=Code.UNAVAILABLE)
+
+
+def with_two_ttls(original, renewal, ttl_seconds, sent_at):
+    original(renewal, ttl_seconds, sent_at)
+    renewal.deadline = sent_at + 2 * ttl_seconds
+
+
+def at_the_latest_revision(original, scan):
+    scan._request.revision = 0
+    return original(scan)
+
+
+async def without_some_batches(original, watch):
+    async for batch in original(watch):
+        if batch.revision % 20:
+            yield batch
+
+
+async def until_a_silence(original, watch):
+    """Stop delivering events for good after 5 s without any."""
+    batches = original(watch)
+    with suppress(TimeoutError):
+        while True:
+            async with asyncio.timeout(5):
+                batch = await anext(batches)
+            yield batch
+    await asyncio.Event().wait()
+
+
+async def hanging_after_a_failure(original, *args, **kwargs):
+    try:
+        return await original(*args, **kwargs)
+    except (CallError, ClaimLost):
+        await asyncio.Event().wait()
+
+
+def with_the_old_deadline(original, renewal, *args):
+    deadline = renewal.deadline
+    original(renewal, *args)
+    renewal.deadline = deadline
+
+
+async def always_succeeding(original, *args):
+    await original(*args)
+    return True
+
+
+def with_limit(limit):
+    """Let every lock, election and semaphore admit this many claims."""
+    return forcing("client.recipes.lock_queue.LockQueue.of", limit=limit)
+
+
+async def waiting_out_the_timeout(original, watch):
+    try:
+        await original(watch)
+    except ClientClosed:
+        await asyncio.sleep(watch._options.timeout_seconds)
+        raise not_sent() from None
+
+
+def without_releasing(original, core, error):
+    original(core, error)
+    return [], []
+
+
+BUGS = {
+    "reads_are_serializable": Bug(
+        "safety.linearizable",
+        all_of(has_busy_keys, balances, suffers("partition_peers", "latency", seconds=8)),
+        forcing("AsyncNamespace.range", serializable=True),
+    ),
+    "batched_responses_are_swapped": Bug(
+        "safety.linearizable",
+        lambda _, app: app.batch_reads and app.mix != "writes" and not app.closes_early,
+        wrapping("client.interceptors.read_batching._split", lambda split, txn: split(txn)[::-1]),
+    ),
+    "scan_is_not_pinned": Bug(
+        "safety.scan",
+        uses("scan"),
+        wrapping("client.streams.scan.Scan.next", at_the_latest_revision),
+    ),
+    "bulk_read_is_not_pinned": Bug(
+        "safety.scan",
+        all_of(uses("bulk_read"), has_busy_keys),
+        forcing("client.operations.bulk._read_batch", revision=0),
+    ),
+    "bulk_write_drops_a_key": Bug(
+        "safety.bulk",
+        uses("bulk"),
+        wrapping(
+            "AsyncNamespace.put_many",
+            lambda put, kv, items, **options: put(kv, [*items.items()][1:], **options),
+        ),
+    ),
+    "unknown_outcome_is_not_sent": Bug(
+        "safety.not_applied",
+        all_of(writes_often, suffers("slow_disk", "pause", seconds=8)),
+        wrapping("AsyncNamespace.put", raising(OutcomeUnknown, not_sent)),
+    ),
+    "unsafe_writes_are_retried": Bug(
+        "safety.once",
+        all_of(writes_often, suffers("slow_disk", "pause", "latency")),
+        configuring(retry="at_least_once"),
+    ),
+    "timeout_is_too_long": Bug(
+        "safety.timeout", all_of(balances, is_isolated), configuring(timeout=6)
+    ),
+    "transport_error_escapes": Bug(
+        "safety.crash",
+        all_of(writes_often, is_isolated),
+        wrapping("AsyncNamespace.put", raising(NotSent, OSError)),
+    ),
+    "watch_drops_events": Bug(
+        "safety.watch", uses("watch"), wrapping("AsyncWatch.batches", without_some_batches)
+    ),
+    "outage_ends_a_watch": Bug(
+        "safety.watch_error",
+        all_of(uses("watch"), is_isolated),
+        forcing("AsyncNamespace.watch_prefix", max_outage=1),
+    ),
+    "watch_never_resumes": Bug(
+        "recovery.watch",
+        all_of(uses("watch"), is_isolated),
+        wrapping("AsyncWatch.batches", until_a_silence),
+    ),
+    "lease_is_trusted_for_two_ttls": Bug(
+        "safety.lease",
+        all_of(uses("leased_key"), suffers("partition_clients", "pause_clients", on_all=True)),
+        wrapping("client.streams.keep_alive.Renewal.record_response", with_two_ttls),
+    ),
+    "key_ttl_is_ignored": Bug(
+        "safety.ttl", uses("key_ttl"), forcing("AsyncNamespace.put", ttl=None)
+    ),
+    "renewals_are_not_counted": Bug(
+        "liveness.lease",
+        all_of(uses("lease"), balances),
+        wrapping("client.streams.keep_alive.Renewal.record_response", with_the_old_deadline),
+    ),
+    "lock_admits_two": Bug(
+        "safety.lock",
+        lambda plan, _: sum("lock" in app.recipes for app in plan.apps) > 1,
+        with_limit(2),
+    ),
+    "condition_is_relative": Bug(
+        "safety.condition",
+        uses("fenced_lock"),
+        wrapping("client.operations.compare.Compare._key_in", lambda _, compare, __: compare.key),
+    ),
+    "condition_accepts_a_missing_key": Bug(
+        "safety.fence",
+        uses("fencing"),
+        wrapping(
+            "client.aio.claim.still_held",
+            lambda _, __, key, fence: create_revision(key) < fence + 1,
+        ),
+    ),
+    "holder_ignores_its_key": Bug(
+        "safety.eviction",
+        uses("eviction"),
+        returning("client.aio.key_deletion.KeyDeletion.start"),
+        returning("client.core.claim_checks.ClaimChecks.add"),
+    ),
+    "waiter_leaves_its_claim": Bug(
+        "safety.withdrawal", uses("withdrawal"), skipping("client.aio.claim_key.ClaimKey.delete")
+    ),
+    "election_admits_two": Bug("safety.election", uses("election"), with_limit(2)),
+    "observer_misses_proclamations": Bug(
+        "safety.observer",
+        uses("observer"),
+        wrapping("client.recipes.election_state._version", lambda _, kv: kv and kv.key),
+    ),
+    "lock_hangs_after_an_outage": Bug(
+        "recovery.lock",
+        all_of(uses("lock"), is_isolated),
+        wrapping("client.aio.claim.AsyncClaim._acquire", hanging_after_a_failure),
+    ),
+    "opening_watch_misses_close": Bug(
+        "safety.close", closes, wrapping("AsyncWatch._await_creation", waiting_out_the_timeout)
+    ),
+    "closed_call_raises_not_sent": Bug(
+        "safety.close_error",
+        closes,
+        wrapping("AsyncNamespace.put", raising(ClientClosed, not_sent)),
+    ),
+    "close_releases_nothing": Bug(
+        "safety.close_release",
+        closes,
+        wrapping("client.core.core.ClientCore.close", without_releasing),
+    ),
+    "claim_checks_outlive_close": Bug(
+        "safety.leak", closes, returning("client.core.claim_checks.ClaimChecks.close")
+    ),
+    "sync_drops_a_member": Bug(
+        "recovery.endpoints",
+        all_of(balances, lambda _, app: app.sync_interval_seconds and not app.closes_early),
+        wrapping(
+            "client.operations.endpoint_discovery.choose_endpoints",
+            lambda choose, *args, **kwargs: choose(*args, **kwargs)[:2],
+        ),
+    ),
+    "namespace_setting_is_ignored": Bug(
+        "safety.namespace",
+        lambda plan, app: plan.namespace and app.scope == "setting" and plan.user != "tenant",
+        configuring(namespace=None),
+    ),
+    "campaign_hangs_after_an_outage": Bug(
+        "recovery.recipe",
+        all_of(uses("election"), loses_a_member),
+        wrapping("client.aio.claim.AsyncClaim._acquire", hanging_after_a_failure),
+    ),
+    "update_ignores_conflicts": Bug(
+        "safety.counter",
+        uses("counter"),
+        wrapping("client.aio.recipes.transaction.StmAttempt", lambda new, _: new("read_committed")),
+    ),
+    "semaphore_admits_three": Bug("safety.semaphore", uses("semaphore"), with_limit(3)),
+    "writer_joins_a_reader": Bug("safety.read_lock", uses("read_lock"), with_limit(2)),
+    "barrier_does_not_wait": Bug("safety.barrier", uses("barrier"), skipping("AsyncBarrier.wait")),
+    "double_barrier_does_not_wait": Bug(
+        "safety.double_barrier",
+        uses("double_barrier"),
+        returning("AsyncDoubleBarrier._is_listed", value=True),
+    ),
+    "job_is_added_twice": Bug("safety.job", uses("jobs"), wrapping("AsyncJobQueue.put", twice)),
+    "job_delay_is_ignored": Bug(
+        "safety.job_delay", uses("delayed_job"), forcing("AsyncJobQueue.put", delay=None)
+    ),
+    "dedup_key_is_ignored": Bug(
+        "safety.job_dedup", uses("delayed_job"), forcing("AsyncJobQueue.put", dedup_key=None)
+    ),
+    "once_misses_the_done_key": Bug(
+        "safety.scheduled_job", uses("scheduled_job"), skipping("AsyncNamespace.count", 0)
+    ),
+    "cache_ignores_deletions": Bug(
+        "safety.cache",
+        all_of(uses("cache"), has_busy_keys),
+        forcing("client.aio.recipes.live_view.watch_after", filters=[WatchFilter.NODELETE]),
+    ),
+    "cache_sync_does_not_wait": Bug(
+        "safety.cache_sync",
+        all_of(uses("synced_cache"), has_busy_keys),
+        skipping("AsyncMirror.sync"),
+    ),
+    "instances_are_never_removed": Bug(
+        "safety.services",
+        uses("service_watcher"),
+        returning("client.recipes.discovery.live_instances.LiveInstances._remove"),
+    ),
+    "instance_registers_only_once": Bug(
+        "recovery.registration",
+        all_of(uses("registration"), is_isolated),
+        wrapping("client.aio.recipes.presence.AsyncPresence._reconcile", hanging_after_a_failure),
+    ),
+    "settings_are_not_watched": Bug(
+        "safety.settings", uses("settings"), returning("AsyncLiveSettings._watch_pointers")
+    ),
+    "publish_ignores_conflicts": Bug(
+        "safety.publish", uses("publisher"), wrapping("AsyncReleases._commit", always_succeeding)
+    ),
+    "monotonic_reads_are_off": Bug(
+        "safety.monotonic", all_of(uses("read_back"), balances), tuning(monotonic_reads="off")
+    ),
+    "cluster_id_is_not_checked": Bug(
+        "safety.cluster",
+        all_of(balances, suffers("wipe", variant="stray", seconds=8)),
+        wrapping(
+            "balancers.health_aware.balancer.Safeguards", lambda new, _, *rest: new(False, *rest)
+        ),
+    ),
+    "calls_ignore_health": Bug(
+        "liveness.call",
+        all_of(balances, loses_a_member),
+        configuring(balancer="round_robin", balancer_options={}),
+    ),
+    "streams_ignore_health": Bug(
+        "liveness.watch",
+        all_of(uses("watch"), balances, loses_a_member),
+        configuring(balancer="round_robin", balancer_options={}),
+    ),
+    "goaway_is_fatal": Bug(
+        "liveness.maintenance",
+        all_of(balances, suffers("restart", "move_leader")),
+        configuring(balancer="pinned_single", balancer_options={}, endpoint_timeout=0.001),
+    ),
+    "streams_ignore_goaway": Bug(
+        "liveness.stop",
+        all_of(balances, suffers("restart")),
+        returning("balancers.health_aware.stream_checks.StreamChecks.going_away", []),
+    ),
+    "reconnects_back_off_too_far": Bug(
+        "recovery.call",
+        all_of(balances, suffers("kill", "stop", "restore", on_all=True)),
+        configuring(reconnect_backoff_max=60),
+    ),
+    "streams_are_not_checked": Bug(
+        "recovery.detection", all_of(uses("watch"), balances), tuning(stream_check_interval=0)
+    ),
+    "ejection_is_permanent": Bug(
+        "recovery.rotation",
+        all_of(writes_often, balances, loses_a_member),
+        returning("balancers.health_aware.health.MemberHealth.recover"),
+    ),
+    "writes_ignore_the_leader": Bug(
+        "recovery.leader", all_of(writes_often, balances), tuning(leader_aware=False)
+    ),
+    "client_is_impatient": Bug(
+        "regret.calls",
+        all_of(writes_often, balances, suffers("slow_disk", "latency", seconds=8, on_all=True)),
+        configuring(timeout=0.3),
+    ),
+    "disk_stays_slow": Bug(
+        "recovery.cluster",
+        suffers("slow_disk", variant="slow"),
+        wrapping(
+            "testing.SimulatedMember.slow_disk",
+            lambda slow, member, seconds: slow(member, seconds or 0.3),
+        ),
+    ),
+}
