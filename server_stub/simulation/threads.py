@@ -167,7 +167,7 @@ class SimulatedThread:
         """Whether the scenario started the thread, as opposed to a client."""
         self.is_interrupted = False
         """Whether the next interruptible wait raises ``ThreadExit``."""
-        self.is_killed = False
+        self.is_killed: bool = False
         """Whether every wait raises ``ThreadExit``."""
         self.on_first_block: Callable[[], None] | None = None
         self._scheduler = scheduler

@@ -19,6 +19,7 @@ from ...environment import SimulationError
 
 STUCK_SECONDS: Final = 10.0
 _TICK_SECONDS: Final = 0.05
+_LONG_TURN_SECONDS: Final = 0.5
 _LOOP_TICKS: Final = 10
 _BREAKPOINTS: Final = ("Pdb.interaction", "PyDB.do_wait_suspend")
 """The functions in which pdb, PyCharm and VS Code wait for the user."""
@@ -52,8 +53,9 @@ class Watchdog:
             self._virtual_second, self._idle_seconds = int(now), 0.0
         turn_seconds, cpu_seconds = 0.0, time.process_time()
         while not ended.acquire(timeout=_TICK_SECONDS):
-            if _is_in_debugger(thread):
-                continue
+            # Reading a running thread's frames could change when its locals are freed
+            if turn_seconds >= _LONG_TURN_SECONDS and _is_in_debugger(thread):
+                turn_seconds = self._idle_seconds = 0.0
             turn_seconds += _TICK_SECONDS
             before, cpu_seconds = cpu_seconds, time.process_time()
             if cpu_seconds - before < _TICK_SECONDS / 10:
