@@ -111,9 +111,9 @@ def in_two_processes(first, second):
         return list(threads.map(run, (first, second), ("1", "2"), ("UTC", "PST8")))
 
 
-def main():
+def print_hashes(scenario, forbidden_events):
     real_io = []
-    sys.addaudithook(lambda event, _: event in REAL_IO and real_io.append(event))
+    sys.addaudithook(lambda event, _: event in forbidden_events and real_io.append(event))
     gc.set_threshold(200 + hash("differs between processes") % 5000)
     for seed in map(int, sys.argv[1:]):
         results = simulate(scenario, seed=seed, faults=True)
@@ -122,4 +122,4 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    print_hashes(scenario, REAL_IO)

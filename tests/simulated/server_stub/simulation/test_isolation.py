@@ -14,22 +14,24 @@ import pytest
 
 from etcd_pinwheel import AsyncClient, Client, WaitTimedOut
 from etcd_pinwheel.testing import simulate
-from tests.support import determinism
+from tests.support import determinism, threaded_determinism
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 
 
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("count", [3, pytest.param(200, marks=pytest.mark.slow)])
-def test_seeds_give_identical_traces_in_two_processes_without_sockets_or_threads(count):
-    command, seeds = ["-m", determinism.__name__], range(count)
+@pytest.mark.parametrize("program", [determinism, threaded_determinism], ids=["tasks", "threads"])
+def test_seeds_give_identical_traces_in_two_processes_without_sockets(program, count):
+    command, seeds = ["-m", program.__name__], range(count)
     first, second = determinism.in_two_processes([*command, *seeds], [*command, *reversed(seeds)])
     assert first == second
     assert len({line.split()[0] for line in first}) == count
 
 
-def test_simulations_on_two_threads_do_not_affect_each_other():
-    run = partial(simulate, determinism.scenario, seed=1, size=1, faults=True)
+@pytest.mark.parametrize("program", [determinism, threaded_determinism], ids=["tasks", "threads"])
+def test_simulations_on_two_threads_do_not_affect_each_other(program):
+    run = partial(simulate, program.scenario, seed=1, size=1, faults=True)
     with ThreadPoolExecutor(2) as threads:
         first, second = threads.submit(run), threads.submit(run)
         assert first.result() == second.result()
