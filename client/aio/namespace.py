@@ -7,7 +7,7 @@ from typing import Any, TypeVar, Unpack, overload
 
 from ... import environment
 from ..arguments import Duration, Ttl, flag, required_seconds, whole_number
-from ..endpoints import PathLike
+from ..endpoints import PathLike, active_isolation
 from ..error_handler.retry_modes import Retry
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes
@@ -15,6 +15,7 @@ from ..operations.lease import to_ttl
 from ..recipes.configuration.values import DEFAULT_ENV, Section
 from ..runtime.async_waiting import check_callback
 from . import lazy
+from .drivers.core import AsyncCore
 from .kv import AsyncKV
 
 T = TypeVar("T")
@@ -232,7 +233,7 @@ class AsyncNamespace(AsyncKV):
         contents = LiveInstances(name, how, share, allowed_seconds)
         prefix = to_bytes(how.prefix(name))
         owner = self._caller.full_key(prefix).decode(errors="backslashreplace")
-        path = _cache_path(cache_file, copy)
+        path = _cache_path(self._core, cache_file, copy)
         file = None if path is None else InstanceCacheFile(path, owner)
         return lazy.AsyncServices(self._core, prefix, contents, file)
 
@@ -294,7 +295,7 @@ class AsyncNamespace(AsyncKV):
         from .recipes.settings import SettingsOptions
 
         start = self._caller.full_key(b"").decode(errors="backslashreplace")
-        path = _cache_path(cache_file, copy)
+        path = _cache_path(self._core, cache_file, copy)
         options = SettingsOptions(
             layers(app, env, inherits),
             checker(model),
@@ -512,10 +513,16 @@ class AsyncNamespace(AsyncKV):
         return lazy.AsyncParty(self._core, lazy.prefix_of(name, ".party"), shown, to_ttl(ttl))
 
 
-def _cache_path(cache_file: PathLike | None, copy: PathLike | None) -> PathLike | None:
+def _cache_path(
+    core: AsyncCore, cache_file: PathLike | None, copy: PathLike | None
+) -> PathLike | None:
     """Return the cache file's path, whichever of its two argument names was used."""
     if cache_file is not None and copy is not None:
         raise InvalidArgument("copy is the former name of cache_file; pass only cache_file")
+    if (
+        isolation := active_isolation()
+    ) and core.runtime.endpoint_set.destination() == isolation.url:
+        return None  # test data must reach neither the next test nor the application's file
     return copy if cache_file is None else cache_file
 
 

@@ -61,10 +61,11 @@ class ResettableServer:
     def call(self, method: str, **arguments: Any) -> Any:
         """Call a method of the server's :class:`.Baseline`. Raises ``LocalMemberError``."""
         self._calls += 1
+        pipe = self._process.stdin
+        assert pipe is not None
         with suppress(OSError):  # the server's output explains a broken pipe
-            print(
-                json.dumps([self._calls, method, arguments]), file=self._process.stdin, flush=True
-            )
+            pipe.write(json.dumps([self._calls, method, arguments]) + "\n")  # tests mock print()
+            pipe.flush()
         return self._read_response()
 
     def close(self) -> None:

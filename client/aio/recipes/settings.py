@@ -437,6 +437,8 @@ class AsyncLiveSettings(Generic[M]):
 
     async def _resync(self, seconds: float) -> None:
         await self._watch_loop.catch_up(seconds)
+        if self.last_error:  # the test's values are still the last valid ones
+            raise SettingsError(f"{self.last_error}; publish valid settings in a session fixture")
 
     def _choose(self, layer: Layer, pointer: bytes | None) -> int:
         """Return the release number to use, or 0. Raise SettingsError if the pointer is gone."""

@@ -53,6 +53,12 @@ def test_settings():
     shop.settings.wait_for(lambda current: current.color == "red", timeout=30)
 
 
+def test_cache_files_get_no_test_data(tmp_path):
+    etcd.releases("cached").publish({"color": "red"})
+    with etcd.settings("cached", cache_file=tmp_path / "cache.json"):
+        assert not any(tmp_path.iterdir())
+
+
 def test_services():
     assert list(shop.services) == ["main"]
     (own,) = (kv for kv in etcd.range("", prefix=True) if b"127.0.0.1:8000" in kv.value)
