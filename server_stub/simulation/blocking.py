@@ -47,6 +47,10 @@ class ThreadFuture(Future[T]):
         else:
             self.set_result(result)
 
+    def done(self) -> bool:
+        # Takes no lock, because a thread that spins on this is stopped at an arbitrary point
+        return self._state == "FINISHED"
+
     def result(self, timeout: float | None = None) -> T:
         __tracebackhide__ = True
         if (error := self.exception(timeout)) is not None:

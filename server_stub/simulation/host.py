@@ -10,6 +10,7 @@ from contextvars import copy_context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar
 
+from ... import environment
 from .blocking import ThreadFuture
 from .disk import Disk
 from .network_loop import NetworkLoop
@@ -82,6 +83,7 @@ class SimulatedHost:
             name_of(function).rpartition("<locals>.")[2],
             partial(function, *args, **kwargs),
         )
+        context.run(environment.is_simulated_work.set, True)
         future = ThreadFuture(scheduler, self._process, context, name, work)
         future._thread.wake()
         if caller := scheduler.current():

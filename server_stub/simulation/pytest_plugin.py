@@ -204,12 +204,11 @@ class SimulatedTest:
         def call(cluster: SimulatedCluster, cleanup: ExitStack | AsyncExitStack) -> Any:
             __tracebackhide__ = True
             self.cluster = cluster
-            request: Any = item._request
-            for name in self.deferred:
-                item.funcargs[name] = request.getfixturevalue(name)
-            for name in self.deferred:
-                for definition in _definitions(item, name):
-                    cleanup.callback(definition.finish, request)
+            try:
+                for name in self.deferred:
+                    item.funcargs[name] = item._request.getfixturevalue(name)
+            finally:
+                cleanup.callback(self._tear_down)
             return self._function(**{name: item.funcargs[name] for name in arguments})
 
         async def async_test(cluster: SimulatedCluster) -> object:
@@ -235,6 +234,15 @@ class SimulatedTest:
         finally:
             self.cluster = None  # Pytest keeps every item until the session ends.
 
+    def _tear_down(self) -> None:
+        """Finish the fixtures that need the simulation, including dynamically requested ones."""
+        request: Any = self._item._request
+        with ExitStack() as stack:
+            for name, definition in request._fixture_defs.items():
+                if name in self.deferred or name in _SIMULATED_FIXTURES:
+                    for each in dict.fromkeys([definition, *_definitions(self._item, name)]):
+                        stack.callback(each.finish, request)
+
 
 def _validate(item: pytest.Function) -> None:
     """Fail a test that cannot run in a simulation."""
@@ -243,6 +251,8 @@ def _validate(item: pytest.Function) -> None:
             _reject(item, "cannot use etcd_client in an `async def` test; use etcd_async_client")
     elif "etcd_async_client" in item.fixturenames:
         _reject(item, "cannot use etcd_async_client in a plain test; use etcd_client")
+    elif _relies_on_django_rollback(item):
+        _reject(item, "runs a plain test on another thread; use django_db(transaction=True)")
     if not hasattr(item, "callspec") or "etcd_seed" not in item.callspec.params:
         _reject(item, "must mark a function, class or module, not a pytest.param() or a TestCase")
     if any(marker.name == "etcd_options" for marker in item.own_markers):
@@ -259,6 +269,15 @@ def _validate(item: pytest.Function) -> None:
                     f"cannot use the async fixture {name!r}, which would run on another event loop;"
                     " make it synchronous, or await its code in the test",
                 )
+
+
+def _relies_on_django_rollback(item: pytest.Function) -> bool:
+    """Detect pytest-django's default mode, which undoes only the writes of the main thread."""
+    marker, fixtures = item.get_closest_marker("django_db"), set(item.fixturenames)
+    if marker is not None and (any(marker.args[:1]) or marker.kwargs.get("transaction")):
+        return False
+    uses_database = marker is not None or "_django_db_helper" in fixtures
+    return uses_database and fixtures.isdisjoint(("transactional_db", "live_server"))
 
 
 def _definitions(item: pytest.Function, name: str) -> Iterator[pytest.FixtureDef[Any]]:

@@ -22,6 +22,8 @@ _UNCHECKED_SECONDS: Final = 0.01
 """The virtual time that may pass between two searches for real work."""
 _START_SECONDS: Final = 1.0
 """The real time after which a future that no pool has started counts as a task's to complete."""
+_DAEMON_SECONDS: Final = 0.5
+"""The real time after which a daemon thread counts as a library's endless background thread."""
 _IDLE_MODULES: Final = ("threading", "selectors", "concurrent.futures.thread")
 """A thread whose innermost frame is in one of these modules waits for work."""
 
@@ -62,10 +64,10 @@ class RealThreads:
 
     def _charge(self, seconds: float) -> bool:
         """Add a wait to each pending piece of work. Return whether any is still worth it."""
-        limit, is_pending = self._scheduler.stuck_seconds, False
-        pending = list(self._pending())
+        pending, is_pending = list(self._pending()), False
         before, self._waited_seconds = self._waited_seconds, {}
         for work, is_awaited in pending:
+            limit = self._scheduler.stuck_seconds if is_awaited else _DAEMON_SECONDS
             waited = before.get(work, 0.0)
             self._waited_seconds[work] = waited + seconds
             is_pending |= waited < limit
@@ -75,12 +77,12 @@ class RealThreads:
                     " time now runs ahead of it; use cluster.submit(), or raise stuck_seconds"
                 )
                 warnings.warn(text, RuntimeWarning, stacklevel=1)
-            elif waited >= limit and not is_awaited:  # a library's background thread
+            elif waited >= limit and not is_awaited:
                 self._ignored.add(work)
         return is_pending
 
     def _pending(self) -> Iterator[tuple[Any, bool]]:
-        """Yield each busy thread or future, and whether a task is known to wait for it."""
+        """Yield each busy thread or future, and whether a task probably waits for it."""
         for source, wrapper in list(self._wrapped.items()):
             is_overdue = self._waited_seconds.get(source, 0.0) > _START_SECONDS
             if wrapper.done() or (is_overdue and not (source.running() or source.done())):
@@ -93,7 +95,7 @@ class RealThreads:
                 if thread.loop is self._scheduler.loop and thread.queue.unfinished_tasks:
                     yield thread, True
             elif thread.ident not in environment.simulations and _is_busy(thread):
-                yield thread, False
+                yield thread, not thread.daemon
 
 
 def _is_busy(thread: threading.Thread) -> bool:

@@ -80,10 +80,11 @@ class Scheduler:
         if get_ident() == self.loop_thread.ident:
             raise SimulationError(
                 f"{feature} on the event loop cannot be simulated;"
-                " use AsyncClient and await, or run the code with cluster.submit()"
+                " use AsyncClient, or await cluster.submit(), also in place of asyncio.to_thread()"
             )
         raise SimulationError(
-            f"{feature} on a real thread cannot be simulated; start it with cluster.submit()"
+            f"{feature} on a real thread cannot be simulated; start the thread with"
+            " cluster.submit(), or call a FastAPI `def` endpoint as a function"
         )
 
     def preempt(self, chance: float | None = None) -> None:

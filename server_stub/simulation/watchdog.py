@@ -1,6 +1,6 @@
 """Detection of a simulated thread that waits for something real, which stops the whole simulation.
 
-Real time is counted in expired waits, so a process that was suspended does not look stuck.
+Real time is counted in short ticks, so a process that was suspended does not look stuck.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from typing import Final
 from ...environment import SimulationError
 
 STUCK_SECONDS: Final = 10.0
-_TICK_SECONDS: Final = 0.05
+_TICK_SECONDS: Final = 0.005
+_MAX_TICK_SECONDS: Final = 0.05
 _LONG_TURN_SECONDS: Final = 0.5
 _LOOP_TICKS: Final = 10
 _BREAKPOINTS: Final = ("Pdb.interaction", "PyDB.do_wait_suspend")
@@ -26,7 +27,8 @@ _BREAKPOINTS: Final = ("Pdb.interaction", "PyDB.do_wait_suspend")
 _ADVICE: Final = """\
 Only one simulated thread runs at a time, so it must not wait for real.
   Instead of time.sleep(), use cluster.sleep().
-  Instead of Thread or an executor, use cluster.submit().
+  Instead of Thread or concurrent.futures, use cluster.submit(), and
+  call result() on each future.
   Instead of Lock, Event or Queue, use cluster.new_lock(), new_event()
   or new_queue().
 If the code is merely slow, raise stuck_seconds."""
@@ -47,19 +49,22 @@ class Watchdog:
     ) -> None:
         """Wait on the event loop for a thread's turn to end, or raise ``SimulationError``."""
         __tracebackhide__ = True
-        if ended.acquire(timeout=_TICK_SECONDS / 10):  # most turns need no bookkeeping
+        if ended.acquire(timeout=_TICK_SECONDS / 2):  # most turns need no bookkeeping
             return
         if self._virtual_second != int(now):
             self._virtual_second, self._idle_seconds = int(now), 0.0
-        turn_seconds, cpu_seconds = 0.0, time.process_time()
-        while not ended.acquire(timeout=_TICK_SECONDS):
+        turn_seconds = 0.0
+        while True:
+            real, cpu = time.perf_counter(), time.process_time()
+            if ended.acquire(timeout=_TICK_SECONDS):
+                return
+            seconds = min(max(time.perf_counter() - real, _TICK_SECONDS), _MAX_TICK_SECONDS)
+            turn_seconds += seconds
+            if time.process_time() - cpu < seconds / 10:
+                self._idle_seconds += _TICK_SECONDS
             # Reading a running thread's frames could change when its locals are freed
             if turn_seconds >= _LONG_TURN_SECONDS and _is_in_debugger(thread):
                 turn_seconds = self._idle_seconds = 0.0
-            turn_seconds += _TICK_SECONDS
-            before, cpu_seconds = cpu_seconds, time.process_time()
-            if cpu_seconds - before < _TICK_SECONDS / 10:
-                self._idle_seconds += _TICK_SECONDS
             if max(turn_seconds, self._idle_seconds) >= self._stuck_seconds:
                 raise self._error(f"the thread {name}", thread)
 

@@ -15,7 +15,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from contextvars import Context
+from contextvars import Context, ContextVar
 from datetime import UTC, datetime
 from random import Random, SystemRandom
 from threading import get_ident
@@ -157,10 +157,11 @@ class Environment:
 
     def check_can_block(self) -> None:
         """Raise ``SimulationError`` if the calling code cannot use a ``Client`` created here."""
-        reject_in_simulation(
-            "a Client that was created outside the simulation",
-            "create it in the scenario, or use the etcd_client fixture",
-        )
+        if simulations and (get_ident() in simulations or is_simulated_work.get()):
+            raise SimulationError(
+                "a Client that was created outside the simulation or on a real thread cannot be"
+                " simulated; create it in the scenario, or use the etcd_client fixture"
+            )
 
     def before_call(self) -> None:
         """Let another thread run before the application's next call of a ``Client``."""
@@ -176,6 +177,10 @@ REAL: Final = Environment()
 
 simulations: Final[dict[int, Callable[[], Environment]]] = {}
 """The running simulations by thread. Hot paths skip :func:`current` while this is empty."""
+
+is_simulated_work: Final = ContextVar("is_simulated_work", default=False)
+"""Set on an application's simulated threads. Real threads that work for them, such as those of
+FastAPI's test client, inherit it and must not reach a real cluster."""
 
 
 def current() -> Environment:
@@ -201,11 +206,15 @@ def cleaning_up(owner: Environment) -> Iterator[None]:
     if owner.is_simulated:
         owner.check_can_block()
     find = None if owner.is_simulated else simulations.pop(get_ident(), None)
+    if find is None:
+        yield
+        return
+    token = is_simulated_work.set(False)
     try:
         yield
     finally:
-        if find is not None:
-            simulations[get_ident()] = find
+        is_simulated_work.reset(token)
+        simulations[get_ident()] = find
 
 
 def reject_in_simulation(feature: str, advice: str) -> None:

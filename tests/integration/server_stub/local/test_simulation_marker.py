@@ -147,10 +147,16 @@ def test_a_test_that_cannot_be_simulated_fails_in_setup_with_the_fix(pytester, r
         async def test_param(value): ...
 
         def test_unmarked(etcd_seed): ...
+
+        @pytest.fixture
+        def _django_db_helper(): ...
+
+        @simulated
+        def test_django(_django_db_helper): ...
         """
     )
     result = run_pytest(*ASYNCIO, *ANYIO)
-    result.assert_outcomes(errors=9)
+    result.assert_outcomes(errors=10)
     result.stdout.fnmatch_lines(
         [
             "test_sync*cannot use etcd_async_client*; use etcd_client",
@@ -162,6 +168,7 @@ def test_a_test_that_cannot_be_simulated_fails_in_setup_with_the_fix(pytester, r
             "test_dynamic*declare etcd fixtures as arguments*",
             "test_param*must mark a function, class or module*",
             "test_unmarked*marker is required*",
+            "test_django*use django_db(transaction=True)",
         ]
     )
 

@@ -43,7 +43,7 @@ def poll_in_real_time(cluster):
     def culprit():
         while True:
             cluster.sleep(0.001)
-            time.sleep(0.2)
+            time.sleep(0.03)
 
     culprit()
 

@@ -9,7 +9,7 @@ import threading
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from functools import partial
 
 import pytest
@@ -225,7 +225,17 @@ def test_a_function_that_returns_an_awaitable_gives_the_same_run(scenario):
     assert run(scenario) == run(digest_after_a_put)
 
 
-def test_a_lambda_can_use_either_kind_of_method():
+def test_a_method_does_not_block_inside_a_returned_awaitable():
+    def with_timeout(cluster):
+        return asyncio.wait_for(cluster.wait_for_leader(), 5)
+
+    def blocking(cluster):
+        assert cluster.wait_for_leader().name == "m1"
+        cluster.app.create_task(asyncio.sleep(1))
+
+    run(blocking)
+    assert run(with_timeout).name == "m1"
+    assert run(lambda cluster: cluster.app.create_task(cluster.wait_for_leader())).name == "m1"
     assert run(lambda cluster: asyncio.wait_for(cluster.wait_for_leader(), 5)).name == "m1"
     assert run(lambda cluster: cluster.wait_for_leader().name) == "m1"
 
@@ -239,6 +249,25 @@ def test_a_coroutine_sees_the_variables_of_the_function_that_returned_it():
         return read()
 
     assert run(scenario) == "acme"
+
+
+def test_a_scenario_with_a_client_sees_no_event_loop():
+    def scenario(cluster):
+        assert asyncio._get_running_loop() is None
+        Client().close()
+
+    run(scenario)
+
+
+@pytest.fixture
+def writes_at_teardown(etcd_client):
+    yield
+    etcd_client.put("key")
+
+
+@simulated
+def test_a_dynamic_fixture_is_torn_down_inside_the_simulation(request):
+    assert request.getfixturevalue("writes_at_teardown") is None
 
 
 @simulated
@@ -372,6 +401,8 @@ def test_a_client_from_outside_can_only_be_closed(etcd_member):
         for use in (partial(etcd.put, "key"), etcd.watch("key").open, etcd.lock("key").acquire):
             with pytest.raises(SimulationError, match="create it in the scenario"):
                 use()
+            with ThreadPoolExecutor(1) as pool, pytest.raises(SimulationError):  # like FastAPI's
+                pool.submit(copy_context().run, etcd.put, "key").result()
         etcd.close()
 
     run(scenario)
