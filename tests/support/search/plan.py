@@ -20,9 +20,14 @@ FIRST_COMBINED_SEED = 54_000
 """Earlier seeds draw none of the ingredients of ``_combine``, because tests record their plans."""
 FIRST_FEATURE_SEED = 1_000_000
 """Likewise, earlier seeds draw none of the ingredients of ``_add_features``."""
-FEATURE_SHARE = 0.2
+FEATURE_SHARE = 0.17
 """The share of those plans that has a given workload of the features package."""
-_COMPANIONS = {"observer": "election", "instance": "service_watcher", "publisher": "settings"}
+_COMPANIONS = {
+    "lead": "election",
+    "observer": "election",
+    "instance": "service_watcher",
+    "publisher": "settings",
+}
 """The workloads that are drawn only together with another."""
 INTERVAL_SECONDS = {"busy": (0.15, 0.6), "quiet": (1, 12), "new": (2, 5)}
 
@@ -204,7 +209,7 @@ def _add_features(plan):
     closer = replace(
         apps.pop(),
         closes_early=True,
-        interval_seconds=0.3,
+        interval_seconds=0.5,
         is_new=False,
         start_seconds=0.0,
         idle_after_seconds=None,
@@ -239,8 +244,9 @@ def _configure(dice, app, plan):
 
 
 def _draw_targeted_fault(dice, size):
-    """Return a fault that lets leases expire or followers lag, or None."""
-    kind = dice.pick("kind", {None: 15, "partition_clients": 2, "pause_clients": 1, "latency": 2})
+    """Return a fault that lets leases expire, a follower lag or every member restart, or None."""
+    kinds = {None: 16, "partition_clients": 3, "pause_clients": 1, "latency": 2, "restart": 2}
+    kind = dice.pick("kind", kinds)
     if kind is None:
         return None
     fault = replace(_draw_fault(dice, size, kind), seconds=dice.uniform("seconds", 5, 20))

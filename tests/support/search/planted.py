@@ -21,6 +21,8 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.client.interceptors import Code
 
+from .features.discovery import CANARY_LABELS
+from .ledger import KEYS
 from .plan import FIRST_FEATURE_SEED, draw
 from .properties import violations_of
 from .runner import run
@@ -104,6 +106,9 @@ def tuning(**options):
     return configuring(balancer_options=options)
 
 
+IGNORING_HEALTH = configuring(balancer="round_robin", balancer_options={})
+
+
 # Ingredients
 
 
@@ -141,8 +146,21 @@ def balances(plan, _):
     return plan.policy == "health_aware" and plan.size > 1 and plan.lists_members
 
 
+def loses_a_member(plan, _):
+    """Return whether one member stops responding or committing, while the others keep serving."""
+    return any(
+        fault.kind in ("pause", "partition_clients", "partition_peers", "slow_disk")
+        and fault.variant != "resets"
+        and len(fault.targets) == 1
+        and fault.seconds >= 8
+        for fault in plan.faults
+    )
+
+
 is_isolated = suffers("partition_clients", seconds=11, on_all=True)
-loses_a_member = suffers("pause", "partition_peers", "partition_clients", seconds=8)
+has_an_outage = suffers(
+    "partition_clients", "partition_peers", "pause", "kill", "stop", seconds=8, on_all=True
+)
 
 
 # Wrappers
@@ -150,6 +168,12 @@ loses_a_member = suffers("pause", "partition_peers", "partition_clients", second
 
 async def twice(original, *args, **kwargs):
     await original(*args, **kwargs)
+    return await original(*args, **kwargs)
+
+
+async def retrying(original, *args, **kwargs):
+    with suppress(OutcomeUnknown):
+        return await original(*args, **kwargs)
     return await original(*args, **kwargs)
 
 
@@ -165,6 +189,13 @@ def raising(expected, replacement):
 
 def not_sent():
     return NotSent("planted", code=Code.UNAVAILABLE)
+
+
+async def only_in_the_first_term(original, kv, key, value, **options):
+    result = await original(kv, key, value, **options)
+    if result.header.raft_term > 2 and key in KEYS:
+        raise not_sent()
+    return result
 
 
 def with_two_ttls(original, renewal, ttl_seconds, sent_at):
@@ -233,8 +264,14 @@ def without_releasing(original, core, error):
 BUGS = {
     "reads_are_serializable": Bug(
         "safety.linearizable",
-        all_of(has_busy_keys, balances, suffers("partition_peers", "latency", seconds=8)),
+        all_of(
+            has_busy_keys,
+            balances,
+            suffers("partition_peers", "latency", seconds=8),
+            lambda _, app: app.mix != "writes" and not app.closes_early,
+        ),
         forcing("AsyncNamespace.range", serializable=True),
+        IGNORING_HEALTH,
     ),
     "batched_responses_are_swapped": Bug(
         "safety.linearizable",
@@ -266,8 +303,8 @@ BUGS = {
     ),
     "unsafe_writes_are_retried": Bug(
         "safety.once",
-        all_of(writes_often, suffers("slow_disk", "pause", "latency")),
-        configuring(retry="at_least_once"),
+        all_of(writes_often, suffers("slow_disk", "pause", seconds=8)),
+        wrapping("AsyncNamespace.put", retrying),
     ),
     "timeout_is_too_long": Bug(
         "safety.timeout", all_of(balances, is_isolated), configuring(timeout=6)
@@ -338,7 +375,7 @@ BUGS = {
     ),
     "lock_hangs_after_an_outage": Bug(
         "recovery.lock",
-        all_of(uses("lock"), is_isolated),
+        all_of(uses("lock"), has_an_outage),
         wrapping("client.aio.claim.AsyncClaim._acquire", hanging_after_a_failure),
     ),
     "opening_watch_misses_close": Bug(
@@ -372,13 +409,16 @@ BUGS = {
     ),
     "campaign_hangs_after_an_outage": Bug(
         "recovery.recipe",
-        all_of(uses("election"), loses_a_member),
+        all_of(uses("election"), has_an_outage),
         wrapping("client.aio.claim.AsyncClaim._acquire", hanging_after_a_failure),
     ),
     "update_ignores_conflicts": Bug(
         "safety.counter",
         uses("counter"),
         wrapping("client.aio.recipes.transaction.StmAttempt", lambda new, _: new("read_committed")),
+    ),
+    "transaction_commits_twice": Bug(
+        "safety.transaction", uses("transaction"), wrapping("AsyncNamespace.transact", twice)
     ),
     "semaphore_admits_three": Bug("safety.semaphore", uses("semaphore"), with_limit(3)),
     "writer_joins_a_reader": Bug("safety.read_lock", uses("read_lock"), with_limit(2)),
@@ -389,6 +429,12 @@ BUGS = {
         returning("AsyncDoubleBarrier._is_listed", value=True),
     ),
     "job_is_added_twice": Bug("safety.job", uses("jobs"), wrapping("AsyncJobQueue.put", twice)),
+    "priority_is_ignored": Bug(
+        "safety.job_order", uses("failing_job"), forcing("AsyncJobQueue.put", priority=0)
+    ),
+    "max_attempts_is_off_by_one": Bug(
+        "safety.dead_letter", uses("failing_job"), forcing("AsyncNamespace.queue", max_attempts=2)
+    ),
     "job_delay_is_ignored": Bug(
         "safety.job_delay", uses("delayed_job"), forcing("AsyncJobQueue.put", delay=None)
     ),
@@ -396,7 +442,7 @@ BUGS = {
         "safety.job_dedup", uses("delayed_job"), forcing("AsyncJobQueue.put", dedup_key=None)
     ),
     "once_misses_the_done_key": Bug(
-        "safety.scheduled_job", uses("scheduled_job"), skipping("AsyncNamespace.count", 0)
+        "safety.scheduled_job", uses("scheduled_job"), skipping("client.aio.kv.AsyncKV.count", 0)
     ),
     "cache_ignores_deletions": Bug(
         "safety.cache",
@@ -413,6 +459,11 @@ BUGS = {
         uses("service_watcher"),
         returning("client.recipes.discovery.live_instances.LiveInstances._remove"),
     ),
+    "instances_are_not_protected": Bug(
+        "safety.grace",
+        uses("mass_expiry"),
+        returning("client.recipes.discovery.live_instances.is_protected", value=False),
+    ),
     "instance_registers_only_once": Bug(
         "recovery.registration",
         all_of(uses("registration"), is_isolated),
@@ -420,6 +471,11 @@ BUGS = {
     ),
     "settings_are_not_watched": Bug(
         "safety.settings", uses("settings"), returning("AsyncLiveSettings._watch_pointers")
+    ),
+    "canary_reaches_every_instance": Bug(
+        "safety.settings",
+        uses("settings"),
+        forcing("AsyncNamespace.settings", labels=CANARY_LABELS),
     ),
     "publish_ignores_conflicts": Bug(
         "safety.publish", uses("publisher"), wrapping("AsyncReleases._commit", always_succeeding)
@@ -437,27 +493,27 @@ BUGS = {
     "calls_ignore_health": Bug(
         "liveness.call",
         all_of(balances, loses_a_member),
-        configuring(balancer="round_robin", balancer_options={}),
+        IGNORING_HEALTH,
     ),
-    "streams_ignore_health": Bug(
+    "watch_stalls_after_an_outage": Bug(
         "liveness.watch",
-        all_of(uses("watch"), balances, loses_a_member),
-        configuring(balancer="round_robin", balancer_options={}),
+        all_of(uses("watch"), balances, has_an_outage),
+        wrapping("AsyncWatch.batches", until_a_silence),
     ),
-    "goaway_is_fatal": Bug(
+    "leader_transfer_fails_writes": Bug(
         "liveness.maintenance",
-        all_of(balances, suffers("restart", "move_leader")),
-        configuring(balancer="pinned_single", balancer_options={}, endpoint_timeout=0.001),
+        all_of(writes_often, balances, suffers("restart", "move_leader")),
+        wrapping("AsyncNamespace.put", only_in_the_first_term),
     ),
     "streams_ignore_goaway": Bug(
         "liveness.stop",
         all_of(balances, suffers("restart")),
         returning("balancers.health_aware.stream_checks.StreamChecks.going_away", []),
     ),
-    "reconnects_back_off_too_far": Bug(
+    "writes_never_follow_a_new_leader": Bug(
         "recovery.call",
-        all_of(balances, suffers("kill", "stop", "restore", on_all=True)),
-        configuring(reconnect_backoff_max=60),
+        all_of(writes_often, suffers("kill", "stop", "restart", on_all=True)),
+        wrapping("AsyncNamespace.put", only_in_the_first_term),
     ),
     "streams_are_not_checked": Bug(
         "recovery.detection", all_of(uses("watch"), balances), tuning(stream_check_interval=0)
@@ -472,8 +528,8 @@ BUGS = {
     ),
     "client_is_impatient": Bug(
         "regret.calls",
-        all_of(writes_often, balances, suffers("slow_disk", "latency", seconds=8, on_all=True)),
-        configuring(timeout=0.3),
+        all_of(writes_often, balances, suffers("slow_disk", "latency", seconds=8)),
+        configuring(timeout=0.05),
     ),
     "disk_stays_slow": Bug(
         "recovery.cluster",

@@ -39,12 +39,15 @@ RULES = {
     "recovery.recipe": "Recipes work again after any outage.",
     # recipes/counters.md
     "safety.counter": "Each add(), which is an atomic update, is applied exactly once.",
+    "safety.transaction": "transact() commits its writes atomically and exactly once.",
     "safety.semaphore": "A semaphore admits its oldest claims, up to the limit.",
     "safety.read_lock": "A lock admits readers or one writer, in order.",
     "safety.barrier": "A barrier blocks until it is released.",
     "safety.double_barrier": "A double barrier blocks until all participants have arrived.",
     # recipes/jobs.md and recipes/leader.md
     "safety.job": "A job is neither lost nor run after done().",
+    "safety.job_order": "Jobs are taken by priority, and then in the order they were added.",
+    "safety.dead_letter": "A job moves to the dead-letter queue after its last attempt.",
     "safety.job_delay": "A delayed job is not taken early.",
     "safety.job_dedup": "A dedup_key admits one unfinished job.",
     "safety.scheduled_job": "once() returns when the period is done, and does not repeat it.",
@@ -53,9 +56,10 @@ RULES = {
     "safety.cache_sync": "After sync(), a snapshot is one revision with every earlier write.",
     # recipes/services.md
     "safety.services": "A service watcher follows the registered instances, and catches up.",
+    "safety.grace": "Instances that disappear together are kept for the grace period.",
     "recovery.registration": "An instance registers again after losing its lease or key.",
     # recipes/settings.md
-    "safety.settings": "Settings follow whole releases in order, and catch up.",
+    "safety.settings": "Settings follow an instance's releases in order, and catch up.",
     "safety.publish": "A release is stored once, and never overwritten.",
     # load-balancing/safeguards.md
     "safety.monotonic": "A serializable read is no older than what the client has seen.",

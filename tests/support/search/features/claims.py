@@ -65,6 +65,16 @@ async def election(etcd, this):
         await leadership.proclaim(f"{this.id} is leaving")
 
 
+@feature(apps=1)
+async def lead(etcd, this):
+    def work(leadership):
+        now = this.world.now
+        if not leadership.lost.is_set():
+            this.note(Held(leadership.key, now), now)
+
+    await etcd.election("election").lead(work, this.id, ttl=TTL_SECONDS)
+
+
 @feature(apps=3, pause_seconds=1)
 async def semaphore(etcd, this):
     options = {"ttl": TTL_SECONDS, "value": this.id}
@@ -79,13 +89,13 @@ async def read_lock(etcd, this):
         await _rely_on(this, held.lost, held.key)
 
 
-@checks("safety.lease", leased_key, election, semaphore, read_lock)
+@checks("safety.lease", leased_key, election, lead, semaphore, read_lock)
 def _lost_precedes_the_expiry(record, note):
     seconds = _seconds_overdue(record, note)
     return seconds > 0 and f"trusted {note.subject.key} for {seconds:.2f} s after it expired"
 
 
-@checks("safety.election", election)
+@checks("safety.election", election, lead)
 def _oldest_candidate_leads(record, note):
     ahead = _claims_ahead(record, note)
     return ahead and f"{note.subject.key} leads before {ahead}"

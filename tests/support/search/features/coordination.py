@@ -1,4 +1,4 @@
-"""Counters, barriers, scheduled jobs, and delayed and unique jobs."""
+"""Counters, transactions, barriers, scheduled jobs and the options of job queues."""
 
 import asyncio
 from contextlib import suppress
@@ -36,6 +36,22 @@ def _add_is_applied_once(record, note):
             0 if isinstance(result, NotSent | Refused | WaitTimedOut) else 1
         )
     return not is_right and f"adding {amount} gave {result!r}, but stored {applied}"
+
+
+@feature(apps=1)
+async def transaction(etcd, this):
+    def write(tx):
+        tx.put(f"accounts/{this.id}/alice", "")
+        tx.put(f"accounts/{this.id}/bob", "")
+
+    await etcd.transact(write)
+    this.note(f"accounts/{this.id}/".encode())
+
+
+@checks("safety.transaction", transaction)
+def _writes_are_one_commit(record, note):
+    sizes = [len(each.values) for each in states(record, note, note.subject).between()]
+    return sizes != [0, 2] and f"{note.subject} had {sizes} keys in turn"
 
 
 @feature()
@@ -107,3 +123,27 @@ def _job_waits_until_it_is_due(_, note):
 @checks("safety.job_dedup", delayed_job)
 def _duplicate_adds_no_job(_, note):
     return note.subject > 1 and "added two jobs with one dedup_key"
+
+
+@feature(apps=1, pause_seconds=6)
+async def failing_job(etcd, this):
+    queue = etcd.queue(f"failing/{this.id}", max_attempts=1)
+    for payload, priority in (("third", 1), ("first", 0), ("second", 0)):
+        await queue.put(payload, priority=priority)
+    async with queue.take(ttl=TTL_SECONDS, worker=this.id, timeout=TTL_SECONDS) as job:
+        await job.nack()
+    this.note((job.text, await queue.failed.count()))
+
+
+@checks("safety.job_order", failing_job)
+def _jobs_are_taken_by_priority_and_age(record, note):
+    payload, _ = note.subject
+    # A fault may use up the first job's attempt before the worker sees it
+    is_calm = record.was_calm(note.app, note.start, note.end)
+    return payload != "first" and is_calm and f"began with the {payload} job"
+
+
+@checks("safety.dead_letter", failing_job)
+def _last_attempt_moves_the_job(_, note):
+    payload, failed = note.subject
+    return not failed and f"the {payload} job is not in the dead-letter queue"

@@ -2,10 +2,16 @@
 
 import asyncio
 import json
+from contextlib import suppress
+
+from etcd_pinwheel import SettingsError
 
 from ..limits import DETECTION_SECONDS, RECOVERY_SECONDS
 from .rounds import TTL_SECONDS, checks, feature, states
 
+CANARY_LABELS = {"zone": "unused"}
+"""No instance has these labels, so none may get a canary release."""
+_GRACE_SECONDS = 30
 _RELEASES = b"settings/shop/default/releases/"
 _POINTER = b"settings/shop/default/current"
 
@@ -15,23 +21,21 @@ async def _sample(this, read):
     previous = None
     while True:
         # A view reloads after a restore, so it is checked again after the recovery
-        if _has_recovered(this.world.record, this.world.now) and not _has_recovered(
-            this.world.record, this.start
-        ):
+        if this.start <= _recovered_at(this.world.record) < this.world.now:
             this.start, previous = this.world.now, None
         this.note((previous, current := read()))
         previous = current
         await asyncio.sleep(1)
 
 
-def _has_recovered(record, seconds):
-    return seconds > record.repaired_at + RECOVERY_SECONDS
+def _recovered_at(record):
+    return record.repaired_at + RECOVERY_SECONDS
 
 
 def _possible_states(record, note, prefix):
     """Return the states that a view may show. It may lag until the recovery and in the drill."""
     history = states(record, note, prefix)
-    if _has_recovered(record, note.start) and note.end < record.finished_at:
+    if note.start > _recovered_at(record) and note.end < record.finished_at:
         return history.between(note.end - DETECTION_SECONDS, note.end)
     return history.between(end=note.end)
 
@@ -60,12 +64,31 @@ def _instances(state):
     return sorted({key.decode().split("/")[2] for key in keys})
 
 
+@feature(apps=1, pause_seconds=6)
+async def mass_expiry(etcd, this):
+    """Remove a service's only instance without deregistering it."""
+    await etcd.put(key := f"services/{this.id}/only/1", '{"Op": 0, "Addr": "10.0.0.9:80"}')
+    async with etcd.services(this.id, grace=_GRACE_SECONDS) as service:
+        await etcd.delete(key)
+        await service.sync()
+        this.note(len(service.instances))
+
+
+@checks("safety.grace", mass_expiry)
+def _instances_are_kept_for_the_grace_period(_, note):
+    return not note.subject and note.end < note.start + _GRACE_SECONDS and "dropped every instance"
+
+
 @feature(pause_seconds=4)
 async def publisher(etcd, this):
     await asyncio.sleep(-this.world.now % 2)  # collide with the other application
     values = {"host": this.id, "pool": this.random.randrange(100)}
     release = await etcd.releases("shop").publish(values, author=this.app.name)
     this.note((release.number, values))
+    if this.random.random() < 0.3:
+        with suppress(SettingsError):  # a restore may have removed every release
+            options = {"labels": CANARY_LABELS, "percent": 100, "author": this.app.name}
+            await etcd.releases("shop").start_trial({"canary": this.id}, **options)
 
 
 @checks("safety.publish", publisher)
@@ -88,7 +111,7 @@ def _settings_are_an_active_release(record, note):
     pointers = [each.values.get(_POINTER) for each in history]
     if None in pointers and record.ledger.was_restored():
         return None  # an instance keeps its settings if the releases disappear
-    possible = [releases[json.loads(each.value)["release"]] if each else {} for each in pointers]
+    possible = [releases.get(each and json.loads(each.value)["release"], {}) for each in pointers]
     return _view_problem(note, possible)
 
 
