@@ -190,7 +190,7 @@ def test_stale_read_is_detected(plant):
     async def get_prefix(original, prefix, **kwargs):
         return results.setdefault(prefix, await original(prefix, **kwargs))
 
-    assert broken_rules() == {"safety.linearizable"}
+    assert broken_rules() == {"safety.linearizable", "safety.monotonic"}
 
 
 def test_dropped_watch_event_is_detected(plant):

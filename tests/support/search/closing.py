@@ -137,11 +137,12 @@ def check(record, app):
     for session in record.apps[app].sessions:
         end = max(session.closed_at, *(each.end for each in session.operations))
         is_calm = record.was_calm(app, session.start, session.closed_at)
+        is_paused = record.was_paused(app, session.closing_at, end + SLACK_SECONDS)
         problems = {
-            "safety.close": () if record.was_paused(app, session.start, end) else _delays(session),
+            "safety.close": () if is_paused else _delays(session),
             "safety.close_error": _wrong_outcomes(session, is_calm),
             "safety.close_release": _remaining_keys(record, session) if is_calm else (),
-            "safety.leak": session.leaks,
+            "safety.leak": () if is_paused else session.leaks,
         }
         for rule, texts in problems.items():
             if text := ", ".join(texts):

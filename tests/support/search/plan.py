@@ -202,7 +202,7 @@ def _combine_app(dice, app):
 def _add_features(plan):
     """Add further workloads and settings, early closing, and the blocking client.
 
-    To keep the CPU time of a seed, these replace two applications and some of the earlier recipes.
+    To limit the CPU time, these replace two applications and some of the earlier recipes.
     """
     dice = Dice(plan.seed, "features")
     apps = [_configure(Dice(plan.seed, "features", a.name), a, plan) for a in plan.apps[:-1]]

@@ -106,9 +106,6 @@ def tuning(**options):
     return configuring(balancer_options=options)
 
 
-IGNORING_HEALTH = configuring(balancer="round_robin", balancer_options={})
-
-
 # Ingredients
 
 
@@ -134,6 +131,10 @@ def closes(_, app):
     return app.closes_early
 
 
+def reads(_, app):
+    return app.mix != "writes" and not app.closes_early
+
+
 def writes_often(_, app):
     return app.mix != "reads" and app.interval_seconds < 0.7 and not app.closes_early
 
@@ -144,6 +145,10 @@ def has_busy_keys(plan, _):
 
 def balances(plan, _):
     return plan.policy == "health_aware" and plan.size > 1 and plan.lists_members
+
+
+def has_only_local_faults(plan, _):
+    return all(len(fault.targets) == 1 and fault.kind != "restore" for fault in plan.faults)
 
 
 def loses_a_member(plan, _):
@@ -201,6 +206,11 @@ async def only_in_the_first_term(original, kv, key, value, **options):
 def with_two_ttls(original, renewal, ttl_seconds, sent_at):
     original(renewal, ttl_seconds, sent_at)
     renewal.deadline = sent_at + 2 * ttl_seconds
+
+
+async def at_the_previous_revision(original, *args, **kwargs):
+    latest = await original(*args, **kwargs)
+    return await original(*args, **kwargs, revision=latest.revision - 1)
 
 
 def at_the_latest_revision(original, scan):
@@ -262,20 +272,14 @@ def without_releasing(original, core, error):
 
 
 BUGS = {
-    "reads_are_serializable": Bug(
+    "reads_lag_by_one_revision": Bug(
         "safety.linearizable",
-        all_of(
-            has_busy_keys,
-            balances,
-            suffers("partition_peers", "latency", seconds=8),
-            lambda _, app: app.mix != "writes" and not app.closes_early,
-        ),
-        forcing("AsyncNamespace.range", serializable=True),
-        IGNORING_HEALTH,
+        all_of(has_busy_keys, reads),
+        wrapping("AsyncNamespace.get_prefix", at_the_previous_revision),
     ),
     "batched_responses_are_swapped": Bug(
         "safety.linearizable",
-        lambda _, app: app.batch_reads and app.mix != "writes" and not app.closes_early,
+        all_of(reads, lambda _, app: app.batch_reads),
         wrapping("client.interceptors.read_batching._split", lambda split, txn: split(txn)[::-1]),
     ),
     "scan_is_not_pinned": Bug(
@@ -285,7 +289,7 @@ BUGS = {
     ),
     "bulk_read_is_not_pinned": Bug(
         "safety.scan",
-        all_of(uses("bulk_read"), has_busy_keys),
+        uses("bulk_read"),
         forcing("client.operations.bulk._read_batch", revision=0),
     ),
     "bulk_write_drops_a_key": Bug(
@@ -492,8 +496,8 @@ BUGS = {
     ),
     "calls_ignore_health": Bug(
         "liveness.call",
-        all_of(balances, loses_a_member),
-        IGNORING_HEALTH,
+        all_of(balances, loses_a_member, has_only_local_faults),
+        configuring(balancer="round_robin", balancer_options={}),
     ),
     "watch_stalls_after_an_outage": Bug(
         "liveness.watch",
@@ -528,8 +532,8 @@ BUGS = {
     ),
     "client_is_impatient": Bug(
         "regret.calls",
-        all_of(writes_often, balances, suffers("slow_disk", "latency", seconds=8)),
-        configuring(timeout=0.05),
+        all_of(writes_often, balances, lambda _, app: not app.view_timeout_seconds),
+        configuring(timeout=0.0005),
     ),
     "disk_stays_slow": Bug(
         "recovery.cluster",

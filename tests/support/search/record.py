@@ -10,7 +10,7 @@ from etcd_pinwheel import OutcomeUnknown
 from tests.support.consistency.model import Get, Read
 
 from .ledger import Ledger
-from .limits import DETECTION_SECONDS
+from .limits import DETECTION_SECONDS, RECOVERY_SECONDS
 from .oracle import Oracle
 from .rules import RULES
 
@@ -155,6 +155,10 @@ class Record:
     @property
     def calls(self):
         return [call for seen in self.apps.values() for call in seen.calls]
+
+    @property
+    def recovered_at(self):
+        return self.repaired_at + RECOVERY_SECONDS
 
     def faults_during(self, start, end):
         return [each.subject for each in self.faults if each.overlaps(start, end)]

@@ -32,7 +32,7 @@ def check(record):
 def _check_calls(record, app):
     seconds = DETECTION_SECONDS if record.plan.policy == "health_aware" else RECOVERY_SECONDS
     last = record.oracle.periods(app)[-1]
-    if not last.is_healthy or last.start > record.repaired_at + RECOVERY_SECONDS:
+    if not last.is_healthy or last.start > record.recovered_at:
         text = f"the members are {last.states}"
         yield Violation("recovery.cluster", app, last.start, text, is_permanent=not last.is_healthy)
     recovered_at = max(record.repaired_at + seconds, last.start + DETECTION_SECONDS)
@@ -66,8 +66,7 @@ def _check_recipes(record, app, last_revision):
 
 def _check_routing(record, app):
     seen, plan, end = record.apps[app], record.plan, record.finished_at
-    start = record.repaired_at + RECOVERY_SECONDS
-    calls = [call for call in seen.calls if call.start > start and call.header]
+    calls = [call for call in seen.calls if call.start > record.recovered_at and call.header]
     if len(calls) >= _MIN_CALLS and seen.ejected:
         yield _permanent("recovery.rotation", app, end, f"still avoids {', '.join(seen.ejected)}")
     writers = [call.header.member_id for call in calls if call.is_write]

@@ -60,19 +60,21 @@ def check(record):
 def may_use_stray(record, app):
     """Return whether a stray member existed that the application could not always outvote."""
     wipes = [each for each in record.faults if each.subject.variant == "stray"]
-    if not _can_outvote(record.plan):
+    if not _can_outvote(record.plan, app):
         return bool(wipes)
     periods = [p for each in wipes for p in record.oracle.periods(app, each.start, each.end)]
     return not all(period.reaches_majority for period in periods)
 
 
-def _can_outvote(plan):
+def _can_outvote(plan, app):
+    if app.sync_interval_seconds and plan.has_fault("restore"):
+        return False  # it may know only the one member that was restored
     return plan.policy == "health_aware" and not plan.has_load_balancer
 
 
 def _check_cluster(record, app):
     for call in record.apps[app].calls:
-        if record.is_from_stray(call) and _can_outvote(record.plan):
+        if record.is_from_stray(call) and _can_outvote(record.plan, app):
             periods = record.oracle.periods(app, call.start - DETECTION_SECONDS, call.end)
             if all(period.reaches_majority for period in periods):
                 yield Violation("safety.cluster", app, call.start, f"a stray served {call}")

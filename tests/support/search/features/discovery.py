@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from etcd_pinwheel import SettingsError
 
-from ..limits import DETECTION_SECONDS, RECOVERY_SECONDS
+from ..limits import DETECTION_SECONDS
 from .rounds import TTL_SECONDS, checks, feature, states
 
 CANARY_LABELS = {"zone": "unused"}
@@ -21,21 +21,17 @@ async def _sample(this, read):
     previous = None
     while True:
         # A view reloads after a restore, so it is checked again after the recovery
-        if this.start <= _recovered_at(this.world.record) < this.world.now:
+        if this.start <= this.world.record.recovered_at < this.world.now:
             this.start, previous = this.world.now, None
         this.note((previous, current := read()))
         previous = current
         await asyncio.sleep(1)
 
 
-def _recovered_at(record):
-    return record.repaired_at + RECOVERY_SECONDS
-
-
 def _possible_states(record, note, prefix):
     """Return the states that a view may show. It may lag until the recovery and in the drill."""
     history = states(record, note, prefix)
-    if note.start > _recovered_at(record) and note.end < record.finished_at:
+    if note.start > record.recovered_at and note.end < record.finished_at:
         return history.between(note.end - DETECTION_SECONDS, note.end)
     return history.between(end=note.end)
 

@@ -1,11 +1,13 @@
 """Scans, bulk reads, serializable reads and watch caches."""
 
 import asyncio
+from contextlib import suppress
 from unittest import mock
 
 from etcd_pinwheel.client.streams import scan as scans
 
-from ..ledger import KEYS, SMALL
+from ..ledger import RECIPE_KEYS, SMALL
+from ..recipes import EXPECTED
 from .rounds import checks, feature
 
 _STREAMED_PAGE_SIZE = 2
@@ -25,13 +27,26 @@ async def scan(_, this):
         revision = revision or page.revision
         items += [(kv.key, kv.value) for kv in page]
         await asyncio.sleep(this.random.random())
-    this.note((revision, items))
+    this.note((SMALL, revision, items))
 
 
-@feature(apps=1, pause_seconds=2)
-async def bulk_read(_, this):
-    found = await this.root.get_many(KEYS, batch_size=1, concurrency=this.random.choice([1, 2]))
-    this.note((found.revision, sorted((kv.key, kv.value) for kv in found.values())))
+@feature(apps=1)
+async def bulk_read(etcd, this):
+    """Read keys one by one, while the last of them is written."""
+    prefix = f"many/{this.app.name}/"
+    keys = [f"{prefix}{number}" for number in range(4)]
+
+    async def write():
+        with suppress(*EXPECTED):
+            await etcd.put(keys[-1], this.id)
+
+    this.random.shuffle(keys)
+    async with asyncio.TaskGroup() as group:
+        group.create_task(write())
+        with suppress(*EXPECTED):
+            found = await etcd.get_many(keys, batch_size=1, concurrency=1)
+            items = sorted((RECIPE_KEYS + kv.key, kv.value) for kv in found.values())
+            this.note((RECIPE_KEYS + prefix.encode(), found.revision, items))
 
 
 @feature(apps=1)
@@ -46,8 +61,8 @@ async def synced_cache(_, this):
 
 @checks("safety.scan", scan, bulk_read)
 def _keys_are_from_one_revision(record, note):
-    revision, items = note.subject
-    stored = _items(record.ledger.states(note.start, SMALL).at_revision(revision))
+    prefix, revision, items = note.subject
+    stored = _items(record.ledger.states(note.start, prefix).at_revision(revision))
     return items != stored and f"read {items} at revision {revision}, not {stored}"
 
 

@@ -47,7 +47,10 @@ def feature(apps=2, pause_seconds=3.0):
                 with suppress(*EXPECTED, WaitTimedOut):
                     await function(this.root.namespace(RECIPE_KEYS), this)
                 seconds = _LULL_SECONDS if world.is_lull else pause_seconds
-                await asyncio.sleep(this.random.uniform(0.5, 1.5) * seconds)
+                seconds *= this.random.uniform(0.5, 1.5)
+                if world.now < (recovered_at := world.record.recovered_at):
+                    seconds = min(seconds, recovered_at - world.now)  # a last chance to succeed
+                await asyncio.sleep(seconds)
                 if world.now > world.record.finished_at:
                     return
 
