@@ -439,9 +439,9 @@ class AsyncClient(AsyncNamespace):
             self._core.close(ClientClosed("the client is closed"))
             self._runtime.stop()  # not earlier, because the balancer may still set a timer
             await self._core.stop_background(RELEASE_SECONDS)  # whatever remains fails fast now
-            await self._core.join()
         finally:
             await self._runtime.close_all(subchannels)
+        await self._core.join()  # last, because a stream's login ends only with its connection
 
     async def __aenter__(self) -> Self:
         self._runtime.begin()

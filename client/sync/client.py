@@ -439,9 +439,9 @@ class Client(Namespace):
             self._core.close(ClientClosed("the client is closed"))
             self._runtime.stop()  # not earlier, because the balancer may still set a timer
             self._core.stop_background(RELEASE_SECONDS)  # whatever remains fails fast now
-            self._core.join()
         finally:
             self._runtime.close_all(subchannels)
+        self._core.join()  # last, because a stream's login ends only with its connection
 
     def __enter__(self) -> Self:
         self._runtime.begin()

@@ -48,3 +48,19 @@ async def test_closing_wakes_a_holder_whose_watch_is_being_replaced(cluster, etc
     await etcd.close(timeout=5)
     assert await asyncio.wait_for(waiting, 0.1)
     assert lock.lost.reason.value == "closed"
+
+
+@pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning")
+async def test_closing_does_not_wait_for_the_login_of_a_stream(cluster, connect):
+    async with connect() as admin:
+        await admin.auth.add_user("root", "secret")
+        await admin.auth.grant_role("root", "root")
+        await admin.auth.enable()
+    for member in cluster:
+        member.slow_disk(4)
+    etcd = connect(username="root", password="secret", balancer="round_robin")
+    opening = asyncio.create_task(etcd.watch("k").open())
+    await asyncio.sleep(0.1)
+    await asyncio.wait_for(etcd.close(), 0.1)
+    with pytest.raises(ClientClosed):
+        await opening
