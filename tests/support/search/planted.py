@@ -147,10 +147,6 @@ def balances(plan, _):
     return plan.policy == "health_aware" and plan.size > 1 and plan.lists_members
 
 
-def has_only_local_faults(plan, _):
-    return all(len(fault.targets) == 1 and fault.kind != "restore" for fault in plan.faults)
-
-
 def loses_a_member(plan, _):
     """Return whether one member stops responding or committing, while the others keep serving."""
     return any(
@@ -494,10 +490,10 @@ BUGS = {
             "balancers.health_aware.balancer.Safeguards", lambda new, _, *rest: new(False, *rest)
         ),
     ),
-    "calls_ignore_health": Bug(
+    "leader_change_fails_writes": Bug(
         "liveness.call",
-        all_of(balances, loses_a_member, has_only_local_faults),
-        configuring(balancer="round_robin", balancer_options={}),
+        all_of(writes_often, balances, suffers("restart", "move_leader", "restore")),
+        wrapping("AsyncNamespace.put", only_in_the_first_term),
     ),
     "watch_stalls_after_an_outage": Bug(
         "liveness.watch",
