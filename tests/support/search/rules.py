@@ -31,7 +31,7 @@ RULES = {
     "safety.close": "close() takes at most 2 s, and ends every operation.",
     "safety.close_error": "An operation that close() ends or precedes raises ClientClosed.",
     "safety.close_release": "close() releases leases and locks.",
-    "safety.leak": "No task, timer or socket outlives close().",
+    "safety.leak": "No thread, task, timer or socket outlives close().",
     # client/configuration.md
     "recovery.endpoints": "With sync_interval, the endpoints become the voting members.",
     # recipes/index.md
@@ -40,6 +40,8 @@ RULES = {
     # recipes/counters.md
     "safety.counter": "Each add(), which is an atomic update, is applied exactly once.",
     "safety.transaction": "transact() commits its writes atomically and exactly once.",
+    "safety.isolation": "transact() runs again if a key that it has read changes.",
+    "safety.party": "A member of a party is listed until it leaves.",
     "safety.semaphore": "A semaphore admits its oldest claims, up to the limit.",
     "safety.read_lock": "A lock admits readers or one writer, in order.",
     "safety.barrier": "A barrier blocks until it is released.",

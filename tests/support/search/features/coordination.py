@@ -1,4 +1,4 @@
-"""Counters, transactions, barriers, scheduled jobs and the options of job queues."""
+"""Counters, transactions, groups, barriers, scheduled jobs and the options of job queues."""
 
 import asyncio
 from contextlib import suppress
@@ -24,9 +24,9 @@ async def counter(etcd, this):
 
 
 @checks("safety.counter", counter)
-def _add_is_applied_once(record, note):
+def _add_is_applied_once(record, note, key=b"counter"):
     amount, result = note.subject
-    history = states(record, note, b"counter").between()
+    history = states(record, note, key).between()
     totals = [sum(int(each.value) for each in state.values.values()) for state in history]
     applied = [after for before, after in pairwise(totals) if after - before == amount]
     if isinstance(result, int):
@@ -52,6 +52,49 @@ async def transaction(etcd, this):
 def _writes_are_one_commit(record, note):
     sizes = [len(each.values) for each in states(record, note, note.subject).between()]
     return sizes != [0, 2] and f"{note.subject} had {sizes} keys in turn"
+
+
+@feature(pause_seconds=1)
+async def deposit(etcd, this):
+    """Add to a balance in a transaction that conflicts with another application's."""
+
+    def write(tx, found):
+        tx.put("balance", str(total := int(found or 0) + amount))
+        return total
+
+    def add(tx):
+        return write(tx, tx.get("balance"))
+
+    async def add_async(tx):
+        return write(tx, await tx.get("balance"))
+
+    await asyncio.sleep(-this.world.now % 2)
+    amount = this.random.randrange(1, 2**48)
+    isolation = this.random.choice(["serializable_snapshot", "serializable", "repeatable_reads"])
+    total = await etcd.transact(add if this.app.is_blocking else add_async, isolation=isolation)
+    this.note((amount, total))
+
+
+@checks("safety.isolation", deposit)
+def _no_update_is_lost(record, note):
+    return _add_is_applied_once(record, note, b"balance")
+
+
+@feature(pause_seconds=5)
+async def party(etcd, this):
+    async with etcd.party("party", this.id, ttl=TTL_SECONDS) as members:
+        await asyncio.sleep(this.random.uniform(0, 3))
+        seen = list(members.values())
+    this.note((this.id, seen))
+
+
+@checks("safety.party", party)
+def _member_is_listed_until_it_leaves(record, note):
+    name, seen = note.subject
+    stored = states(record, note, b"party").at_time(note.end).values.values()
+    is_right = name in seen and all(each.value != name.encode() for each in stored)
+    is_calm = record.was_calm(note.app, note.start, note.end)
+    return is_calm and not is_right and f"{name} saw {seen}, or stayed after leaving"
 
 
 @feature()
