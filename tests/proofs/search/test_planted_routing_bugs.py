@@ -6,8 +6,8 @@ import pytest
 
 from etcd_pinwheel import AsyncClient
 from tests.support.search import world
-from tests.support.search.plan import App, Fault, Plan, draw
-from tests.support.search.properties import check
+from tests.support.search.plan import App, Fault, Plan
+from tests.support.search.properties import PROPERTIES, check
 from tests.support.search.runner import run
 
 APP = App("c1", interval_seconds=0.3, mix="writes", zone=1, recipes=("watch", "lease"))
@@ -35,7 +35,7 @@ def with_options(**options):
 
 
 def broken_rules(plan):
-    return {violation.rule for violation in check(run(plan))}
+    return {violation.rule for violation in check(run(plan), PROPERTIES)}
 
 
 @pytest.mark.parametrize(
@@ -57,8 +57,3 @@ def test_only_the_weakened_client_violates_the_rules(plan, weaken, rules, monkey
     assert broken_rules(plan) == set()
     monkeypatch.setattr(world, "AsyncClient", weakened_client)
     assert broken_rules(plan) >= rules
-
-
-@pytest.mark.parametrize("seed", range(10))
-def test_plan_without_faults_meets_every_limit(seed):
-    assert check(run(replace(draw(seed), faults=()))) == []

@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 
 from tests.support.search.__main__ import main
-from tests.support.search.plan import FIRST_FEATURE_SEED, draw
+from tests.support.search.plan import FIRST_FEATURE_SEED, App, Plan, draw
 from tests.support.search.properties import check
+from tests.support.search.recipes import RECIPES
 from tests.support.search.runner import run
 
 
@@ -19,3 +20,11 @@ def test_search_passes(first):
 @pytest.mark.parametrize("seed", range(FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 10))
 def test_plan_without_faults_meets_every_limit(seed):
     assert check(run(replace(draw(seed), faults=()))) == []
+
+
+def test_the_blocking_client_runs_every_recipe():
+    app = App("c1", is_blocking=True, recipes=tuple(RECIPES))
+    record = run(Plan(0, size=1, user="app", namespace="tenant/", apps=(app,)))
+    assert check(record) == []
+    seen = record.apps[app]
+    assert all([seen.calls, seen.cache, seen.locks, seen.jobs_done, *seen.notes.values()])

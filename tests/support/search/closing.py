@@ -3,6 +3,7 @@
 import asyncio
 import math
 from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import count
 from random import Random
@@ -15,6 +16,7 @@ from .recipes import EXPECTED, TTL_SECONDS
 from .record import BreakerOpen, Span, Violation
 
 _LIFETIME_SECONDS = (1e-4, 10)
+_STARTUPS, _STARTUP_SECONDS = 30, (0.001, 0.02)
 _NEAR_SECONDS = (1e-5, 0.03)
 """The distance from ``close()`` of the operations that race with it."""
 _PATIENCE_SECONDS = 10
@@ -82,19 +84,35 @@ _OPERATIONS = {_get: 2, _put: 2, _watch: 3, _lease: 2, _lock: 2, _cache: 1}
 
 async def run_sessions(world, app):
     """Open and close one client after another, until shortly after the repair."""
+    if app.is_blocking:
+        await _close_while_connecting(world, app)
     for number in count():
         random = Random(f"{world.plan.seed} {app.name} {number}")
         session = Session(f"sessions/{app.name}-{number}", world.now)
-        resources = world.hosts[app.name].resources
-        before = Counter(resources())
+        before = Counter(world.resources(app))
         async with world.client(app) as client:
             await _use_and_close(world, app, client, session, random)
             await world.settle([app])
-            session.leaks = list(Counter(resources()) - before)
+            session.leaks = list(Counter(world.resources(app)) - before)
         world.record.apps[app].sessions.append(session)
         await asyncio.sleep(random.uniform(0.5, 1.5) * app.interval_seconds)
         if world.is_lull or world.now > world.record.finished_at:
             return
+
+
+async def _close_while_connecting(world, app):
+    """Close many clients during their first call. A race between threads needs many tries."""
+    random = Random(f"{world.plan.seed} {app.name} startup")
+
+    async def call(etcd):
+        with suppress(ClientClosed, *EXPECTED):
+            await etcd.get(RECIPE_KEYS)
+
+    for _ in range(_STARTUPS):
+        async with asyncio.TaskGroup() as group, world.client(app) as client:
+            group.create_task(call(client))
+            await asyncio.sleep(_log_uniform(random, *_STARTUP_SECONDS))
+    await world.settle([app])
 
 
 async def _use_and_close(world, app, client, session, random):

@@ -1,11 +1,11 @@
 """Bugs that are planted on purpose, to show that random plans exercise every rule.
 
-A bug that patches an ``Async`` class does not affect the blocking client, so each bug is tried only
-on plans in which an asyncio application has the ingredient.
+Most bugs patch an ``Async`` class, so their plans run with asyncio clients only.
 """
 
 import asyncio
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from functools import cache
 from pkgutil import resolve_name
 from unittest import mock
@@ -20,6 +20,7 @@ from etcd_pinwheel import (
     create_revision,
 )
 from etcd_pinwheel.client.interceptors import Code
+from etcd_pinwheel.client.runtime import reentrancy
 
 from .features.discovery import CANARY_LABELS
 from .ledger import KEYS
@@ -35,12 +36,15 @@ _draw = cache(draw)
 class Bug:
     """The rule that a bug must break, the plans that can expose it, and its patches."""
 
-    def __init__(self, rule, needs, *patches):
-        self.rule, self.needs, self.patches = rule, needs, patches
+    def __init__(self, rule, needs, *patches, is_blocking=False):
+        self.rule, self.needs, self.patches, self.is_blocking = rule, needs, patches, is_blocking
 
     @contextmanager
     def planted(self):
         with ExitStack() as stack:
+            # Otherwise the blocking client would take a patch for a finalizer that interrupts it
+            transparent = reentrancy._TRANSPARENT_MODULES | {__name__}
+            stack.enter_context(mock.patch.object(reentrancy, "_TRANSPARENT_MODULES", transparent))
             for patch in self.patches:
                 stack.enter_context(patch())
             yield
@@ -48,10 +52,14 @@ class Bug:
 
 def suitable_plans(bug):
     return [
-        plan
+        plan if bug.is_blocking else _without_threads(plan)
         for plan in map(_draw, SEEDS)
-        if any(bug.needs(plan, app) for app in plan.apps if not app.is_blocking)
+        if any(bug.needs(plan, app) for app in plan.apps if app.is_blocking == bug.is_blocking)
     ]
+
+
+def _without_threads(plan):
+    return replace(plan, apps=tuple(replace(app, is_blocking=False) for app in plan.apps))
 
 
 def attempts(bug):
@@ -59,8 +67,8 @@ def attempts(bug):
     for plan in suitable_plans(bug):
         with bug.planted():
             is_found = bool(violations_of(run(plan), bug.rule))
-        # Unlike safety, the other properties may be violated without the bug
-        if is_found and not bug.rule.startswith("safety."):
+        # A crash, and the properties other than safety, may have another cause
+        if is_found and (bug.rule == "safety.crash" or not bug.rule.startswith("safety.")):
             is_found = not violations_of(run(plan), bug.rule)
         yield plan.seed, is_found
 
@@ -267,6 +275,15 @@ def without_releasing(original, core, error):
     return [], []
 
 
+def beginning_again(_, runtime, flow, then):
+    """Let a cluster ID check call ``begin()``, which raises if the client has just been closed."""
+    runtime.in_background(lambda: then(runtime.run(flow)))
+
+
+def dropping_unsent(_, shared, is_blocked):
+    shared._unsent = b""
+
+
 BUGS = {
     "reads_lag_by_one_revision": Bug(
         "safety.linearizable",
@@ -381,6 +398,26 @@ BUGS = {
     "opening_watch_misses_close": Bug(
         "safety.close", closes, wrapping("AsyncWatch._await_creation", waiting_out_the_timeout)
     ),
+    "background_flow_races_with_close": Bug(
+        "safety.crash",
+        all_of(closes, balances),
+        wrapping("client.sync.drivers.runtime.SyncRuntime.spawn", beginning_again),
+        is_blocking=True,
+    ),
+    "partial_write_loses_the_rest": Bug(
+        "recovery.call",
+        writes_often,
+        wrapping(
+            "client.transport.http2.shared_socket.SharedSocket._await_writable", dropping_unsent
+        ),
+        is_blocking=True,
+    ),
+    "threads_outlive_close": Bug(
+        "safety.leak",
+        closes,
+        returning("client.sync.drivers.runtime.SyncRuntime.close_all"),
+        is_blocking=True,
+    ),
     "closed_call_raises_not_sent": Bug(
         "safety.close_error",
         closes,
@@ -419,6 +456,14 @@ BUGS = {
     ),
     "transaction_commits_twice": Bug(
         "safety.transaction", uses("transaction"), wrapping("AsyncNamespace.transact", twice)
+    ),
+    "transaction_ignores_conflicts": Bug(
+        "safety.isolation",
+        uses("deposit"),
+        forcing("AsyncNamespace.transact", isolation="read_committed"),
+    ),
+    "member_never_leaves": Bug(
+        "safety.party", uses("party"), skipping("client.aio.recipes.party.AsyncParty.close")
     ),
     "semaphore_admits_three": Bug("safety.semaphore", uses("semaphore"), with_limit(3)),
     "writer_joins_a_reader": Bug("safety.read_lock", uses("read_lock"), with_limit(2)),

@@ -11,6 +11,7 @@ from etcd_pinwheel.client.interceptors.attempts import CallState
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
 from etcd_pinwheel.testing import simulate
 from tests.support.consistency.model import Put
+from tests.support.preemption import preempting_at_functions
 
 from .etcd_behavior import awaiting_token_indexes, dropping_proposals
 from .faults import inject
@@ -34,6 +35,7 @@ COMMAND = "python -m tests.support.search"
 _FLAGS = ["--heartbeat-interval=200"]
 """Half the heartbeats save CPU time. The election timeout keeps its default."""
 _DEADLINE_SECONDS = 400
+_PREEMPTION_CHANCE = 0.003
 
 
 def run(plan, *, faults_only=False, original=None):
@@ -54,6 +56,8 @@ def run(plan, *, faults_only=False, original=None):
             cleanup.enter_context(dropping_proposals())
         if plan.awaits_token_indexes:
             cleanup.enter_context(awaiting_token_indexes())
+        if plan.has_blocking_app and plan.seed % 2:  # tracing is slow
+            cleanup.enter_context(preempting_at_functions(_PREEMPTION_CHANCE))
         cleanup.enter_context(PROXIES[plan.proxy]())
         cleanup.enter_context(streaming_small_scans())
         options = {"deadline_seconds": _DEADLINE_SECONDS, "replay": f"{COMMAND} --seed {plan.seed}"}
@@ -126,7 +130,7 @@ async def _run_phases(world, faults_only):
         await asyncio.gather(*apps)
     await world.settle(plan.apps)
     for app in plan.apps:
-        record.apps[app].leaks = world.hosts[app.name].resources()
+        record.apps[app].leaks = world.resources(app)
 
 
 async def _recover(world):

@@ -9,6 +9,7 @@ from math import inf
 from etcd_pinwheel import AsyncClient, Endpoint, Interceptor
 from etcd_pinwheel.testing import LocalMemberError
 
+from .blocking import THREAD_NAME, TaskThreads
 from .limits import DETECTION_SECONDS, RECOVERY_SECONDS
 from .proxies import GATEWAY_HEADER
 from .record import BreakerOpen
@@ -67,6 +68,7 @@ class World:
         self.is_password_stale = self.is_breaker_open = False
         self.unblocked_at = -inf
         self._request_ids = count()
+        self._threads = TaskThreads(cluster)
         if self.plan.peer_latency_seconds:
             for pair in combinations(cluster, 2):
                 cluster.delay(*pair, self.plan.peer_latency_seconds)
@@ -137,7 +139,12 @@ class World:
 
     def client(self, app):
         """Create an application's client. Every client under test comes from here."""
-        return AsyncClient(**self.settings(app))
+        create = self._threads.new_client if app.is_blocking else AsyncClient
+        return create(**self.settings(app))
+
+    def resources(self, app):
+        """List what an application's host has open, except for the workload's own threads."""
+        return [each for each in self.hosts[app.name].resources() if THREAD_NAME not in each]
 
     def settings(self, app):
         """Return the arguments for an application's client."""
