@@ -6,7 +6,7 @@ Every pytest run loads this module, so it imports the clients and asyncio only o
 from __future__ import annotations
 
 import sys
-from collections.abc import AsyncIterator, Generator, Iterator
+from collections.abc import AsyncIterator, Iterator
 from importlib import import_module
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
@@ -31,11 +31,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("etcd_isolate", text, type="bool", default=False)
 
 
-@pytest.hookimpl(wrapper=True, tryfirst=True)
-def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None, Any, Any]:
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> Iterator[None]:
     """Isolate clients before any conftest.py is imported, and before Django's settings are."""
     _isolate(early_config, has_flag=early_config.known_args_namespace.etcd_isolate)
-    return (yield)
+    yield
 
 
 def _isolate(config: pytest.Config, *, has_flag: bool) -> None:
