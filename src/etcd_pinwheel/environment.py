@@ -8,6 +8,7 @@ Only the durations in spans and in the server's metrics stay real.
 from __future__ import annotations
 
 import os
+import queue
 import select
 import selectors
 import socket
@@ -23,7 +24,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
-    from queue import SimpleQueue
 
 
 class SimulationError(RuntimeError):
@@ -134,10 +134,8 @@ class Environment:
     def new_condition(self) -> threading.Condition:
         return threading.Condition()
 
-    def new_queue(self) -> SimpleQueue[Any]:
-        from queue import SimpleQueue
-
-        return SimpleQueue()
+    def new_queue(self) -> queue.SimpleQueue[Any]:
+        return queue.SimpleQueue()
 
     def new_context(self) -> Context:
         """Create a context without the application's variables, for work in this process."""
