@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import stat
 import subprocess
-import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -22,6 +21,7 @@ from etcd_pinwheel import (
     TimedOut,
 )
 from etcd_pinwheel.client.streams import server_stream
+from etcd_pinwheel.client.sync.drivers import server_stream as stream_driver
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.client.forged_snapshots import Connect, signed
 from tests.support.real_etcds import ETCDUTL, since
@@ -144,13 +144,13 @@ def test_a_rejection_before_the_first_byte_is_retried(
 def test_no_timer_thread_outlives_a_snapshot(server, monkeypatch):
     timers = []
 
-    class SlowToExit(threading.Timer):
+    class SlowToExit(stream_driver.Timer):
         def run(self):
             timers.append(self)
             super().run()
             time.sleep(0.3)  # simulate a thread that a busy machine schedules late
 
-    monkeypatch.setattr(threading, "Timer", SlowToExit)
+    monkeypatch.setattr(stream_driver, "Timer", SlowToExit)
     with Client(server.endpoint) as etcd:
         chunks = etcd.maintenance.snapshot_chunks()
         assert next(chunks)
