@@ -166,7 +166,7 @@ async def _etcd_anyio_loop() -> AsyncIterator[AbstractEventLoop]:
 def pytest_configure(config: pytest.Config) -> None:
     """Register the plugins that depend on the options and on other plugins."""
     # The earlier hook does not run if a conftest.py loads this plugin.
-    _isolate(config, has_flag=config.getoption("etcd_isolate"))
+    _isolate(config, has_flag=bool(config.getoption("etcd_isolate")))
     _register_loop_fixtures(config)
 
 

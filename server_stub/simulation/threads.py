@@ -178,7 +178,7 @@ class SimulatedThread:
         self._watchdog = Watchdog(scheduler.stuck_seconds)
         self._has_ended = False
         self._exits = 0
-        vars(thread)["run"] = partial(context.run, self._main, thread.run)
+        vars(thread)["run"] = partial(context.run, partial(self._main, thread.run))
         start()
         scheduler.threads[thread] = self
 
