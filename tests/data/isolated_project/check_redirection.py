@@ -86,6 +86,13 @@ Client("{etcd_member.endpoint}").put("child", "own")
     assert (etcd.get("child").text, etcd_client.get("child").text) == ("redirected", "own")
 
 
+def test_the_command_line_fetches_no_certificate():
+    flags = (f"--endpoints=https://{REAL}", "--insecure-skip-tls-verify")
+    command = [sys.executable, "-m", "etcd_pinwheel.cli", *flags, "put", "cli", "redirected"]
+    subprocess.run(command, check=True)
+    assert etcd.get("cli").text == "redirected"
+
+
 @pytest.mark.etcd_options(size=1, tls=True)
 def test_own_cluster(etcd_cluster):
     with Client([REAL, *etcd_cluster.endpoints], **etcd_cluster.client_settings) as client:
