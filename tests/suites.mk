@@ -132,12 +132,14 @@ prove-pythons:  ## make test on each of PYTHONS, from conda-forge
 
 # Under Wine, a benchmark that shares two cores with other tests rejects its run as overloaded
 BENCHMARK_RUNS = tests/platforms/test_benchmark_and_demo.py
+TESTING_TOOLS = tests/simulated/server_stub/simulation/test_threads.py \
+	tests/integration/server_stub/local/test_isolation.py::test_clients_are_redirected_and_the_store_is_reset
 prove-windows:  ## the contract and platform tests under Wine
 	$(PYTEST) tests/platforms
 	set -e; for version in 3.12 3.14; do \
 		$(WINE) --python $$version -- $(BENCHMARK_RUNS); \
 		$(WINE) --python $$version -- $(PYTEST_OPTIONS) tests/contract tests/platforms \
-			--ignore $(BENCHMARK_RUNS); \
+			$(TESTING_TOOLS) --ignore $(BENCHMARK_RUNS); \
 	done
 
 prove-macos:  ## make test with the restrictions of macOS, on Linux

@@ -34,7 +34,8 @@ def real_cluster(pytester, monkeypatch, default_transport):
 
 
 def test_clients_are_redirected_and_the_store_is_reset(pytester, monkeypatch):
-    shutil.copytree(ROOT / "tests/data/isolated_project", pytester.path, dirs_exist_ok=True)
+    for file in ROOT.glob("tests/data/isolated_project/*.py"):
+        shutil.copy(file, pytester.path)  # copytree() needs CopyFile2, which Wine lacks
     ports = ReservedPorts(2)
     monkeypatch.setenv("FREE_PORTS", " ".join(map(str, ports.numbers)))
     temporary = pytester.mkdir("temporary")
