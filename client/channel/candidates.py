@@ -19,9 +19,11 @@ from ...balancers.api import (
 )
 from ...balancers.health_aware.options import GRACE_SECONDS
 from ..runtime import events
-from ..runtime.flow import Flow, Sleep, with_metadata
-from . import probe
+from ..runtime.flow import Flow, Sleep
 from .actions import Pending
+from .checks.health import check_quorum
+from .checks.identity import identify, list_members_as_user
+from .checks.requests import Requests
 from .driver import BalancerDriver
 from .endpoint_view import ConnectivityState
 from .reconnect_backoff import EAGER_SECONDS
@@ -55,12 +57,12 @@ class CandidateDriver(BalancerDriver):
     ) -> None:
         """Handle a connection's new state. A candidate that fails drops out."""
         if state is not ConnectivityState.READY:
-            with self._lock:
+            with self.dispatcher.lock:
                 self._candidates.pop(subchannel, None)
         super().subchannel_changed(subchannel, state, reason, is_draining=is_draining)
 
     def _open_candidate(self, url: str, seconds: float) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             current = self._subchannels.get(url)
             # Between two attempts to connect, the next attempt is the candidate
             if current is None or current.handle is None or current.attempts.due is not None:
@@ -69,29 +71,29 @@ class CandidateDriver(BalancerDriver):
             candidate.retired = True
             self._retired.add(candidate)
             self._candidates[candidate] = 0
-        vetting = self.queries.token_checks.guard(candidate, self._vet(candidate, seconds))
-        flow = with_metadata(vetting, self.queries.metadata)
         try:
             self._open(candidate)
-            self.spawn(flow, partial(self._vetted, candidate))
+            self.checks.start(
+                self._vet, candidate, partial(self._vetted, candidate), lambda _: None, seconds
+            )
         except BaseException as error:
             self._vetted(candidate, None)
             if not isinstance(error, RuntimeError | MemoryError):  # no thread could be started
                 raise
 
-    def _vet(self, candidate: Subchannel, seconds: float) -> Flow[Identity | None]:
+    def _vet(self, requests: Requests) -> Flow[Identity | None]:
         """Return a candidate's identity once it has passed a quorum check, or else None."""
-        deadline, auth = self._clock() + seconds, self.queries.auth
-        identity = yield from probe.identify(candidate, seconds, auth, self._clock)
+        deadline, candidate = self._clock() + requests.seconds, requests.subchannel
+        identity = yield from identify(requests)
         if isinstance(identity, str) or identity.is_learner:
             return None
         is_ours = self.guard.cluster_id in (0, identity.cluster_id)
-        if not (is_ours or (yield from self._may_be_restored(candidate, seconds))):
+        if not (is_ours or (yield from self._may_be_restored(requests))):
             return None
         if not self._enlist(candidate, identity):
             return None
         while candidate in self._candidates and (left := deadline - self._clock()) > 0:
-            health = yield from probe.check_quorum(candidate, left, auth, require_leader=False)
+            health = yield from check_quorum(requests._replace(seconds=left), require_leader=False)
             if not health.answered or health.learner or health.corrupt:
                 break
             yield Sleep(GRACE_SECONDS if health.has_leader else EAGER_SECONDS)
@@ -99,23 +101,23 @@ class CandidateDriver(BalancerDriver):
                 return identity
         return None
 
-    def _may_be_restored(self, candidate: Subchannel, seconds: float) -> Flow[bool]:
+    def _may_be_restored(self, requests: Requests) -> Flow[bool]:
         """Return whether a candidate with another cluster ID may stand in for a reconnection.
 
         A lone endpoint's reconnection accepts any ID. Candidates are many, so they would soon find
         a wiped member that runs as its own cluster, and must rule that out.
         """
-        with self._lock:
-            current = self._subchannels.get(candidate.url)
+        with self.dispatcher.lock:
+            current = self._subchannels.get(requests.subchannel.url)
             is_connected = current is not None and current.state is ConnectivityState.READY
             if is_connected or self.guard.checks(self.size):
                 return False
-        members = yield from probe.list_members_as_user(candidate, seconds, self.queries.auth)
+        members = yield from list_members_as_user(requests)
         return not isinstance(members, str) and len(members.client_urls) > 1
 
     def _enlist(self, candidate: Subchannel, identity: Identity) -> bool:
         """Return whether a candidate is worth a check. Each member needs only one."""
-        with self._lock:
+        with self.dispatcher.lock:
             if candidate not in self._candidates:
                 return False
             is_first = not (identity.member_id and identity.member_id in self._candidates.values())
@@ -126,7 +128,7 @@ class CandidateDriver(BalancerDriver):
         return is_first
 
     def _vetted(self, candidate: Subchannel, identity: Identity | None) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             is_open = self._candidates.pop(candidate, None) is not None
             old, unused = self._subchannels.get(candidate.url), candidate
             if is_open and identity and old and old.wanted and old.endpoint == candidate.endpoint:
@@ -141,7 +143,7 @@ class CandidateDriver(BalancerDriver):
         """Make a candidate the endpoint's subchannel. The lock is held."""
         new.attempts, new.tally, new.wanted, new.retired = old.attempts, old.tally, True, False
         new.state = ConnectivityState.CONNECTING
-        new.tally.is_learner, new.tally.health = False, None
+        new.tally.health = None
         old.retired = old.gone = True
         self._retired.discard(new)
         self._retired.add(old)
@@ -157,7 +159,7 @@ class CandidateDriver(BalancerDriver):
             self._enter(new, ConnectivityState.READY, "")
 
     def _close_candidates(self, url: str) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             unwanted = [each for each in self._candidates if each.url == url]
             for candidate in unwanted:
                 del self._candidates[candidate]

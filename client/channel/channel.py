@@ -9,7 +9,7 @@ A connection that has been idle for a long time may be dead, so it is replaced b
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from ...balancers.api import (
@@ -70,7 +70,7 @@ class Channel(CandidateDriver):
         self, endpoints: Sequence[Endpoint] | None = None, *, is_deliberate: bool = False
     ) -> None:
         """Give each member of these endpoints, or else of the current ones, a subchannel."""
-        with self._lock:
+        with self.dispatcher.lock:
             self.check_open()
             if endpoints is not None:
                 self._endpoints = endpoints
@@ -100,7 +100,7 @@ class Channel(CandidateDriver):
             registrations = streams_on(leaving)
         for subchannel in unchecked:
             self._identify(subchannel)
-        self.announce()
+        self.dispatcher.announce()
         self._execute_pending()
         for registration in registrations:
             registration.on_drain()
@@ -141,8 +141,8 @@ class Channel(CandidateDriver):
 
         Each pick must be reported back with :meth:`done`.
         """
-        with self._lock:
-            if self._closed is not None:
+        with self.dispatcher.lock:
+            if self.dispatcher.closed_by is not None:
                 self.check_open()
             url = self._aware.pick_for(request, now, tried)
             subchannel = None if url is None else self._subchannels[url]
@@ -191,7 +191,7 @@ class Channel(CandidateDriver):
     def done(self, subchannel: Subchannel, outcome: DoneInfo, now: float) -> None:
         """Report the outcome of a call that :meth:`pick` found a subchannel for."""
         failure = outcome.failure
-        with self._lock:
+        with self.dispatcher.lock:
             subchannel.tally.calls += 1
             subchannel.in_flight -= 1
             if not subchannel.in_flight and not subchannel.is_identifying:
@@ -210,7 +210,7 @@ class Channel(CandidateDriver):
         if subchannel.retired:
             self._close_if_idle(subchannel)
         elif failure is Failure.TIMED_OUT:
-            self.queries.token_checks.unanswered(subchannel)
+            self.checks.tokens.unanswered(subchannel)
 
     def accepts(self, subchannel: Subchannel, cluster_id: int) -> bool:
         """Check the cluster ID of a response, and return whether the response may be used.
@@ -219,7 +219,7 @@ class Channel(CandidateDriver):
         """
         if cluster_id in (0, self.guard.cluster_id) or not self.guard.is_enabled:
             return True
-        with self._lock:
+        with self.dispatcher.lock:
             if self._subchannels.get(subchannel.url) is not subchannel:
                 return self.guard.accepts_from_retired(subchannel, cluster_id)
             self.guard.responded(subchannel, cluster_id)
@@ -230,12 +230,12 @@ class Channel(CandidateDriver):
 
     def saw(self, header: ResponseHeader) -> None:
         """Record the revision of a response, for monotonic reads."""
-        with self._lock:
+        with self.dispatcher.lock:
             self.guard.saw(header)
 
     def rewind(self, revision: int, seen: int) -> None:
         """Handle a linearizable read below a revision that was seen before the read was sent."""
-        with self._lock:
+        with self.dispatcher.lock:
             if seen > self.guard.revision:  # another read has noticed it
                 return
             self.guard.revision = revision
@@ -245,7 +245,7 @@ class Channel(CandidateDriver):
         """Return whether the balancer holds a write back although it has an eligible endpoint."""
         if not self._is_aware or request.kind is not RequestKind.WRITE:
             return False
-        with self._lock:
+        with self.dispatcher.lock:
             now = self._idle_clock()
             statuses = self._balancer.standings(self._clock())
             usable = (url for url, each in self._subchannels.items() if each.is_fresh(now))
@@ -253,7 +253,7 @@ class Channel(CandidateDriver):
 
     def hold_started(self, call: object) -> None:
         """Count a call as a held write until :meth:`hold_ended`."""
-        with self._lock:
+        with self.dispatcher.lock:
             self._held.add(call)
             self._total_held += 1
 
@@ -272,47 +272,33 @@ class Channel(CandidateDriver):
 
     def count_ready(self, besides: Sequence[Subchannel]) -> int:
         """Return the number of other subchannels that can take a call."""
-        with self._lock:
+        with self.dispatcher.lock:
             others = (each for each in self._subchannels.values() if each not in besides)
             return sum(each.state is ConnectivityState.READY for each in others)
 
     def has_ejected(self, subchannels: Sequence[Subchannel]) -> bool:
         """Return whether the balancer has ejected the endpoints of all these subchannels."""
-        with self._lock:
+        with self.dispatcher.lock:
             statuses = self._balancer.standings(self._clock())
         ejected = {url for url, each in statuses.items() if each.ejected_until is not None}
         return all(each.url in ejected for each in subchannels)
 
     def call_overdue(self, subchannel: Subchannel, *, is_bulky: bool) -> None:
         """Report to the balancer that an attempt makes no progress. This wakes no call."""
-        with self._lock:
+        with self.dispatcher.lock:
             if not subchannel.retired:
                 self._report(CallOverdue(subchannel.url, is_bulky))
         self._execute_pending()
-        self.queries.token_checks.unanswered(subchannel)
+        self.checks.tokens.unanswered(subchannel)
 
     def proposal_dropped(self, subchannel: Subchannel) -> None:
         """Report to the balancer that a leader has rejected a write, probably in a transfer."""
         self._handle(ProposalDropped(subchannel.url))
 
-    def when_changed(self, seen_version: int, wake: Callable[[], None]) -> None:
-        """Call ``wake`` once: at the next change, or now if there was one since that version."""
-        with self._lock:
-            if self.version == seen_version and self._closed is None:
-                self._waiting.append(wake)
-                return
-        wake()
-
     def seconds_to_wait(self, left: float) -> float | None:
         """Return how long a call may wait for a change before polling, or None for no limit."""
         seconds = min(left, LOOK_SECONDS) if self._pending else left
         return None if seconds == math.inf else seconds
-
-    def forget(self, wake: Callable[[], None]) -> None:
-        """Cancel a :meth:`when_changed`."""
-        with self._lock:
-            if wake in self._waiting:
-                self._waiting.remove(wake)
 
     # For streams
 
@@ -323,7 +309,7 @@ class Channel(CandidateDriver):
         stream.
         """
         now = self._clock()
-        with self._lock:
+        with self.dispatcher.lock:
             self.check_open()
             subchannel = self._subchannels[self._find(endpoint)]
             if subchannel.is_excluded:
@@ -337,7 +323,7 @@ class Channel(CandidateDriver):
             return self._open_extra(subchannel.endpoint, subchannel.url)
         if is_due:
             self._execute_pending()
-        with self._lock:
+        with self.dispatcher.lock:
             self.check_open()
             return self._subchannels[self._find(endpoint)]
 
@@ -351,7 +337,7 @@ class Channel(CandidateDriver):
         A call therefore never fails because of an attempt that ended before the call began.
         """
         while True:
-            seen = self.version
+            seen = self.dispatcher.version
             subchannel = self.reach(endpoint)
             due, now = subchannel.attempts.due, self._clock()
             if (due is None and subchannel.has_begun) or subchannel.is_excluded or now >= deadline:
@@ -362,7 +348,7 @@ class Channel(CandidateDriver):
     def member_urls(self, deadline: float) -> Flow[list[str]]:
         """Return a target for :meth:`reached` for every known member. Raises ClientClosed."""
         yield from ()
-        with self._lock:
+        with self.dispatcher.lock:
             self.check_open()
             return list(self._subchannels)
 
@@ -374,7 +360,7 @@ class Channel(CandidateDriver):
 
     def view(self) -> Mapping[str, EndpointView]:
         """Return the state of every endpoint."""
-        with self._lock:
+        with self.dispatcher.lock:
             return self._views()
 
     def _views(self) -> dict[str, EndpointView]:
@@ -389,7 +375,7 @@ class Channel(CandidateDriver):
 
     def held_writes(self) -> HeldWrites:
         """Return the counts of held writes."""
-        with self._lock:
+        with self.dispatcher.lock:
             return HeldWrites(len(self._held), self._total_held)
 
     def reasons(self) -> dict[str, str]:
@@ -400,7 +386,7 @@ class Channel(CandidateDriver):
 
     def exclusions(self) -> dict[str, str]:
         """Return the reason for each endpoint that the cluster ID check has rejected."""
-        with self._lock:
+        with self.dispatcher.lock:
             return {
                 each.endpoint.url: each.reason
                 for each in self._subchannels.values()
@@ -409,9 +395,9 @@ class Channel(CandidateDriver):
 
     def close(self, reason: ClientClosed | None = None) -> list[Subchannel]:
         """End the streams and reject new calls. Return the subchannels to close, each once."""
-        with self._lock:
-            if self._closed is None:
-                self._closed = reason or ClientClosed("the client is closed")
+        with self.dispatcher.lock:
+            if self.dispatcher.closed_by is None:
+                self.dispatcher.closed_by = reason or ClientClosed("the client is closed")
                 self._left = [*self._subchannels.values(), *self._retired]
                 self._subchannels, self.size = {}, 0
                 self._retired.clear()
@@ -420,21 +406,21 @@ class Channel(CandidateDriver):
             registrations = streams_on(subchannels)
         for registration in registrations:
             registration.on_drain()
-        self.announce()
+        self.dispatcher.announce()
         self._left = []
         return subchannels
 
     @property
     def is_idle(self) -> bool:
         """Whether there are no calls and no streams."""
-        with self._lock:
+        with self.dispatcher.lock:
             return not any(each.busy for each in (*self._subchannels.values(), *self._retired))
 
     @property
     def is_forked(self) -> bool:
         """Whether this is a forked child, whose parent uses the client."""
         forks.notice()
-        return isinstance(self._closed, ClientForked)
+        return isinstance(self.dispatcher.closed_by, ClientForked)
 
 
 def _labels(endpoints: Mapping[str, Endpoint]) -> dict[str, dict[str, str]]:

@@ -34,13 +34,9 @@ from ...protos.errors import Code
 from ..errors import CallError, ConnectionLost, NotSent, WrongCluster
 from ..runtime import events
 from ..runtime.log_queue import Report
+from .checks.identity import MemberList
 from .endpoint_view import ConnectivityState
-from .member_list import MemberList
 from .subchannel import Subchannel
-
-CHECK_TIMEOUT_SECONDS: Final = 30.0
-"""The timeout of a check. A member that is busy accepting a fleet's connections responds late, and
-reconnecting would add to its load. Keepalive pings detect a dead member sooner."""
 
 GRACE_SECONDS: Final = 0.5
 """The time that a decision waits for connecting endpoints, if they could change it."""

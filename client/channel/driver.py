@@ -35,6 +35,7 @@ from ...balancers.api import (
     HandshakeCompleted,
     Health,
     Identity,
+    LeaderFound,
     Probe,
     Probed,
     QuorumChecked,
@@ -46,19 +47,23 @@ from ...balancers.api import (
     WakeCalls,
 )
 from ...ordered_set import OrderedSet
+from ...protos.rpcs import KV_TXN
+from ..auth.login import Login
+from ..auth.sources import Source
 from ..endpoints import Endpoint
 from ..errors import ClientClosed, ClientForked
 from ..runtime import events, forks
 from ..runtime.clock import monotonic
-from ..runtime.flow import Flow, T
+from ..runtime.dispatcher import Dispatcher
+from ..runtime.flow import Flow, Metadata, T
 from .actions import ActionQueue, NoTimer, Pending
+from .checks import Checks, health
+from .checks.identity import MemberList, identify, list_members
+from .checks.requests import Requests
 from .cluster_guard import CHECKING, ClusterGuard, LeaveCluster, ListMembers, Recheck
-from .connection import EarlyCall
+from .connection import EarlyCall, EarlyRequest
 from .endpoint_view import ConnectivityState
 from .failure_reason import cause
-from .member_list import MemberList
-from .probe import early_check
-from .queries import Queries
 from .reconnect_backoff import ReconnectBackoff
 from .runtime import Runtime
 from .scheduler import ElectCluster, Reconnect, Scheduler, ScheduleTimer, Task, waking
@@ -82,6 +87,9 @@ class BalancerDriver:
         changes: StateChanges | None = None,
         zone: str | None = None,
         cluster_id: int | None = None,
+        credentials: Source | None = None,
+        metadata: Metadata = (),
+        has_certificate: bool = False,
     ) -> None:
         """Create a channel without endpoints.
 
@@ -104,7 +112,8 @@ class BalancerDriver:
         self._attempts = partial(
             ReconnectBackoff, max_backoff_seconds, attempt_timeout_seconds=attempt_timeout_seconds
         )
-        self._lock = environment.new_lock()
+        self.dispatcher = Dispatcher(runtime, clock)
+        self.check_open = self.dispatcher.check_open
         self._subchannels: dict[str, Subchannel] = {}
         self._retired: OrderedSet[Subchannel] = OrderedSet()
         """Subchannels that close after their last call or stream. All have ``retired`` set."""
@@ -113,23 +122,21 @@ class BalancerDriver:
         """The calls whose writes the balancer is holding."""
         self._total_held = 0
         self._scheduler = Scheduler()
-        self._waiting: list[Callable[[], None]] = []
         self._changes = changes or StateChanges(clock)
         self.guard = ClusterGuard(
             self.safeguards.verify_cluster, cluster_id, self._changes.add, self._pending.append
         )
-        self._closed: ClientClosed | None = None
         self._left: list[Subchannel] = []
         """The subchannels that an interrupted ``close`` has not returned yet."""
-        self.queries = Queries(runtime, clock, self.keep_open, self)
+        self.login = Login(credentials, self.dispatcher)
+        self.checks = Checks(self.login, self.dispatcher, metadata, has_certificate)
+        self.dispatcher.logs = self._changes._reports
         self.balancer_error: Exception | None = None
         """The last exception that the balancer raised for an event."""
         self.missing = ""
         """The reason why discovery has not found any endpoints yet."""
         self.size = 0
         """The number of endpoints."""
-        self.version = 0
-        """Counts the changes after which a waiting call may find an endpoint."""
         _channels.add(self)
 
     def has_endpoint(self, url: str) -> bool:
@@ -138,25 +145,19 @@ class BalancerDriver:
 
     def subchannel(self, url: str) -> Subchannel:
         """Return an endpoint's subchannel. Raises KeyError for an unknown endpoint."""
-        with self._lock:
+        with self.dispatcher.lock:
             self.check_open()
             return self._subchannels[url]
 
     @property
     def in_use(self) -> bool:
         """Whether there are connections that have to be closed."""
-        return bool(self._subchannels or self.missing) and self._closed is None
+        return bool(self._subchannels or self.missing) and self.dispatcher.closed_by is None
 
     @property
     def closed(self) -> ClientClosed | None:
         """A new ClientClosed error if the client is closed, or else None."""
-        closed = self._closed
-        return None if closed is None else type(closed)(*closed.args)
-
-    def check_open(self) -> None:
-        """Raise ClientClosed after the client was closed."""
-        if closed := self.closed:
-            raise closed
+        return self.dispatcher.closed
 
     # Streams and extra connections
 
@@ -174,7 +175,7 @@ class BalancerDriver:
 
     def _register(self, registration: StreamRegistration) -> StreamRegistration:
         subchannel = registration.subchannel
-        with self._lock:
+        with self.dispatcher.lock:
             self.check_open()
             subchannel.registrations.add(registration)
             too_late = subchannel.gone
@@ -184,7 +185,7 @@ class BalancerDriver:
         return registration
 
     def _unregister_stream(self, registration: StreamRegistration) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             registration.subchannel.registrations.discard(registration)
             if registration.subchannel.idle_since != -math.inf:  # or it is not ready for calls yet
                 registration.subchannel.idle_since = self._idle_clock()
@@ -196,7 +197,7 @@ class BalancerDriver:
         """Tell a request-aware balancer how many movable streams an endpoint has now."""
         if not changed.can_move or not self._is_aware:
             return
-        with self._lock:
+        with self.dispatcher.lock:
             registrations = streams_on(self._subchannels_of(changed.endpoint))
             count = sum(each.can_move for each in registrations)
             self._report(StreamsChanged(changed.endpoint, count))
@@ -211,7 +212,7 @@ class BalancerDriver:
         """Open an extra connection that the balancer does not know about."""
         extra = Subchannel(endpoint, url=url)
         extra.retired = True
-        with self._lock:
+        with self.dispatcher.lock:
             self.check_open()
             self._retired.add(extra)
         try:
@@ -222,7 +223,7 @@ class BalancerDriver:
         return extra
 
     def _close_if_idle(self, subchannel: Subchannel) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             if subchannel.busy or subchannel not in self._retired:
                 return
             self._retired.discard(subchannel)
@@ -240,9 +241,11 @@ class BalancerDriver:
         is_draining: bool = False,
     ) -> None:
         """Handle a connection's new state; see :meth:`.Runtime.open`."""
-        if state is ConnectivityState.READY and not is_draining:
-            self.queries.token_checks.connected(subchannel)
-        with self._lock:
+        if state is ConnectivityState.READY and not is_draining and not subchannel.info.is_learner:
+            self.checks.tokens.connected(
+                subchannel, is_first=not subchannel.attempts.has_ever_failed
+            )
+        with self.dispatcher.lock:
             if self._subchannels.get(subchannel.url) is not subchannel:
                 return
             if not is_draining and not subchannel.has_begun:
@@ -268,11 +271,11 @@ class BalancerDriver:
     def _identify(self, subchannel: Subchannel, early_call: EarlyCall | None = None) -> None:
         """Run the cluster ID check of a subchannel that has ``is_identifying`` set."""
         then = partial(self._identified, subchannel)
-        self.queries.identify(subchannel, then, early_call=early_call)
+        self.checks.start(partial(identify, early_call=early_call), subchannel, then, str)
 
     def _identified(self, subchannel: Subchannel, result: Identity | str) -> None:
         """Handle the result of a cluster ID check, which is an identity or a failure's reason."""
-        with self._lock:
+        with self.dispatcher.lock:
             if self._subchannels.get(subchannel.url) is not subchannel:
                 return
             if not subchannel.is_identifying:  # the connection was lost meanwhile
@@ -289,7 +292,7 @@ class BalancerDriver:
     ) -> None:
         """Pass a result to the guard, and give up a connection that did not respond."""
         subchannel = task.subchannel
-        with self._lock:
+        with self.dispatcher.lock:
             self.guard.answered(task, result)
             is_current = self._subchannels.get(subchannel.url) is subchannel
             if isinstance(result, str) and is_current and subchannel.identity is not None:
@@ -347,20 +350,20 @@ class BalancerDriver:
     # Driving the balancer
 
     def _handle(self, event: RequestAwareEvent) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             self._report(event)
         self._publish()
 
     def _publish(self) -> None:
         """Wake the waiting calls, log the changes and execute the actions. The lock is not held."""
         try:
-            self.announce()
+            self.dispatcher.announce()
         finally:  # even if one of the application's log handlers raised
             self._execute_pending()
 
     def _report(self, event: RequestAwareEvent) -> None:
         """Like :meth:`_update`, for background work, where no caller would see an exception."""
-        if self._closed is not None:
+        if self.dispatcher.closed_by is not None:
             return
         try:
             self._update(event)
@@ -378,25 +381,14 @@ class BalancerDriver:
         if self._changes.wanted:
             self._changes.compare(self._balancer.standings(self._clock()), cause)
 
-    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
-        """Run a flow in the background, and call ``then`` with its result."""
-        self._runtime.spawn(flow, then)
-
-    def announce(self) -> None:
-        """Wake all calls that wait for a change."""
-        with self._lock:
-            self.version += 1
-            waiting, self._waiting = self._waiting, []
-        for wake in waiting:
-            wake()
-        self._changes.publish()
-
     def _execute_pending(self) -> None:
         with suppress(NoTimer):
-            self._pending.execute_all(self._lock, self._execute, self._due)
+            self._pending.execute_all(self.dispatcher.lock, self._execute, self._due)
 
     def _due(self) -> Iterable[Task]:
-        if self._closed is not None:  # the calls that closing aborts must not set a timer
+        if (
+            self.dispatcher.closed_by is not None
+        ):  # the calls that closing aborts must not set a timer
             return ()
         return self._scheduler.tasks(self._subchannels.values(), self._clock())
 
@@ -411,17 +403,21 @@ class BalancerDriver:
             case Probe() | CheckQuorum() | FindLeader():
                 self._query(action)
             case ListMembers(subchannel):
-                self.queries.list_members(subchannel, partial(self._guard_answered, action))
+                self.checks.start(
+                    list_members, subchannel, partial(self._guard_answered, action), str
+                )
             case Recheck(subchannel, seconds):
-                self.queries.identify(subchannel, partial(self._guard_answered, action), seconds)
+                self.checks.start(
+                    identify, subchannel, partial(self._guard_answered, action), str, seconds
+                )
             case LeaveCluster(is_overturned):
                 self._leave_cluster(is_overturned=is_overturned)
             case WakeCalls():
-                self.announce()
+                self.dispatcher.announce()
             case ElectCluster():
-                with self._lock:
+                with self.dispatcher.lock:
                     self._admit(has_waited=True)
-                self.announce()
+                self.dispatcher.announce()
             case SetBalancerTimer(moment):
                 self._scheduler.balancer_wakes_at = moment
             case Reconnect(url):
@@ -434,7 +430,7 @@ class BalancerDriver:
 
     def _woken(self, moment: float) -> None:
         """Handle the timer that was set to that moment."""
-        with self._lock:
+        with self.dispatcher.lock:
             is_for_balancer = self._scheduler.wake(moment)
         if is_for_balancer:
             self._handle(TimerFired())
@@ -448,14 +444,15 @@ class BalancerDriver:
         if subchannel.handle is None:
             if subchannel.state is ConnectivityState.CLOSED:
                 subchannel.state = ConnectivityState.CONNECTING
-            if self.guard.checks(self.size):
-                subchannel.early_request = early_check(subchannel, self.queries.metadata)
+            is_risky = subchannel.info.is_learner or subchannel.attempts.has_ever_failed
+            if self.guard.checks(self.size) and not is_risky:
+                subchannel.early_request = EarlyRequest(KV_TXN, b"", self.checks.metadata)
             subchannel.attempts.begin(self._clock())
             self._open(subchannel)
 
     def _reconnect(self, url: str) -> None:
         """Begin the next attempt to connect to an endpoint, if it is still wanted."""
-        with self._lock:
+        with self.dispatcher.lock:
             subchannel = self._subchannels.get(url)
             if subchannel is None or not subchannel.wanted:
                 return
@@ -479,13 +476,13 @@ class BalancerDriver:
         except Exception as error:  # out of threads or memory, which may be temporary
             subchannel.unopened = cause(error)
             self.subchannel_changed(subchannel, ConnectivityState.FAILING, subchannel.unopened)
-        with self._lock:  # it may have been removed before it had a connection to close
+        with self.dispatcher.lock:  # it may have been removed before it had a connection to close
             too_late = subchannel.gone and subchannel not in self._retired
-        if too_late or self._closed is not None:
+        if too_late or self.dispatcher.closed_by is not None:
             self._runtime.close(subchannel)
 
     def _drain(self, url: str) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             registrations = streams_on(self._subchannels_of(url))
         for registration in registrations:
             registration.on_drain()
@@ -499,14 +496,40 @@ class BalancerDriver:
                 subchannel = self._open_extra(subchannel.endpoint, url)
         except (ClientClosed, KeyError):  # the client closed, or the endpoint was removed
             return
+        run = partial(self._check, subchannel, action.timeout_seconds)
         match action:
-            case Probe():
-                self.queries.check_health(subchannel, action, partial(self._probed, subchannel))
-            case CheckQuorum(_, seconds, require_leader):
-                then = partial(self._quorum_checked, subchannel)
-                self.queries.check_quorum(subchannel, seconds, require_leader, then)
-            case FindLeader(_, seconds):
-                self.queries.find_leader(subchannel, seconds, self._handle)
+            case Probe(linearizable=linearizable, brief=brief):
+                probe = partial(health.check_health, linearizable=linearizable, brief=brief)
+                run(probe, partial(self._probed, subchannel), health.unanswered)
+            case CheckQuorum(require_leader=require_leader):
+                check = partial(health.check_quorum, require_leader=require_leader)
+                run(check, partial(self._quorum_checked, subchannel), health.unanswered)
+            case FindLeader():
+                run(health.find_leader, self._handle, lambda _: LeaderFound())
+
+    def _check(
+        self,
+        subchannel: Subchannel,
+        seconds: float,
+        check: Callable[[Requests], Flow[T]],
+        then: Callable[[T], None],
+        failed: Callable[[str], T],
+    ) -> None:
+        """Start a check, and keep the connection open meanwhile."""
+        try:
+            registration = self.keep_open(subchannel)
+        except ClientClosed:
+            return
+
+        def finish(result: T) -> None:
+            registration.leave()
+            then(result)
+
+        try:
+            self.checks.start(check, subchannel, finish, failed, seconds)
+        except BaseException:
+            registration.leave()
+            raise
 
     def _quorum_checked(self, subchannel: Subchannel, health: Health) -> None:
         if not subchannel.gone:  # or else the endpoint leads to another member by now
@@ -516,7 +539,7 @@ class BalancerDriver:
         if probed.gone:
             return
         url = probed.url
-        with self._lock:
+        with self.dispatcher.lock:
             is_change = False
             if subchannel := self._subchannels.get(url):
                 is_change = has_changed(subchannel.tally.health, health)
@@ -527,7 +550,7 @@ class BalancerDriver:
 
     def _disconnect(self, url: str, *, graceful: bool) -> None:
         """Close a subchannel, and put a new one in its place in case the balancer reconnects."""
-        with self._lock:
+        with self.dispatcher.lock:
             if (subchannel := self._subchannels.get(url)) is None or not subchannel.wanted:
                 return
             self._subchannels[url] = subchannel.successor()
@@ -552,9 +575,9 @@ class BalancerDriver:
         the sockets belong to the parent.
         """
         if self.in_use:
-            self._lock = environment.new_lock()
+            self.dispatcher.lock = environment.new_lock()
             text = "this belongs to the parent of a forked process; create one in the child"
-            self._closed = ClientForked(text)
+            self.dispatcher.closed_by = ClientForked(text)
 
 
 def streams_on(subchannels: Iterable[Subchannel]) -> list[StreamRegistration]:

@@ -61,7 +61,7 @@ class ResolvingChannel(Channel):
     # Lookups
 
     def _due(self) -> Iterable[Task]:
-        if not self._names or self._closed is not None:
+        if not self._names or self.dispatcher.closed_by is not None:
             self._scheduler.resolves_at = inf
             return super()._due()
         now, subchannels = self._scheduler.now(self._clock()), self._subchannels
@@ -88,10 +88,10 @@ class ResolvingChannel(Channel):
                 super()._execute(action)
 
     def _start_lookup(self, name: DnsName) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             name.lookup_started()
         try:
-            self.spawn(self._look_up(name), partial(self._looked_up, name))
+            self.dispatcher.spawn(self._look_up(name), partial(self._looked_up, name))
         except Exception as error:  # out of threads or memory
             self._looked_up(name, cause(error))
 
@@ -105,7 +105,7 @@ class ResolvingChannel(Channel):
         return found or lookup_failed(name.host, "it has no addresses")
 
     def _looked_up(self, name: DnsName, result: Sequence[Address] | str) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             now, before = self._clock(), name.members.get(name.url)
             if isinstance(result, str):
                 name.lookup_failed(result, now)
@@ -122,7 +122,7 @@ class ResolvingChannel(Channel):
     # Connections
 
     def _open(self, subchannel: Subchannel) -> None:
-        with self._lock:
+        with self.dispatcher.lock:
             name = self._names.get(subchannel.endpoint.url)
             if name is not None:
                 is_candidate = subchannel in self._candidates
@@ -160,13 +160,13 @@ class ResolvingChannel(Channel):
     def reached(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
         """For a name, wait until one address is connected or every address has failed again."""
         url = self._normalize(endpoint)
-        with self._lock:
+        with self.dispatcher.lock:
             stale = set(filter(_has_failed, self._subchannels.values()))
         failed: set[str] = set()
         while (name := self._names.get(url)) and (left := deadline - self._clock()) > 0:
-            with self._lock:
+            with self.dispatcher.lock:
                 self.check_open()
-                seen = self.version
+                seen = self.dispatcher.version
                 own = [each for each in self._subchannels.values() if each.endpoint.url == url]
                 is_connected = any(each.state is ConnectivityState.READY for each in own)
                 if is_connected or name.members.get(url):
@@ -191,9 +191,9 @@ class ResolvingChannel(Channel):
     def member_urls(self, deadline: float) -> Flow[list[str]]:
         """Wait for each name's first lookup and its IP family before listing the members."""
         while (left := deadline - self._clock()) > 0:
-            with self._lock:
+            with self.dispatcher.lock:
                 self.check_open()
-                seen = self.version
+                seen = self.dispatcher.version
                 if all(name.is_settled(self._subchannels) for name in self._names.values()):
                     break
             yield AwaitChange(seen, min(left, EAGER_SECONDS))
@@ -203,7 +203,7 @@ class ResolvingChannel(Channel):
 
     def view(self) -> Mapping[str, EndpointView]:
         """Return the state of every configured endpoint, combining the addresses of a name."""
-        with self._lock:
+        with self.dispatcher.lock:
             views = self._views()
             groups: dict[str, list[EndpointView]] = {}
             for url, view in views.items():

@@ -6,14 +6,11 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
-from ..runtime.flow import Flow
+from ..runtime.dispatcher import Background
 from .endpoint_view import ConnectivityState
 from .subchannel import Subchannel
-
-T = TypeVar("T")
 
 
 class SubchannelChanged(Protocol):
@@ -29,7 +26,7 @@ class SubchannelChanged(Protocol):
     ) -> None: ...
 
 
-class Runtime(Protocol):
+class Runtime(Background, Protocol):
     """Performs the channel's I/O, timers and background work. No method blocks for long."""
 
     def begin(self) -> None:
@@ -51,12 +48,4 @@ class Runtime(Protocol):
 
     def close(self, subchannel: Subchannel) -> None:
         """Close the subchannel's connection, which ends its calls and streams."""
-        ...
-
-    def wake_at(self, moment: float, wake: Callable[[], None]) -> None:
-        """Call ``wake`` when the clock reaches ``moment``, replacing any earlier timer."""
-        ...
-
-    def spawn(self, flow: Flow[T], then: Callable[[T], None]) -> None:
-        """Run a flow in the background, and call ``then`` with its result."""
         ...

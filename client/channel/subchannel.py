@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from dataclasses import replace
 from itertools import count
 from typing import Any, Final
 
 from ...balancers.api import EndpointStatus, Health, Identity
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
-from ...protos.etcdserverpb import AuthenticateResponse
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
 from ..runtime.addresses import Address
-from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed, Metadata
+from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
 from .connection import Connection, EarlyCall, EarlyRequest
-from .credentials import Token
 from .endpoint_view import ConnectivityState, EndpointView
 from .reconnect_backoff import ReconnectBackoff
+from .server_info import ServerInfo
 
 MAX_IDLE_SECONDS: Final = 50.0
 """The idle time after which the next call replaces a connection.
@@ -40,7 +40,7 @@ class Subchannel:
     """
 
     __slots__ = (
-        "access",
+        "__weakref__",
         "addresses",
         "attempts",
         "callables",
@@ -52,6 +52,7 @@ class Subchannel:
         "identity",
         "idle_since",
         "in_flight",
+        "info",
         "is_identifying",
         "reason",
         "registrations",
@@ -97,7 +98,7 @@ class Subchannel:
         """The result of that check, for as long as the connection lasts."""
         self.was_identified = False
         """Whether the check has ever succeeded. The transport must not reconnect after that."""
-        self.access = Access()
+        self.info = ServerInfo()
         self.tally = Tally()
         self.attempts = attempts or ReconnectBackoff()
         self.in_flight = 0
@@ -114,8 +115,12 @@ class Subchannel:
     def successor(self) -> Subchannel:
         """Return the next, unconnected subchannel for the same endpoint."""
         subchannel = Subchannel(self.endpoint, self.attempts, self.url)
-        subchannel.tally = self.tally
+        subchannel.tally, subchannel.info = self.tally, self.info.after_reconnect()
         return subchannel
+
+    def learn(self, **findings: Any) -> None:
+        """Replace the description of the server."""
+        self.info = replace(self.info, **findings)
 
     def enter(self, state: ConnectivityState, reason: str, now: float, idle_now: float) -> bool:
         """Record a state change, and return whether the visible state or reason has changed.
@@ -194,8 +199,6 @@ class Tally:
         "failures",
         "health",
         "is_down",
-        "is_grpc_proxy",
-        "is_learner",
         "is_reachable",
         "member_id",
     )
@@ -213,36 +216,6 @@ class Tally:
         """The member ID in that report, or 0."""
         self.is_down = False
         """Whether the last failed attempt was refused, so that no silent member hides there."""
-        self.is_learner = False
-        """Whether the last query found a learner."""
-        self.is_grpc_proxy: bool | None = None
-        """Whether the endpoint is etcd's grpc-proxy, or None if it has not been asked."""
-
-
-class Access:
-    """The requests that a connection's server accepts, so that none is rejected twice."""
-
-    __slots__ = (
-        "lists_members",
-        "login",
-        "next_token_check_at",
-        "rejected_token",
-        "status_denied_for",
-        "token_awaited_until",
-    )
-
-    def __init__(self) -> None:
-        self.lists_members: bool | None = None
-        """Whether a linearizable MemberList proves a quorum, or None if that is not known yet."""
-        self.login: tuple[AuthenticateResponse, float] | None = None
-        """The response and end time of a login that a check needed, until the client adopts it."""
-        self.rejected_token: Token | None = None
-        """A token that the member has rejected, or never responds to (token_check.py)."""
-        self.next_token_check_at = -math.inf
-        self.token_awaited_until = 0.0
-        """Until when requests wait for a check of the token, or 0 if there is none."""
-        self.status_denied_for: Metadata | None = None
-        """The token, possibly empty, whose user may not call Status."""
 
 
 class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):

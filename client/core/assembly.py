@@ -9,12 +9,10 @@ from typing import Any, Protocol
 from ... import environment
 from ...balancers.adapter import balances_addresses
 from ...balancers.api import Balancer
+from ..auth.sources import Password, PreissuedToken, Source, read_password_file
 from ..balancing import policy_of
 from ..channel.channel import Channel
-from ..channel.credentials import Credentials
 from ..channel.endpoint_set import EndpointSet
-from ..channel.preissued_token import PreissuedToken
-from ..channel.query_auth import TokenQueryAuth
 from ..channel.reconnect_backoff import REPORT_SECONDS
 from ..channel.resolving_channel import ResolvingChannel
 from ..channel.runtime import Runtime
@@ -48,6 +46,11 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         select_metrics(config),
         select_tracing(config, runtime.endpoint_set.destination),
     )
+    options = updated(
+        CallOptions(config.timeout),
+        {name: getattr(config, name, None) for name in CallOptions._fields},
+    )
+    credentials = _credentials(config)
     balancer = policy.build(environment.new_random(), config.balancer_options)
     channel = _channel_type(config, balancer)(
         balancer,
@@ -60,24 +63,23 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         changes=StateChanges(on_ejection=metrics.ejected) if metrics else None,
         zone=config.zone,
         cluster_id=parse_cluster_id(config.cluster_id),
+        credentials=credentials,
+        metadata=options.metadata,
+        has_certificate=config.cert is not None,
     )
-    runtime.channel = channel
-    credentials = _credentials(config)
+    runtime.channel, session = channel, channel.login.session
     backoff = Backoff(
         environment.new_random(),
         first_seconds=config.retry_backoff_first,
         most_seconds=config.retry_backoff_max,
     )
-    options = updated(
-        CallOptions(config.timeout),
-        {name: getattr(config, name, None) for name in CallOptions._fields},
-    )
-    channel.queries.metadata = options.metadata
     telemetry = None
     if metrics or tracing:
         from ..interceptors.telemetry import TelemetryInterceptor
 
-        telemetry = TelemetryInterceptor(metrics or Observer(), tracing, credentials)
+        telemetry = TelemetryInterceptor(
+            metrics or Observer(), tracing, session if credentials else None
+        )
     caller = Caller(
         channel,
         policy.table,
@@ -95,9 +97,9 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         receive_limited=config.max_receive_bytes < Config.max_receive_bytes,
         batch_reads=config.batch_reads,
         slow_call_seconds=config.slow_call_threshold or math.inf,
-        credentials=credentials,
     )
-    _authenticate_queries(config, caller)
+    if isinstance(credentials, Password):
+        channel.guard.on_change.append(lambda: session.discard(session.token))
     if not environment.current().is_simulated:  # the page is read with a blocking socket
         caller.version_page = partial(read_version, config)
     if metrics is not None:
@@ -112,26 +114,12 @@ def _channel_type(config: Config, balancer: Balancer) -> type[Channel]:
     return ResolvingChannel if balances_addresses(balancer) and not has_proxy else Channel
 
 
-def _authenticate_queries(config: Config, caller: Caller) -> None:
-    """Give the channel's own requests the client's credentials."""
-    channel, credentials = caller.channel, caller.credentials
-    if credentials is not None:
-        channel.queries.auth = TokenQueryAuth(
-            credentials, caller.internal().invoke, channel.spawn, channel.announce, caller.now
-        )
-    channel.queries.auth.has_certificate = config.cert is not None
-    if isinstance(credentials, Credentials):
-        channel.guard.on_change.append(credentials.forget)
-
-
-def _credentials(config: Config) -> Credentials | PreissuedToken | None:
+def _credentials(config: Config) -> Source | None:
     if config.token is not None:
         return PreissuedToken(config.token)
     password = config.password or config.password_provider
     if config.password_file is not None:
-        from ..channel.password_file import PasswordFile
-
-        password = PasswordFile(config.password_file)
+        password = partial(read_password_file, config.password_file)
     if config.username is not None and password is not None:
-        return Credentials(config.username, password)
+        return Password(config.username, password)
     return None

@@ -159,9 +159,8 @@ class ClaimChecks:
 
     def _login_error(self) -> Exception | None:
         """Return the rejection that keeps reads waiting during a password rotation."""
-        credentials = self._caller.credentials
-        stale = credentials.stale_password if credentials else None
-        return stale.error if stale else None
+        rotation = self._caller.channel.login.session.rotation
+        return rotation.error if rotation else None
 
     def _start(self, batch: list[HeldKey], now: float) -> None:
         missing: list[HeldKey] = []

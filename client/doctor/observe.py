@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 
 from ...protos.etcdserverpb import TxnRequest
 from ...protos.rpcs import KV_TXN
+from ..auth.login import is_login_failure
 from ..channel.failure_reason import ConnectCause
 from ..config import Config
 from ..endpoints import Endpoint, is_local
@@ -28,7 +29,6 @@ from ..errors import (
     TimedOut,
     Unauthenticated,
 )
-from ..interceptors.login import is_login_failure
 from ..operations.maintenance import Status
 from ..runtime.flow import REQUIRE_LEADER
 from ..runtime.thread_pool import threads

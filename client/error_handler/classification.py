@@ -175,6 +175,9 @@ GO_DEADLINE_TEXT: Final = "context deadline exceeded"
 """etcd may return this, with code Unknown, just as the call's own deadline passes."""
 
 
+UNREACHABLE_CODES: Final = frozenset({Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED})
+"""Status codes that indicate no response, or a response from an unhealthy member."""
+
 TOKEN_REJECTIONS: Final = frozenset(
     {
         table.INVALID_AUTH_TOKEN.text,
@@ -196,6 +199,19 @@ UNKNOWN_TOKEN: Final = frozenset(
 OUTDATED: Final = frozenset({table.AUTH_OLD_REVISION.text, table.STORE_AUTH_OLD_REVISION.text})
 """The token errors that clients with a certificate also get, when users or roles change while a
 call is queued in the server. etcd looks up the user for each call, so a retry succeeds."""
+
+
+def is_unanswered(failed: AttemptFailed) -> bool:
+    """Return whether a request got no response from a member."""
+    return failed.text not in table.BY_TEXT and effective_code(failed) in UNREACHABLE_CODES
+
+
+def effective_code(failed: AttemptFailed) -> Code:
+    """Return a failure's canonical status code. etcd sends some errors with a different one."""
+    if failed.text == GO_DEADLINE_TEXT:
+        return Code.DEADLINE_EXCEEDED
+    row = table.BY_TEXT.get(failed.text)
+    return failed.code if row is None else row.code
 
 
 def classify(

@@ -8,7 +8,7 @@ from typing import Any, Final, NoReturn
 from ...protos.errors import LEASE_NOT_FOUND, Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_REVOKE
-from ..channel.credentials import TokenRejections
+from ..auth.token import TokenRejections
 from ..channel.subchannel import Subchannel
 from ..endpoints import configured_url
 from ..error_handler.classification import (

@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
+from typing import Any, Final
 
-from ...protos.rpcs import AUTH_AUTHENTICATE
-from ..channel.credentials import Credentials, Token
-from ..channel.preissued_token import PreissuedToken
+from ...protos.rpc import Rpc
+from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
+from ..auth.login import Invoke, NoToken
+from ..auth.sources import Password, PreissuedToken
+from ..auth.token import Token
 from ..error_handler.classification import TOKEN_REJECTIONS, UNKNOWN_TOKEN
 from ..error_handler.decision import RetryDecision
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ..errors import CallError, Unauthenticated
+from ..errors import CallError, EtcdError, NotSent, Unauthenticated
 from ..metadata import override
 from ..runtime import events
 from ..runtime.flow import AttemptFailed, Flow, Sleep
 from ..tokens import reject_other_token
 from .api import Interceptor, Proceed
 from .call import Call
-from .login import NEED_NO_TOKEN, Login, NoToken
 from .tracker import AttemptTracker
+
+NEED_NO_TOKEN: Final[frozenset[Rpc[Any, Any]]] = frozenset({AUTH_AUTHENTICATE, MAINTENANCE_STATUS})
+"""RPCs that do not wait for a token. Members serve Status even when the cluster is too unhealthy to
+issue tokens."""
 
 
 class AuthInterceptor(Interceptor):
@@ -30,24 +34,23 @@ class AuthInterceptor(Interceptor):
 
     per_attempt = True
 
-    def __init__(
-        self,
-        tracker: AttemptTracker,
-        credentials: Credentials | PreissuedToken,
-        login: Callable[[Call], Login],
-    ) -> None:
+    def __init__(self, tracker: AttemptTracker, invoke: Invoke) -> None:
         self._tracker = tracker
-        self._credentials = credentials
-        self._login = login
+        self._invoke = invoke
+        self._login = tracker.channel.login
+        self._session = self._login.session
+        self._login_call: Call | None = None
+        """The latest Authenticate call, whose failures explain a timeout of the waiting calls."""
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         headers = call.headers
         if headers is not call.options.metadata:  # an interceptor has changed it
             reject_other_token(headers)
         while True:
-            # A login must not fail because of the token that it replaces
-            token = None if call.rpc is AUTH_AUTHENTICATE else self._credentials.token
-            if token is None and call.rpc not in NEED_NO_TOKEN:
+            token = self._session.token
+            if call.rpc is AUTH_AUTHENTICATE:  # it must not fail because of the token it replaces
+                token, self._login_call = None, call
+            elif token is None and call.rpc not in NEED_NO_TOKEN:
                 token = yield from self.wait_for_token(call)
             call.token = token
             if token is not None:
@@ -67,21 +70,47 @@ class AuthInterceptor(Interceptor):
 
     def wait_for_token(self, call: Call, *, awaits_rotation: bool = True) -> Flow[Token]:
         """Return the current token, logging in first if necessary."""
-        login = self._login(call).token(call.deadline, awaits_rotation=awaits_rotation)
+        invoke = self._login.invoke if call.is_internal else self._invoke
+        login = self._login.token(invoke, call.deadline, awaits_rotation=awaits_rotation)
         try:
             with call.waiting("login"):
                 return (yield from login)
         except (CallError, NoToken) as error:
             state = call.state
-            if state is not None and state.ambiguous_failures:
+            if state is not None and state.may_have_written:
                 raise self._tracker.error(state, call.clock()) from error
             if isinstance(error, CallError):
                 error.rpc = error.rpc or call.rpc.path  # a pre-issued token has no login RPC
                 error.elapsed_seconds = call.elapsed  # retry loops subtract it from their timeout
                 raise
-            attempts = state.attempts if state else 0
-            not_sent = error.not_sent(call.rpc, attempts, call.elapsed)
-            raise self._tracker.channel.guard.explain(not_sent, call.clock()) from error.cause
+            cause = error.__cause__ or self._login_failure(call.clock())
+            raise self._no_token(call, cause) from cause
+
+    def _login_failure(self, now: float) -> EtcdError | None:
+        """Return the error that the login in flight would end with now, unless it is just slow."""
+        login = self._login_call
+        if login and login.state and (login.state.last or not login.attempt):
+            return self._tracker.error(login.state, now)
+        return None
+
+    def _no_token(self, call: Call, cause: BaseException | None) -> CallError:
+        """Return the error of a call that was never sent, or rejected only for its token."""
+        if isinstance(cause, CallError):
+            text = f"no token: {cause.text.removeprefix('nothing was sent: ')}"
+        else:
+            cause = call.out_of_time(text := "no token came in time")
+        error = NotSent(
+            f"nothing was sent: {text}",
+            code=cause.code,
+            rpc=call.rpc.path,
+            endpoint=cause.endpoint,
+            attempts=call.state.attempts if call.state else 0,
+            elapsed_seconds=call.elapsed,
+            reasons=cause.reasons,
+            advice=cause.advice,
+        )
+        error.lacks_token = True
+        return self._tracker.channel.guard.explain(error, call.clock())
 
     def invalidate(self, token: Token, endpoint: str, text: str, now: float) -> None:
         """Invalidate a rejected token, unless it may not have replicated to that member yet.
@@ -90,7 +119,7 @@ class AuthInterceptor(Interceptor):
         """
         may_be_unknown = not text or text in UNKNOWN_TOKEN
         if not (may_be_unknown and token.may_be_unknown_to(endpoint, now)):
-            self._credentials.reject(token)
+            self._session.discard(token)
 
     def _refresh(self, call: Call, token: Token | None) -> Flow[bool]:
         """Get a new token if the last attempt was rejected for its own. Return whether to resend.
@@ -113,7 +142,10 @@ class AuthInterceptor(Interceptor):
             self.invalidate(token, endpoint, text, now)
         may_retry, delay = rejections.add(now), rejections.pause_seconds
         if not may_retry or now + delay > call.deadline - MIN_ATTEMPT_SECONDS:
-            return False
+            if rejections.is_persistent or state.may_have_written:
+                return False
+            # The call is out of time, but nothing suggests that the credentials are wrong
+            raise self._no_token(call, call.out_of_time(f"the timeout expired after {text!r}"))
         events.call_retried(call.rpc.path, endpoint, "token", text, state.attempts)
         if delay:
             with call.waiting("login"):
@@ -121,10 +153,10 @@ class AuthInterceptor(Interceptor):
         try:
             current = yield from self.wait_for_token(call)
         except Unauthenticated:
-            if isinstance(self._credentials, PreissuedToken):  # there is no other token to try
+            if isinstance(self._login.source, PreissuedToken):  # there is no other token to try
                 return False
             raise
-        if isinstance(self._credentials, Credentials) and current is not token:
+        if isinstance(self._login.source, Password) and current is not token:
             state.tried.clear()  # the member that issued the token knows it, and may be any of them
             rejections.count = 0
         return True

@@ -20,7 +20,7 @@ from ..runtime.flow import CallBlocking, Flow, Sleep
 from .options import CallOptions
 
 if TYPE_CHECKING:  # Config imports this module, and the channel imports Config
-    from ..channel.credentials import Token
+    from ..auth.token import Token
     from ..channel.subchannel import Subchannel
     from .attempts import CallState
 

@@ -6,21 +6,17 @@ import math
 from collections.abc import Callable, Sequence
 from contextvars import Context, copy_context
 from copy import copy
-from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from google.protobuf.message import Message
 
 from ...balancers.api import Consistency, DoneInfo, Failure
-from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
-from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..arguments import Duration
+from ..auth.token import Token
 from ..balancing import RetryRule, as_wait_strategy
 from ..channel.channel import Channel
-from ..channel.credentials import Credentials, Token
-from ..channel.preissued_token import PreissuedToken
 from ..channel.subchannel import Subchannel
 from ..endpoints import Endpoint, configured_url
 from ..error_handler.attempt_timeouts import AttemptTimeouts
@@ -44,7 +40,6 @@ from .call import Call
 from .delays import report_slow_call
 from .exactly_once import ExactlyOnceInterceptor
 from .idempotency_keys import IdempotencyKeys
-from .login import Login
 from .monotonic import MonotonicReadInterceptor
 from .namespace import NamespaceInterceptor
 from .options import CallOptions, to_timeout
@@ -88,7 +83,6 @@ class Caller:
         receive_limited: bool = False,
         batch_reads: bool = False,
         slow_call_seconds: float = math.inf,
-        credentials: Credentials | PreissuedToken | None = None,
         clock: Callable[[], float] = monotonic,
     ) -> None:
         self.channel = channel
@@ -97,7 +91,7 @@ class Caller:
         """Receives the events of the client's streams, leases and locks."""
         self.receive_limited = receive_limited
         """Whether ``max_receive_bytes`` is below its default."""
-        self.credentials = credentials
+        self.credentials = credentials = channel.login.source
         self.namespaces: tuple[bytes, ...] = ()
         """The full prefixes of the enclosing namespaces, outermost first."""
         self.key_prefix: NamespaceInterceptor | None = None
@@ -112,18 +106,12 @@ class Caller:
         limiter = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
         retry = RetryInterceptor(self._tracker, as_wait_strategy(retry_rule), limiter)
         timeouts = AttemptTimeouts(first_attempt_share)
-        channel.queries.on_response = timeouts.checked
+        channel.checks.on_response = timeouts.checked
         hedges = HedgePolicy(channel.safeguards.hedge_ratio)
         self._retry: Interceptor = retry
         if first_attempt_share < 1.0 or hedges.ratio:
             self._retry = RacingInterceptor(self._tracker, retry, timeouts, hedges, self.observer)
-        self._auth: AuthInterceptor | None = None
-        if credentials is not None:
-
-            def login(call: Call) -> Login:
-                return Login(credentials, channel, partial(self._authenticate, call), clock)
-
-            self._auth = AuthInterceptor(self._tracker, credentials, login)
+        self._auth = AuthInterceptor(self._tracker, self.invoke) if credentials else None
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
         self._pick = PickInterceptor(self._tracker, timeouts, hedges, self.observer)
@@ -133,6 +121,7 @@ class Caller:
 
             self._batching = ReadBatchingInterceptor(self._tracker)
         self._build_chains()
+        channel.login.invoke = self.internal().invoke
 
     @property
     def has_interceptors(self) -> bool:
@@ -191,7 +180,7 @@ class Caller:
         """Return a caller with the same chain and other options."""
         if self.credentials is not None:
             reject_other_token(options.metadata)
-        reject_second_token(override(self.channel.queries.metadata, options.metadata))
+        reject_second_token(override(self.channel.checks.metadata, options.metadata))
         view = copy(self)
         view.options = options
         return view
@@ -308,12 +297,6 @@ class Caller:
         call.is_internal = self._is_internal
         return call
 
-    def _authenticate(
-        self, cause: Call, request: AuthenticateRequest, seconds: float
-    ) -> Flow[AuthenticateResponse]:
-        caller = self.internal() if cause.is_internal else self
-        return caller.invoke(AUTH_AUTHENTICATE, request, seconds)
-
     # Defaults and deadlines
 
     @property
@@ -366,7 +349,7 @@ class Caller:
         self._tracker.state_of(call).tried.extend(tried)
         subchannel = yield from self._pick.wait_for_endpoint(call, STREAM)
         try:
-            yield from self.channel.queries.token_checks.wait(subchannel)
+            yield from self.channel.checks.tokens.wait(subchannel)
         except BaseException:
             self.channel.done(subchannel, DoneInfo(STREAM, Failure.CANCELLED, 0.0), self._clock())
             raise

@@ -9,8 +9,8 @@ from ...balancers.api import Consistency, DoneInfo, Failure, PickInfo, RequestKi
 from ...http2.delivery import Delivery
 from ...protos.errors import PROPOSAL_DROPPED, Code
 from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_RANGE, KV_TXN
+from ..auth.token import reject_if_known
 from ..channel.subchannel import Subchannel
-from ..channel.token_check import reject_if_known
 from ..error_handler.attempt_timeouts import SLOW_SECONDS, AttemptTimeouts
 from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import consistency_of, pick_info_of
@@ -89,11 +89,9 @@ class PickInterceptor(Interceptor):
             if state is not None:
                 state.log_move(subchannel)
             if call.token is not None:
-                if subchannel.access.token_awaited_until:
+                if subchannel in channel.checks.tokens.awaited:
                     with call.waiting("login"):
-                        yield from channel.queries.token_checks.wait(
-                            subchannel, now + call.time_left / 2
-                        )
+                        yield from channel.checks.tokens.wait(subchannel, now + call.time_left / 2)
                     now = call.sent_at = clock()
                 reject_if_known(subchannel, call.token)
             timeout = None if call.deadline == math.inf else call.deadline - now
@@ -153,7 +151,7 @@ class PickInterceptor(Interceptor):
         is_counted = is_late = False
         try:
             while True:
-                seen = channel.version
+                seen = channel.dispatcher.version
                 now = call.clock()
                 # Checked before the pick, or an endpoint that connects in between looks like a hold
                 is_held = channel.holds(request)

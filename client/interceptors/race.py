@@ -109,7 +109,7 @@ class Race:
     def _find_winner(self) -> Flow[Racer | None]:
         racers, clock = self._racers, self._call.clock
         while True:
-            seen = self._channel.version
+            seen = self._channel.dispatcher.version
             for racer in list(racers):
                 if racer.outcome is None and racer.is_ready(seen, clock()):
                     yield from self._advance(racer)
@@ -279,12 +279,8 @@ class Race:
         allowed = call.clock() - winner.sent_at + EARLY_SECONDS
         for racer in self._racers:
             until, request = min(racer.sent_at + allowed, call.deadline), racer.request
-            if request is None or not winner.sent_at < racer.sent_at < inf:
-                continue
-            while request.outcome is None and not self._channel.closed:
-                if (left := until - call.clock()) <= 0:
-                    break
-                yield AwaitChange(self._channel.version, left, (request,))
+            if request is not None and winner.sent_at < racer.sent_at < inf:
+                yield from self._channel.dispatcher.wait_for(lambda: False, until, request)
 
     def _finish(self, winner: Racer | None, interruption: BaseException | None = None) -> None:
         """Stop the remaining attempts, and settle the budgets."""
@@ -325,7 +321,7 @@ class Race:
         send = partial(self._retry.intercept, proceed=self._proceed)
         flow = revoke_surplus(self._channel, call, winner.outcome, request, send)
         try:
-            self._channel.spawn(with_variables(copy_context(), flow), lambda _: None)
+            self._channel.dispatcher.spawn(with_variables(copy_context(), flow), lambda _: None)
         except (RuntimeError, MemoryError):  # no thread could be started
             return False
         return True

@@ -22,6 +22,7 @@ from ... import environment
 from ...protos.errors import BY_TEXT, TOO_MANY_OPS, Code
 from ...protos.etcdserverpb import RangeResponse, TxnRequest
 from ...protos.rpcs import KV_RANGE, KV_TXN
+from ..channel.checks.health import find_version
 from ..error_handler.decision import Idempotency
 from ..error_handler.request_kinds import pick_info_of
 from ..errors import (
@@ -181,7 +182,8 @@ class ReadBatchingInterceptor(Interceptor):
         subchannel = getattr(call, "subchannel", None)  # only a first attempt sets it
         if subchannel is not None and (url := subchannel.url) not in self._asked_for_version:
             self._asked_for_version.add(url)
-            self._tracker.channel.queries.find_version(subchannel, partial(self._on_version, url))
+            then = partial(self._on_version, url)
+            self._tracker.channel.checks.start(find_version, subchannel, then, lambda _: None)
 
     def _on_version(self, url: str, version: str | None) -> None:
         if version is None:

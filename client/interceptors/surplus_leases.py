@@ -10,7 +10,7 @@ from ...protos.etcdserverpb import LeaseGrantResponse, LeaseRevokeRequest
 from ...protos.rpcs import LEASE_LEASE_REVOKE
 from ..channel.channel import Channel
 from ..runtime import events
-from ..runtime.flow import AwaitChange, Flow
+from ..runtime.flow import AttemptFailed, Flow
 from ..runtime.in_flight import InFlight
 from .api import Proceed
 from .call import Call
@@ -21,21 +21,15 @@ def revoke_surplus(
 ) -> Flow[None]:
     """Wait for a losing attempt, and revoke its lease. If that fails, the lease expires."""
     try:
-        while request.outcome is None:
-            seen = channel.version
-            channel.check_open()
-            yield AwaitChange(seen, None, (request,))
-        surplus = request.outcome
-        if isinstance(surplus, Exception) or surplus.header.cluster_id != kept.header.cluster_id:
-            return
-        if surplus.ID != kept.ID:
+        surplus = yield from channel.dispatcher.response_to(request)
+        if surplus.ID != kept.ID and surplus.header.cluster_id == kept.header.cluster_id:
             revoke = LeaseRevokeRequest(ID=surplus.ID)
             call = Call(
                 LEASE_LEASE_REVOKE, revoke, grant.options, grant.clock, grant.options.timeout
             )
             call.headers = grant.headers
             yield from send(call)
+    except AttemptFailed:
+        pass
     except Exception as error:
         events.unexpected_error(error)
-    finally:
-        request.cancel()

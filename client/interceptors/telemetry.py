@@ -6,15 +6,15 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from ...protos.rpcs import KV_RANGE, KV_TXN
-from ..channel.credentials import Tokens
+from ..auth.session import Session
 from ..metadata import override
 from ..runtime.flow import AwaitLatch, Flow, LetOthersRun, Send, Sleep, Step
 from ..runtime.in_flight import InFlight
 from ..telemetry.observer import Observer
 from ..telemetry.record import CallRecord
 from .api import Interceptor, Proceed
+from .auth import NEED_NO_TOKEN
 from .call import Call
-from .login import NEED_NO_TOKEN
 
 if TYPE_CHECKING:
     from ..telemetry.spans import CallSpan, Tracing
@@ -26,10 +26,12 @@ class TelemetryInterceptor(Interceptor):
     A failure of the telemetry libraries never fails a call.
     """
 
-    def __init__(self, observer: Observer, tracing: Tracing | None, tokens: Tokens | None) -> None:
+    def __init__(
+        self, observer: Observer, tracing: Tracing | None, session: Session | None
+    ) -> None:
         self._observer = observer
         self._tracing = tracing
-        self._tokens = tokens
+        self._session = session
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         clock = call.clock
@@ -79,7 +81,7 @@ class TelemetryInterceptor(Interceptor):
             return "back-off"
         if isinstance(step, AwaitLatch | LetOthersRun):
             return "wait for a batch"
-        if self._tokens is None or self._tokens.token is not None or call.rpc in NEED_NO_TOKEN:
+        if self._session is None or self._session.token is not None or call.rpc in NEED_NO_TOKEN:
             return "wait for a member"
         return "wait for a token"
 

@@ -21,7 +21,6 @@ from ...protos.rpcs import MAINTENANCE_STATUS
 from ..arguments import Duration
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
-from ..channel.quorum_read import effective_code
 from ..config import Config
 from ..config_sources.srv import (
     SrvRecord,
@@ -33,6 +32,7 @@ from ..config_sources.srv import (
 )
 from ..endpoints import Endpoint, isolated_endpoints
 from ..error_handler.backoff import Backoff
+from ..error_handler.classification import effective_code
 from ..errors import ClientClosed, ConfigError, DiscoveryFailed, EtcdError
 from ..interceptors.caller import Caller
 from ..metadata import override
@@ -169,7 +169,8 @@ class Discovery:
         """
         registration = self._caller.channel.visit(endpoint)
         seconds = min(self._config.connect_timeout, self._caller.left(deadline))
-        token = self._caller.credentials.metadata if self._caller.credentials else ()
+        current = self._caller.channel.login.session.token
+        token = current.metadata if current else ()
         try:
             response: StatusResponse = yield Send(
                 registration.subchannel,
@@ -220,7 +221,7 @@ class Discovery:
         channel = self._caller.channel
         until = self._clock() + seconds
         while channel.closed is None and (left := until - self._clock()) > 0:
-            yield AwaitChange(channel.version, left)
+            yield AwaitChange(channel.dispatcher.version, left)
 
     def _resolve_srv(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
         """Look up the SRV records for TLS and plaintext endpoints.

@@ -8,9 +8,8 @@ from typing import Any, Final
 from ...balancers.api import DoneInfo, Failure, ResponseHeader
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
-from ..channel.credentials import Token
+from ..auth.token import Token, reject_if_known
 from ..channel.subchannel import StreamRegistration, Subchannel
-from ..channel.token_check import reject_if_known
 from ..error_handler.request_kinds import STREAM
 from ..errors import EtcdError
 from ..interceptors.caller import Caller

@@ -41,7 +41,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
-from ..channel.stale_password import READ_INTERVAL_SECONDS
+from ..auth.session import READ_INTERVAL_SECONDS
 from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import PermissionDenied, Unauthenticated
 from .renewal_streams import RenewalStream, Request, StreamDemand

@@ -13,7 +13,7 @@ from ...protos.errors import Code
 from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
-from ..channel import grpc_proxy
+from ..channel.checks import diagnose_stream
 from ..channel.runtime import Runtime
 from ..channel.subchannel import Subchannel
 from ..errors import EtcdError, NotSent, PermissionDenied
@@ -191,8 +191,8 @@ class Pump(Generic[Q, R]):
         tried = [self._last_endpoint] if self._last_endpoint and not number else []
         subchannel = yield from self._guarded("balancer", self.caller.place(self._rpc, tried=tried))
         if attempt.token is not None and attempt.token.metadata:
-            self.caller.channel.queries.detect_grpc_proxy(subchannel, attempt.token)
-            self.machine.diagnose = partial(grpc_proxy.diagnose, subchannel.tally, self._rpc)
+            self.caller.channel.checks.warn_if_grpc_proxy(subchannel, attempt.token)
+            self.machine.diagnose = partial(diagnose_stream, subchannel, self._rpc)
         return subchannel
 
     def _guarded(self, part: Part, flow: Flow[X]) -> Flow[X]:

@@ -12,8 +12,8 @@ from ... import environment
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..arguments import Duration
+from ..auth.token import TokenRejections
 from ..channel.channel import MIN_POLL_SECONDS
-from ..channel.credentials import TokenRejections
 from ..channel.subchannel import Subchannel
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.classification import is_about_token
@@ -149,6 +149,9 @@ class ServerStreamSource:
         if self._caller.credentials is not None and is_about_token(error):
             may_retry = self._token_rejections.add(now)
             delay = self._token_rejections.pause_seconds
+            if now + delay > self._begin_by and not self._token_rejections.is_persistent:
+                text = "nothing was sent: no token came in time"
+                raise NotSent(text, code=Code.DEADLINE_EXCEEDED, rpc=self._rpc.path) from error
         else:
             self._token_rejections.clear()
             may_retry = isinstance(error, _TRY_ELSEWHERE)

@@ -34,7 +34,7 @@ from ...protos.etcdserverpb import (
     WatchResponse,
 )
 from ...protos.rpcs import WATCH_WATCH
-from ..channel.credentials import TokenRejections
+from ..auth.token import TokenRejections
 from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import (
     CallError,

@@ -26,7 +26,7 @@ from typing import Final
 
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest
 from ...protos.mvccpb import Event
-from ..channel.credentials import TokenRejections
+from ..auth.token import TokenRejections
 from . import DEFAULT_BUFFER_BYTES
 from .private_range import BATCH_REVISIONS, PrivateRange, private_range
 from .replay import Replay

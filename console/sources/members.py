@@ -10,6 +10,7 @@ from time import monotonic
 from typing import Final
 
 from ...client.aio.client import AsyncClient
+from ...client.auth.login import is_login_failure
 from ...client.channel.endpoint_view import ConnectivityState
 from ...client.config import Config
 from ...client.doctor.observations import HANGS, address_of
@@ -22,7 +23,6 @@ from ...client.errors import (
     TimedOut,
     Unauthenticated,
 )
-from ...client.interceptors.login import is_login_failure
 from ...client.operations.members import Member
 from ..advertised import advertised_endpoints, conclusive_reports, direct_config
 from ..notes import Notes

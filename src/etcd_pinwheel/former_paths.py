@@ -70,7 +70,7 @@ MOVED_MODULES: Final = {
     "client.connections.http2_links": "client.transport.http2.subchannels",
     "client.connections.link": "client.channel.subchannel",
     "client.connections.pool": "client.channel.channel",
-    "client.connections.ready_token": "client.channel.preissued_token",
+    "client.connections.ready_token": "client.auth.sources",
     "client.connections.timetable": "client.channel.scheduler",
     "client.copy_file": "client.recipes.cache_file",
     "client.election_state": "client.recipes.election_state",

@@ -164,11 +164,11 @@ class AsyncRuntime:
                 wake = partial(_wake, changed)
                 for request in requests:
                     request.when_ended(wake)
-                self.channel.when_changed(seen_version, wake)
+                self.channel.dispatcher.when_changed(seen_version, wake)
                 try:
                     await asyncio.wait((changed,), timeout=seconds)
                 finally:
-                    self.channel.forget(wake)
+                    self.channel.dispatcher.forget(wake)
             case _:
                 reject_step(step)
         return None

@@ -190,11 +190,11 @@ class SyncRuntime:
                 changed = Event()
                 for each in requests:
                     each.when_ended(changed.set)
-                self.channel.when_changed(seen_version, changed.set)
+                self.channel.dispatcher.when_changed(seen_version, changed.set)
                 try:
                     changed.wait(math.inf if seconds is None else seconds)
                 finally:
-                    self.channel.forget(changed.set)
+                    self.channel.dispatcher.forget(changed.set)
             case _:
                 reject_step(step)
         return None

@@ -5,7 +5,7 @@ from unittest import mock
 
 import pytest
 
-from etcd_pinwheel.client.channel.token_check import TokenChecks
+from etcd_pinwheel.client.auth.token_check import TokenChecks
 from etcd_pinwheel.client.error_handler import classification
 from etcd_pinwheel.client.error_handler.size_limits import Oversized
 from etcd_pinwheel.client.operations.compare import Compare

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from etcd_pinwheel.client.channel.credentials import Credentials
+from etcd_pinwheel.client.auth.sources import Password
 from etcd_pinwheel.client.interceptors.telemetry import TelemetryInterceptor
 from etcd_pinwheel.client.telemetry.observer import Observer, code_of
 from etcd_pinwheel.client.telemetry.record import CallRecord
@@ -28,8 +28,9 @@ class ObservedStage(Stage):
     attempt_seconds = 1.0
 
     def __init__(
-        self, *urls: str, credentials: Credentials | None = None, tracing: Any = None, **ready: Any
+        self, *urls: str, credentials: Password | None = None, tracing: Any = None, **ready: Any
     ) -> None:
         self.records = Records()
-        telemetry = TelemetryInterceptor(self.records, tracing, credentials)
+        telemetry = TelemetryInterceptor(self.records, tracing, None)
         super().__init__(*urls, telemetry=telemetry, credentials=credentials, **ready)
+        telemetry._session = credentials and self.channel.login.session

@@ -51,8 +51,9 @@ def play(flow: Flow[Any], execute: Callable[[Any], Any]) -> Any:
 def answer_checks(flow: Flow[Any], then: Callable[[Any], None]) -> bool:
     """Pass a cluster ID check or a quorum check at once. Drop any other flow, and return False."""
     step = next(flow)
-    is_quorum_check = step.rpc is KV_RANGE and REQUIRE_LEADER[0] not in (step.metadata or ())
-    if step.rpc is not KV_TXN and not is_quorum_check:
+    rpc = getattr(step, "rpc", None)
+    is_quorum_check = rpc is KV_RANGE and REQUIRE_LEADER[0] not in (step.metadata or ())
+    if rpc is not KV_TXN and not is_quorum_check:
         flow.close()
         return False
     try:
@@ -121,8 +122,8 @@ class Scene:
         chosen = policy_of(policy)
         self.runtime = runtime or StubRuntime()
         self.balancer = chosen.build(Random(seed), settings.pop("balancer_options", {}))
-        cluster_id = settings.pop("cluster_id", None)
-        self.channel = Channel(self.balancer, self.runtime, lambda: self.now, cluster_id=cluster_id)
+        own = {name: settings.pop(name, None) for name in ("cluster_id", "credentials")}
+        self.channel = Channel(self.balancer, self.runtime, lambda: self.now, **own)
         self.channel.set_endpoints(map(Endpoint, urls))
         self.call = Caller(
             self.channel,

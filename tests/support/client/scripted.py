@@ -9,7 +9,7 @@ import pytest
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from etcd_pinwheel.balancers.api import Action, Consistency, EndpointStatus, Event, Failure
-from etcd_pinwheel.client.channel.probe import HEALTH_CHECK
+from etcd_pinwheel.client.channel.checks.health import HEALTH_CHECK
 from etcd_pinwheel.client.runtime.flow import Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse, StatusResponse
 from etcd_pinwheel.protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
@@ -58,7 +58,7 @@ class Runtime(StubRuntime):
                 flow.send(RangeResponse())
             then(answered.value.value)
             return
-        if not step.subchannel.tally.is_learner:
+        if not step.subchannel.info.is_learner:
             assert step.rpc is HEALTH_CHECK
             step = flow.send(HealthCheckResponse(status=HealthCheckResponse.SERVING))
         assert isinstance(step, Send)

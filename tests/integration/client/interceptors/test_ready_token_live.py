@@ -34,7 +34,7 @@ def signing(make: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Sec
 def token_of_alice(etcd: Secured) -> str:
     with Client(etcd.endpoints, **ALICE) as alice:
         alice.get("a")
-        ((_, token),) = alice._caller.credentials.token.metadata
+        ((_, token),) = alice._caller.channel.login.session.token.metadata
         return token
 
 

@@ -116,7 +116,7 @@ def test_a_call_works_while_a_timer_holds_the_channels_lock(client):
         finished.set()
 
     def wake():
-        with channel._lock:
+        with channel.dispatcher.lock:
             finalizer()
 
     client._core.runtime._timers.set(wake, 0)

@@ -28,7 +28,7 @@ def finishes(work):
 
 def collect_under_lock(channel, references):
     """Free the list's items, with no application frame between the client and the finalizers."""
-    with channel._lock:
+    with channel.dispatcher.lock:
         assert finishes(lambda: reentrancy.work(references.clear))
         assert finishes(lambda: reentrancy.work(gc.collect))
 

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcd_pinwheel import CallError, NotSent, TimedOut
-from etcd_pinwheel.client.channel import probe
+from etcd_pinwheel.client.channel.checks import health
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
@@ -122,8 +122,8 @@ async def test_an_overdue_write_causes_few_checks_while_reads_succeed(
     cluster, connect, member, front, monkeypatch
 ):
     client = await warm(connect(front.endpoint, retry="at_least_once"))
-    checks = Mock(wraps=probe.check_quorum)
-    monkeypatch.setattr(probe, "check_quorum", checks)
+    checks = Mock(wraps=health.check_quorum)
+    monkeypatch.setattr(health, "check_quorum", checks)
     for each in cluster:
         each.slow_disk(4)
     with suppress(TimedOut):

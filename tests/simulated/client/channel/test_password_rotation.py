@@ -8,7 +8,6 @@ from unittest.mock import Mock
 import pytest
 
 from etcd_pinwheel import LossReason, NotSent, Unauthenticated
-from etcd_pinwheel.client.interceptors.caller import Caller
 from etcd_pinwheel.protos import rpcs
 from tests.support.client.interceptors import interceptor
 from tests.support.faults.simulated import RECONNECT, simulated
@@ -112,17 +111,18 @@ async def test_calls_wait_for_a_rotation_to_be_undone(connect):
 
 
 @pytest.mark.parametrize("seconds", [0.1, 5, math.inf])
-async def test_a_busy_client_paces_its_logins_and_password_reads(connect, monkeypatch, seconds):
-    provider, reads = Mock(return_value="old"), []
-    _, etcd = await rotated_client(connect, provider)
-    invoke = Mock(wraps=Caller.invoke)
-    monkeypatch.setattr(Caller, "invoke", lambda *args, **kwargs: invoke(*args, **kwargs))
+async def test_a_busy_client_paces_its_logins_and_password_reads(connect, seconds):
+    provider, reads, calls = Mock(return_value="old"), [], []
+    _, etcd = await rotated_client(
+        connect, provider, interceptors=[interceptor(before=calls.append)]
+    )
+    calls.clear()
     for _ in range(400):
         reads.append(asyncio.create_task(etcd.get("k", timeout=seconds)))
         await asyncio.sleep(0.05)
     errors = await asyncio.wait_for(asyncio.gather(*reads, return_exceptions=True), 11)
     assert {type(error) for error in errors} == {Unauthenticated}
-    assert 10 <= sum(rpcs.AUTH_AUTHENTICATE in c.args for c in invoke.call_args_list) <= 22
+    assert 10 <= sum(call.rpc is rpcs.AUTH_AUTHENTICATE for call in calls) <= 22
     assert provider.call_count <= 4 * 31
 
 

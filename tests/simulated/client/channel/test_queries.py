@@ -6,9 +6,11 @@ from collections import Counter
 import pytest
 
 from etcd_pinwheel import AsyncClient
-from etcd_pinwheel.client.channel import queries
+from etcd_pinwheel.client.auth import token_check
+from etcd_pinwheel.client.channel import checks
+from etcd_pinwheel.client.channel.checks.health import check_quorum
 from etcd_pinwheel.client.interceptors import Interceptor
-from etcd_pinwheel.client.runtime.flow import AttemptFailed, Sleep, wrap_steps
+from etcd_pinwheel.client.runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed, Sleep, wrap_steps
 from etcd_pinwheel.protos.errors import INVALID_AUTH_TOKEN
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE, KV_PUT
 from etcd_pinwheel.testing import simulate
@@ -29,10 +31,12 @@ def failures(monkeypatch):
         try:
             return (yield step)
         except AttemptFailed as failed:
-            counts[failed.text] += 1
+            if failed.text != CLOSED_BEFORE_SEND:  # an unused candidate, which sends nothing
+                counts[failed.text] += 1
             raise
 
-    monkeypatch.setattr(queries, "with_metadata", lambda flow, _: wrap_steps(flow, execute))
+    for module in (checks, token_check):
+        monkeypatch.setattr(module, "with_metadata", lambda flow, _: wrap_steps(flow, execute))
     return counts
 
 
@@ -99,7 +103,9 @@ async def test_a_rejected_token_does_not_pass_for_a_quorum(cluster, connect):
 
     async def has_quorum():
         subchannel = channel.subchannel(member.client_url)
-        channel.queries.check_quorum(subchannel, 0.5, False, results.put_nowait)
+        channel.checks.start(
+            lambda each: check_quorum(each, False), subchannel, results.put_nowait, str, 0.5
+        )
         return (await results.get()).has_leader
 
     assert await has_quorum()

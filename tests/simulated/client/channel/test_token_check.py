@@ -6,7 +6,7 @@ from unittest import mock
 import pytest
 
 from etcd_pinwheel import LossReason, TimedOut
-from etcd_pinwheel.client.channel.token_check import RESPONSE_SECONDS, SETTLED_SECONDS, TokenChecks
+from etcd_pinwheel.client.auth.token_check import RESPONSE_SECONDS, SETTLED_SECONDS, TokenChecks
 from tests.support.faults.simulated import PROMPT, RECONNECT, simulated, until
 from tests.support.search.etcd_behavior import awaiting_token_indexes
 
@@ -91,23 +91,25 @@ async def test_a_proxy_that_keeps_its_connection_costs_one_call(cluster, log_in,
 async def test_a_valid_token_survives_a_reconnection(cluster, log_in, delay_seconds):
     etcd = await log_in()
     await etcd.get("k")
+    token = etcd._caller.channel.login.session.token
     await asyncio.sleep(RECONNECT)
     for member in cluster:
         cluster.delay(cluster.app, member, delay_seconds)
         cluster.reset_connections(cluster.app, member)
     await asyncio.sleep(2 * RECONNECT)
     await etcd.get("k")
-    assert etcd._caller.credentials.logins == 1
+    assert etcd._caller.channel.login.session.token is token
 
 
 async def test_a_valid_token_survives_a_stall_that_ends_during_its_check(cluster, log_in):
     member = cluster.leader()
     etcd = await log_in(member.endpoint, balancer="round_robin")
     await etcd.get("k")
+    token = etcd._caller.channel.login.session.token
     member.pause()
     with pytest.raises(TimedOut):
         await etcd.get("k", timeout=PROMPT)
     await asyncio.sleep(RESPONSE_SECONDS + 0.01)
     member.resume()
     await asyncio.sleep(RECONNECT)
-    assert etcd._caller.credentials.logins == 1
+    assert etcd._caller.channel.login.session.token is token

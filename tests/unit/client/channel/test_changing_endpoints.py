@@ -126,7 +126,7 @@ def test_whoever_waits_is_woken_and_finds_the_new_ones(
     balancer: Scripted, channel: Channel
 ) -> None:
     woken: list[str] = []
-    channel.when_changed(channel.version, lambda: woken.append(C))
+    channel.dispatcher.when_changed(channel.dispatcher.version, lambda: woken.append(C))
     channel.set_endpoints([c])
     assert woken == [C]
     balancer.next = C

@@ -6,7 +6,7 @@ import pytest
 
 from etcd_pinwheel import Config, ConfigError, ConnectionLost, Endpoint, NotSent, WrongCluster
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.member_list import MemberList
+from etcd_pinwheel.client.channel.checks.identity import MemberList
 from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code

@@ -210,7 +210,9 @@ def test_where_the_balancer_keeps_no_connection_one_is_opened_for_the_time_being
 def test_callers_are_woken_before_connections_are_made_and_closed(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    channel.when_changed(channel.version, lambda: runtime.did.append(("woken", "")))
+    channel.dispatcher.when_changed(
+        channel.dispatcher.version, lambda: runtime.did.append(("woken", ""))
+    )
     balancer.actions[FailedOver] = [Disconnect(B)]
     channel.failed_over(channel.subchannel(A), Failure.BROKEN)
     assert runtime.did[2:] == [("woken", ""), ("close", B)]
@@ -291,7 +293,7 @@ def test_picks_are_counted_when_paid_back(balancer: Scripted, channel: Channel) 
 def test_closing_ends_streams_refuses_calls_and_wakes_waiters(channel: Channel) -> None:
     ended: list[str] = []
     channel.register_stream(channel.subchannel(A), lambda: ended.append("stream"))
-    channel.when_changed(channel.version, lambda: ended.append("waiter"))
+    channel.dispatcher.when_changed(channel.dispatcher.version, lambda: ended.append("waiter"))
     assert len(channel.close()) == 2
     assert ended == ["stream", "waiter"]
     assert channel.close() == []
@@ -304,7 +306,7 @@ def test_closing_ends_streams_refuses_calls_and_wakes_waiters(channel: Channel) 
 def test_a_fork_leaves_a_used_client_useless_even_if_its_lock_was_held(
     channel: Channel,
 ) -> None:
-    channel._lock.acquire()
+    channel.dispatcher.lock.acquire()
     channel.forked()
     with pytest.raises(ClientClosed, match="forked"):
         channel.pick(READ, 0.0)

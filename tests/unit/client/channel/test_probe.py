@@ -9,10 +9,12 @@ from google.protobuf.message import Message
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from etcd_pinwheel.balancers.api import Health
-from etcd_pinwheel.client.channel.probe import HEALTH_CHECK, check_health
-from etcd_pinwheel.client.channel.query_auth import QueryAuth
+from etcd_pinwheel.client.auth.login import Login
+from etcd_pinwheel.client.channel.checks.health import HEALTH_CHECK, check_health
+from etcd_pinwheel.client.channel.checks.requests import ReadableKey, Requests
 from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
+from etcd_pinwheel.client.runtime.dispatcher import Dispatcher
 from etcd_pinwheel.client.runtime.flow import REQUIRE_LEADER, AttemptFailed, Send
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
@@ -40,9 +42,10 @@ def asked(
     *answers: Message | AttemptFailed, linearizable: bool = True, brief: bool = False
 ) -> tuple[list[Any], Health]:
     """Play a probe with these answers; return what was asked, and what was found."""
-    flow = check_health(
-        Subchannel(Endpoint("a")), 0.7, QueryAuth(), linearizable=linearizable, brief=brief
-    )
+    dispatcher = Dispatcher(None, float)
+    login, subchannel = Login(None, dispatcher), Subchannel(Endpoint("a"))
+    requests = Requests(subchannel, 0.7, login, dispatcher, ReadableKey(login, dispatcher), False)
+    flow = check_health(requests, linearizable=linearizable, brief=brief)
     rpcs: list[Any] = []
     step, refused = next(flow), False
     for answer in answers:

@@ -316,17 +316,19 @@ def test_a_first_pause_is_no_longer_for_those_who_hurry() -> None:
 def test_the_first_call_after_a_pause_gets_a_new_connection(runtime: Attempted) -> None:
     old = runtime.channel.subchannel(A)
     runtime.pass_time(MAX_IDLE_SECONDS)
-    seen = runtime.channel.version
+    seen = runtime.channel.dispatcher.version
     assert runtime.pick() is None
     assert old not in runtime.open_links
     assert runtime.attempts == [(runtime.now, A)]
     assert runtime.pick() is None, "it is not up yet"
     assert len(runtime.attempts) == 1
     woken: list[str] = []
-    runtime.channel.when_changed(runtime.channel.version, lambda: woken.append(A))
+    runtime.channel.dispatcher.when_changed(
+        runtime.channel.dispatcher.version, lambda: woken.append(A)
+    )
     runtime.say(A, READY)
     assert woken == [A]
-    assert runtime.channel.version != seen
+    assert runtime.channel.dispatcher.version != seen
     assert runtime.pick() is runtime.channel.subchannel(A)
 
 

@@ -175,7 +175,7 @@ def test_a_waiting_call_goes_on_when_somebody_connects() -> None:
     step = next(flow)
     assert isinstance(step, AwaitChange)
     woken: list[bool] = []
-    stage.channel.when_changed(step.seen_version, lambda: woken.append(True))
+    stage.channel.dispatcher.when_changed(step.seen_version, lambda: woken.append(True))
     stage.say(A, ConnectivityState.READY)
     assert woken
     step = flow.send(None)
@@ -188,7 +188,7 @@ def test_a_change_between_looking_and_waiting_is_not_lost() -> None:
     assert isinstance(step, AwaitChange)
     stage.say(A, ConnectivityState.READY)
     woken: list[bool] = []
-    stage.channel.when_changed(step.seen_version, lambda: woken.append(True))
+    stage.channel.dispatcher.when_changed(step.seen_version, lambda: woken.append(True))
     assert woken
 
 

@@ -6,6 +6,7 @@ import math
 from collections import deque
 from collections.abc import Callable, Generator
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -17,12 +18,12 @@ from etcd_pinwheel import (
     PermissionDenied,
     Unauthenticated,
 )
-from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.credentials import (
+from etcd_pinwheel.client.auth.sources import Password
+from etcd_pinwheel.client.auth.token import (
     MAX_REJECTION_SECONDS,
     REPLICATION_SECONDS,
-    Credentials,
 )
+from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, AwaitChange, Flow, Send, Step
 from etcd_pinwheel.protos import errors as table
@@ -68,8 +69,10 @@ class Stage(Scene):
     connect_seconds = None
 
     def __init__(self, policy: str = "round_robin", *urls: str, seed: int = 1) -> None:
-        self.credentials = Credentials("alice", "secret")
+        self.credentials = Password("alice", "secret")
         super().__init__(policy, *urls or (A, B), seed=seed, credentials=self.credentials)
+        for subchannel in self.runtime.open_links:  # a quorum check is then a single Range
+            subchannel.learn(version="")
         self.logins: deque[Any] = deque()
         self.outcomes: deque[Any] = deque()
         self.tokens: list[str] = []
@@ -376,6 +379,7 @@ def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: Attempt
 
 def test_without_a_token_in_time_a_write_was_not_sent_whatever_became_of_the_authenticate() -> None:
     stage = Stage("round_robin", A)
+    stage.runtime.spawn = Mock()
     stage.logins.extend([BROKEN] * 1000)
     with pytest.raises(NotSent, match=r"nothing was sent: no token: Stream removed") as caught:
         stage.play(stage.put(timeout=1.0))
@@ -462,21 +466,36 @@ def test_who_waits_waits_within_his_own_time() -> None:
     assert crowd.ends[1] is OK
 
 
-@pytest.mark.parametrize("error", [KeyboardInterrupt(), ClientClosed("closed")])
-def test_whoever_is_interrupted_while_he_authenticates_leaves_it_to_another(
-    error: BaseException,
-) -> None:
-    stage = Stage()
+def test_a_login_continues_in_the_background_if_its_call_is_interrupted():
+    stage, spawned = Stage(), []
+    stage.runtime.spawn = lambda flow, _: spawned.append(flow)
     crowd = Crowd(stage, [stage.put() for _ in range(3)])
-    (first,) = crowd.at(Send)
-    crowd.throw(first, error)
-    crowd.go(*crowd.at(AwaitChange))
-    (second,) = crowd.at(Send)
-    crowd.go(second)
+    crowd.throw(*crowd.at(Send), error := KeyboardInterrupt())
+    stage.play(*spawned)
     crowd.go(*crowd.at(AwaitChange))
     crowd.go(*crowd.at(Send))
     assert crowd.ends == [error, OK, OK]
     assert stage.tokens == ["login", "t1", "t1"]
+
+
+def test_the_next_call_logs_in_if_no_thread_can_continue_the_login():
+    stage = Stage()
+    stage.runtime.spawn = Mock(side_effect=RuntimeError("can't start new thread"))
+    crowd = Crowd(stage, [stage.put()])
+    crowd.throw(*crowd.at(Send), KeyboardInterrupt())
+    assert stage.play(stage.put()) is OK
+
+
+@pytest.mark.parametrize("policy", ALL)
+@pytest.mark.parametrize("timeout", [0.01, 0.03, 0.5])
+def test_a_token_rejected_at_the_deadline_is_not_reported_as_wrong_credentials(policy, timeout):
+    stage = Stage(policy)
+    stage.play(stage.put())
+    stage.idle()
+    stage.outcomes.extend([OLD] * 100)
+    with pytest.raises(NotSent, match="no token") as caught:
+        stage.play(stage.put(timeout))
+    assert caught.value.code is Code.DEADLINE_EXCEEDED
 
 
 def test_a_flow_that_is_dropped_while_it_authenticates_holds_up_nobody() -> None:

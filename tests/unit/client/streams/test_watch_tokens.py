@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.client.channel.credentials import MAX_REJECTION_SECONDS
+from etcd_pinwheel.client.auth.token import MAX_REJECTION_SECONDS
 from etcd_pinwheel.client.errors import (
     ClientClosed,
     EtcdError,

@@ -8,7 +8,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from etcd_pinwheel import Client, ClientClosed, NotSent, TimedOut
-from etcd_pinwheel.client.channel.credentials import Credentials
+from etcd_pinwheel.client.auth.sources import Password
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.interceptors.telemetry import TelemetryInterceptor
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Send
@@ -99,7 +99,7 @@ def test_a_call_that_closing_the_client_ends_is_cancelled() -> None:
 
 
 def test_a_login_is_a_call_of_its_own_and_a_pause_of_the_one_that_needs_it() -> None:
-    stage = ObservedStage(A, credentials=Credentials("alice", "secret"))
+    stage = ObservedStage(A, credentials=Password("alice", "secret"))
     token = AuthenticateResponse(token="t1")
     stage.play(stage.get(), lambda _, step: token if step.rpc is AUTH_AUTHENTICATE else OK)
     (login, _), (read, _) = stage.records.calls

@@ -18,7 +18,7 @@ from opentelemetry.semconv.schemas import Schemas
 from opentelemetry.trace import SpanKind, StatusCode
 
 from etcd_pinwheel import Client, EtcdError, NotSent, TimedOut
-from etcd_pinwheel.client.channel.credentials import Credentials
+from etcd_pinwheel.client.auth.sources import Password
 from etcd_pinwheel.client.runtime.flow import Send
 from etcd_pinwheel.client.telemetry import spans
 from etcd_pinwheel.client.telemetry.observer import Observer
@@ -154,7 +154,7 @@ def test_a_call_that_only_waits_has_a_child_span(finished):
 
 
 def test_a_login_is_a_span_below_the_call(finished: Any) -> None:
-    stage = stage_with(A, credentials=Credentials("alice", "secret"))
+    stage = stage_with(A, credentials=Password("alice", "secret"))
     sent: list[Send] = []
 
     def outcome(_: int, step: Send) -> Any:

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from etcd_pinwheel import Client, Config, ConfigError, NotSent
-from etcd_pinwheel.client.channel.password_file import MAX_BYTES, PasswordFile
+from etcd_pinwheel.client.auth.sources import MAX_FILE_BYTES, read_password_file
 from etcd_pinwheel.client.config import resolve_config
 from etcd_pinwheel.console.access.sessions import as_user
 
@@ -14,7 +14,7 @@ from etcd_pinwheel.console.access.sessions import as_user
 @pytest.mark.parametrize("ending", ["", "\n", "\r\n", "\n\n"])
 def test_a_file_as_editors_save_it(tmp_path, encoding, ending):
     (file := tmp_path / "password").write_bytes(f" sésame {ending}".encode(encoding))
-    assert PasswordFile(file)() == " sésame "
+    assert read_password_file(file) == " sésame "
 
 
 def error_of_login(**settings):
@@ -33,7 +33,7 @@ def error_of_login(**settings):
         (b"\n", "must contain one line"),
         (b"# comment\nhunter2\n", "must contain one line"),
         (b"hunter2\xff", "is not UTF-8"),
-        pytest.param(b"hunter2" * MAX_BYTES, "is larger than", id="large"),
+        pytest.param(b"hunter2" * MAX_FILE_BYTES, "is larger than", id="large"),
     ],
 )
 def test_an_unusable_file_is_named_but_not_quoted(tmp_path, contents, problem):

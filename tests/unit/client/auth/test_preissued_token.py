@@ -1,4 +1,4 @@
-"""Which ready token calls carry, and when there is no other; no wire, no clock."""
+"""Pre-issued tokens, and the functions that return them."""
 
 from __future__ import annotations
 
@@ -10,65 +10,51 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client, ClientClosed, NotSent, Unauthenticated
-from etcd_pinwheel.client.channel.credentials import MAX_REJECTION_SECONDS, Fetch, Token
-from etcd_pinwheel.client.channel.preissued_token import TOLD_SECONDS, PreissuedToken
+from etcd_pinwheel.client.auth.sources import PREISSUED_REPLICATION_SECONDS, PreissuedToken
+from etcd_pinwheel.client.auth.token import MAX_REJECTION_SECONDS, Token
 from etcd_pinwheel.protos.errors import Code
+from tests.support.client.scene import play
 
 NOW = 1000.0
 SIMPLE = "abcdefghijklmnop.12"
 
 
-def received(ready: PreissuedToken, now: float = NOW) -> Token:
-    """Have a call ask the source."""
-    assert isinstance(ready.ask(), Fetch)
-    return ready.received(ready.source(), now)
+def received(source: PreissuedToken, now: float = NOW) -> Token:
+    return source.accept(play(source.read(), lambda step: step.function()), now)
 
 
 def test_the_same_token_is_tried_once_more_and_then_refused_until_the_next_call() -> None:
-    ready = PreissuedToken("a.b.c")
+    source = PreissuedToken("a.b.c")
     for start in (NOW, NOW + 1):
         for _ in range(2 if start == NOW else 1):
-            token = received(ready, start)
+            token = received(source, start)
             assert token.metadata == (("token", "a.b.c"),)
-            ready.reject(token)
-        with pytest.raises(Unauthenticated, match="invalid auth token") as refused:
-            received(ready, start)
-        ready.refused(refused.value)
+        with pytest.raises(Unauthenticated, match="invalid auth token"):
+            received(source, start)
 
 
 def test_a_token_that_has_served_since_is_tried_again() -> None:
-    ready = PreissuedToken("a.b.c")
+    source = PreissuedToken("a.b.c")
     for _ in range(5):
-        token = received(ready)
+        token = received(source)
         token.known_to.add("a")
-        ready.reject(token)
-    ready = PreissuedToken("a.b.c")
+    source = PreissuedToken("a.b.c")
     for later in range(5):  # streams do not say that they were served
-        ready.reject(received(ready, NOW + later * (MAX_REJECTION_SECONDS + 1)))
-
-
-def test_a_late_refusal_does_not_count_against_the_second_attempt() -> None:
-    ready = PreissuedToken("a.b.c")
-    first = received(ready)
-    ready.reject(first)
-    second = received(ready)
-    ready.reject(first)
-    assert ready.ask() is second
+        assert received(source, NOW + later * (MAX_REJECTION_SECONDS + 1))
 
 
 def test_a_function_is_asked_for_each_token() -> None:
     tokens = iter(["a.b.1", " a.b.2\n", "\ufeffa.b.3\r\n"])
-    ready = PreissuedToken(lambda: next(tokens))
+    source = PreissuedToken(lambda: next(tokens))
     for number in (1, 2, 3):
-        token = received(ready)
+        token = received(source)
         assert token.metadata == (("token", f"a.b.{number}"),)
-        ready.reject(token)
 
 
 def test_only_a_simple_token_may_be_news_to_a_member() -> None:
     simple = received(PreissuedToken(SIMPLE))
     assert simple.may_be_unknown_to("a", NOW)
-    assert not simple.may_be_unknown_to("a", NOW + TOLD_SECONDS)
+    assert not simple.may_be_unknown_to("a", NOW + PREISSUED_REPLICATION_SECONDS)
     assert not received(PreissuedToken("a.b.c")).may_be_unknown_to("a", NOW)
 
 

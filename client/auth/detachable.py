@@ -1,0 +1,91 @@
+"""Work that starts within a call, and continues in the background if the call ends first.
+
+In the usual case it needs no thread, and interceptors run on the caller's own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextvars import copy_context
+from math import inf
+from typing import Any
+
+from ..runtime.contexts import with_variables
+from ..runtime.dispatcher import Dispatcher
+from ..runtime.flow import AwaitChange, Flow, Send, Sleep, Step
+from ..runtime.in_flight import InFlight
+
+
+class Detachable:
+    """A flow of idempotent requests. ``on_error`` is called if it cannot get a thread."""
+
+    def __init__(
+        self, flow: Flow[None], dispatcher: Dispatcher, on_error: Callable[[BaseException], None]
+    ) -> None:
+        self._flow = flow
+        self._dispatcher = dispatcher
+        self._on_error = on_error
+        self._context = copy_context()
+
+    def run_until(self, deadline: float) -> Flow[None]:
+        """Run the flow, and detach it at the deadline or if the caller is canceled."""
+        step: Step | InFlight | None = self._resume(None)
+        try:
+            while step is not None and (
+                own := _shortened(step, deadline - self._dispatcher.clock())
+            ):
+                try:
+                    outcome = yield own
+                except Exception as error:
+                    outcome = error
+                must_wait = type(outcome) is InFlight and getattr(step, "patience", None) is None
+                step = outcome if must_wait else self._resume(outcome)
+        except GeneratorExit:  # a finalizer must not start work
+            step = None
+            self._flow.close()
+            raise
+        finally:
+            if step is not None:  # a request that the cancellation has aborted is sent again
+                self.detach(step)
+
+    def detach(self, step: Step | InFlight | None = None) -> None:
+        """Run the flow in the background, from this step or from its start."""
+        try:
+            self._dispatcher.spawn(with_variables(self._context, self._finish(step)))
+        except (RuntimeError, MemoryError) as error:
+            self._flow.close()
+            self._on_error(error)
+
+    def _finish(self, step: Step | InFlight | None) -> Flow[None]:
+        dispatcher, step = self._dispatcher, step or self._resume(None)
+        while step is not None:
+            try:
+                if isinstance(step, InFlight):
+                    outcome = yield from dispatcher.response_to(step)
+                elif isinstance(step, Sleep):  # it must not delay closing
+                    yield from dispatcher.wait_for(lambda: False, dispatcher.clock() + step.seconds)
+                    outcome = dispatcher.closed
+                else:
+                    outcome = yield step
+            except BaseException as error:
+                outcome = error
+            step = self._resume(outcome)
+
+    def _resume(self, outcome: Any) -> Step | None:
+        try:
+            if isinstance(outcome, BaseException):
+                return self._context.run(self._flow.throw, outcome.with_traceback(None))
+            return self._context.run(self._flow.send, outcome)
+        except StopIteration:
+            return None
+
+
+def _shortened(step: Step | InFlight, seconds: float) -> Step | None:
+    """Return a step that waits at most this long in place of the given one, if there is one."""
+    if isinstance(step, InFlight) or seconds <= (step.seconds if isinstance(step, Sleep) else 0):
+        return None
+    if isinstance(step, Send) and seconds < (inf if step.patience is None else step.patience):
+        return step._replace(patience=seconds)
+    if isinstance(step, AwaitChange) and seconds < (inf if step.seconds is None else step.seconds):
+        return step._replace(seconds=seconds)
+    return step

@@ -1,0 +1,178 @@
+"""The decision when to log in. No I/O; login.py executes it.
+
+A *login* gets a token, with an Authenticate RPC or from the application. At most one is in flight.
+All who need a token share it, and it outlives the call that started it. The client logs in:
+
+1. When a call or stream needs a token and there is none. That is the case at first, and after
+   :meth:`Session.discard`: a member has rejected the token, or the cluster ID has changed.
+2. Once before a JWT expires, at one of the client's own checks. Calls keep the old token meanwhile.
+3. When a check has no token that its member accepts, because an idle client makes no calls. This
+   backs off, and stops while a fixed password is wrong.
+4. While a password from a file or function is rejected after it has worked, and calls are waiting.
+   The client keeps reading it. A changed password is sent at once, and the same one backs off.
+
+The cluster ID check of a connection may also have to log in on it, if etcd takes a gateway's header
+for a token. That leaves the session unchanged, because the member may belong to another cluster.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from math import inf
+from typing import Final
+
+from ... import environment
+from ..errors import Unauthenticated
+from .token import Token
+
+RENEW_AHEAD_SECONDS: Final = 60.0
+"""A JWT is replaced this long before it expires, or after half of a short lifetime. An idle client
+sends several probes in that time."""
+READ_INTERVAL_SECONDS: Final = 0.25
+"""The time between two reads of a rejected password's file or function."""
+FIRST_BACKOFF_SECONDS: Final = 0.5
+MAX_BACKOFF_SECONDS: Final = 8.0
+"""The bounds of the backoff. Each login costs a member a bcrypt comparison, and all clients of a
+user are rejected at the same time."""
+BACKOFF_SHARE: Final = 0.1
+"""The backoff grows by this share of the problem's age, so it stays a small part of the TTL of any
+lease that is still alive."""
+IDLE_FACTOR: Final = 10
+"""The factor for the backoff of a login that no call waits for."""
+
+
+class State(Enum):
+    """The state of a session."""
+
+    NONE = auto()
+    FETCHING = auto()
+    """A login is in flight, and calls wait for it."""
+    VALID = auto()
+    RENEWING = auto()
+    """A login is in flight, and calls use the old token."""
+    REJECTED = auto()
+    """The credentials were rejected, and no login has succeeded since."""
+
+
+@dataclass(eq=False)
+class Attempt:
+    """One login."""
+
+    started_at: float
+    is_for_call: bool
+    error: BaseException | None = None
+
+
+@dataclass(frozen=True)
+class _Rejection:
+    error: Unauthenticated
+    password: str = field(repr=False)
+    at: float
+
+
+class Session:
+    """A client's token and its login. Thread-safe. ``can_rotate`` enables case 4."""
+
+    def __init__(self, *, can_rotate: bool = False) -> None:
+        self._can_rotate = can_rotate
+        self._lock = environment.new_lock()
+        self.token: Token | None = None
+        self.attempt: Attempt | None = None
+        """The login in flight."""
+        self._rejection: _Rejection | None = None
+        self._renew_below_seconds: float | None = None
+        """The token's remaining lifetime for case 2, or None until a login has succeeded."""
+        self._first_try_at = self._last_try_at = -inf
+
+    def __repr__(self) -> str:
+        return f"<Session {self.state.name}>"
+
+    @property
+    def state(self) -> State:
+        if self.attempt is not None:
+            return State.FETCHING if self.token is None else State.RENEWING
+        if self._rejection is not None:
+            return State.REJECTED
+        return State.NONE if self.token is None else State.VALID
+
+    @property
+    def rotation(self) -> _Rejection | None:
+        """The latest rejection in case 4."""
+        rejection = self._rejection
+        return rejection if rejection and rejection.error._is_rotating else None
+
+    # Starting a login. Each method returns None if no new login is due.
+
+    def begin_for_call(self, now: float) -> Attempt | None:
+        """Apply case 1."""
+        with self._lock:
+            return None if self.token or self.attempt else self._begin(now, is_for_call=True)
+
+    def begin_before_expiry(self, seconds_left: float, now: float) -> Attempt | None:
+        """Apply case 2."""
+        with self._lock:
+            if self.attempt or seconds_left >= (self._renew_below_seconds or -inf):
+                return None
+            self._renew_below_seconds = -inf
+            return self._begin(now)
+
+    def begin_for_check(self, now: float) -> Attempt | None:
+        """Apply case 3."""
+        with self._lock:
+            is_hopeless = self.state is State.REJECTED and not self._can_rotate
+            if self.attempt or is_hopeless or now < self._retry_at(IDLE_FACTOR):
+                return None
+            if self.rotation is None:  # or else sending the password advances the backoff
+                self._back_off(now, is_new_problem=now > self._retry_at(IDLE_FACTOR**2))
+            return self._begin(now)
+
+    def check_password(self, password: str, now: float) -> None:
+        """Apply case 4: raise the last rejection if it is too early to send this password."""
+        with self._lock:
+            if (rotation := self.rotation) is None or password != rotation.password:
+                self._rejection = None
+            elif now < self._retry_at():
+                raise rotation.error.with_traceback(None)
+            else:
+                self._back_off(now)
+
+    def _begin(self, now: float, *, is_for_call: bool = False) -> Attempt:
+        self.attempt = Attempt(now, is_for_call)
+        return self.attempt
+
+    def _back_off(self, now: float, *, is_new_problem: bool = False) -> None:
+        self._first_try_at, self._last_try_at = now if is_new_problem else self._first_try_at, now
+
+    def _retry_at(self, factor: float = 1) -> float:
+        if self._last_try_at == -inf:
+            return -inf
+        seconds = FIRST_BACKOFF_SECONDS + BACKOFF_SHARE * (self._last_try_at - self._first_try_at)
+        return self._last_try_at + factor * min(seconds, MAX_BACKOFF_SECONDS)
+
+    # Results
+
+    def reject_password(self, password: str, error: Unauthenticated, now: float) -> None:
+        """Record that a password is wrong."""
+        with self._lock:
+            if self._rejection is None:
+                self._back_off(now, is_new_problem=True)
+            error._is_rotating = self._can_rotate and self._renew_below_seconds is not None
+            self._rejection = _Rejection(error, password, now)
+
+    def end(self, attempt: Attempt, outcome: Token | BaseException | None) -> None:
+        """Finish a login. One that was given up may still deliver its token later."""
+        with self._lock:
+            if isinstance(outcome, Token):
+                self.token, self._rejection = outcome, None
+                self._renew_below_seconds = min(RENEW_AHEAD_SECONDS, outcome.lifetime_seconds / 2)
+            else:
+                attempt.error = outcome
+            if self.attempt is attempt:
+                self.attempt = None
+
+    def discard(self, token: Token | None) -> None:
+        """Stop using a token, unless it has already been replaced."""
+        with self._lock:
+            if self.token is token:
+                self.token = None

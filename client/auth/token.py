@@ -1,0 +1,125 @@
+"""An auth token, and its rejections.
+
+A new token is kept even if a member rejects it. Tokens reach the members through replication, and
+etcd 3.5.16 and later do not wait for that.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+from typing import Final
+from weakref import WeakSet
+
+from ... import environment
+from ...http2.delivery import Delivery
+from ...protos.errors import INVALID_AUTH_TOKEN
+from ..runtime.flow import AttemptFailed, Metadata, Stub
+from ..tokens import SIMPLE_TOKEN, claims_of
+
+REPLICATION_SECONDS: Final = 2.0
+"""The age up to which a token counts as new. Idle members of etcd 3.6 and 3.7 accept it within
+50 ms. Busy members take longer, and every extra login would add to their load."""
+FIRST_RESEND_SECONDS: Final = 0.01
+MAX_RESEND_SECONDS: Final = 0.5
+"""The bounds of the delay before a resend, which applies from a token's second rejection onward."""
+MAX_REJECTION_SECONDS: Final = 10.0
+"""The time limit for retrying token rejections, regardless of the request's timeout. By then,
+another token will not help."""
+MAX_REJECTION_GAP_SECONDS: Final = 2.5
+"""The most that the time between two rejections counts toward that limit. It exceeds a stream's
+backoff, so the rest was an outage, which says nothing about the tokens."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Token:
+    """An auth token, with the request metadata built once for all requests."""
+
+    metadata: Metadata = field(repr=False)
+    """Empty if authentication is disabled on the server."""
+    issued: float
+    """The time at which the client received the token."""
+    known_to: set[str] = field(default_factory=set)
+    """The URLs of the endpoints that have accepted the token."""
+    expires_at: float = math.inf
+    """The Unix time at which a JWT expires, if it is known."""
+    lifetime_seconds: float = math.inf
+    """The time that it had left when the client received it."""
+    rejected_by: WeakSet[Stub] = field(default_factory=WeakSet, repr=False)
+    """The connections whose member has rejected it, or never responds to it (token_check.py)."""
+
+    @classmethod
+    def of(cls, text: str, issued: float) -> Token:
+        """Build a token that has just arrived. Empty text means that authentication is disabled."""
+        expires_at = _expiry_of(text)
+        lifetime = expires_at - environment.wall_time()
+        if not lifetime > 0:  # the clocks may disagree, so the server has to decide
+            expires_at = lifetime = math.inf
+        return cls((("token", text),) if text else (), issued, set(), expires_at, lifetime)
+
+    @property
+    def is_simple(self) -> bool:
+        """Whether it is one of etcd's simple tokens, as opposed to a JWT."""
+        return any(SIMPLE_TOKEN.fullmatch(str(text)) for _, text in self.metadata)
+
+    def seconds_left(self) -> float:
+        """Return the time until the token expires, or ``math.inf`` if that is unknown."""
+        return self.expires_at - environment.wall_time()
+
+    def may_be_unknown_to(self, endpoint: str, now: float) -> bool:
+        """Return whether the token may not have replicated to this endpoint yet."""
+        is_new = now - self.issued < REPLICATION_SECONDS
+        return is_new and endpoint not in self.known_to and bool(self.metadata)
+
+    def on_rejection(self, connection: Stub, now: float) -> None:
+        """Stop sending the token on a connection, unless it may still be replicating."""
+        if not self.may_be_unknown_to(connection.url, now):
+            self.rejected_by.add(connection)
+
+
+def _expiry_of(text: str) -> float:
+    """Return the ``exp`` claim of a JWT (RFC 7519), or ``math.inf`` for any other token."""
+    try:
+        return float(claims_of(text)["exp"])
+    except (ValueError, TypeError, KeyError, OverflowError):
+        return math.inf
+
+
+def reject_if_known(connection: Stub, token: Token | None) -> None:
+    """Raise etcd's rejection for a token that this member is known not to accept."""
+    if token is not None and connection in token.rejected_by:
+        raise AttemptFailed(INVALID_AUTH_TOKEN.code, INVALID_AUTH_TOKEN.text, Delivery.ANSWERED)
+
+
+@dataclass(slots=True)
+class TokenRejections:
+    """The consecutive token rejections of one request or stream."""
+
+    count: int = 0
+    """The number of rejections of the current token."""
+    _last_at: float | None = None
+    _seconds: float = 0.0
+
+    def add(self, now: float) -> bool:
+        """Record a rejection, and return whether to retry."""
+        if self._last_at is not None:
+            self._seconds += min(now - self._last_at, MAX_REJECTION_GAP_SECONDS)
+        self._last_at = now
+        self.count += 1
+        return self._seconds < MAX_REJECTION_SECONDS
+
+    @property
+    def is_persistent(self) -> bool:
+        """Whether the rejections have outlasted a login and the replication of its token."""
+        return self._seconds > MAX_REJECTION_GAP_SECONDS
+
+    @property
+    def pause_seconds(self) -> float:
+        """The delay before the next attempt. The first retry is immediate."""
+        if self.count < 2:
+            return 0.0
+        return min(FIRST_RESEND_SECONDS * 2.0 ** min(self.count - 2, 30), MAX_RESEND_SECONDS)
+
+    def clear(self) -> None:
+        """Reset the count after an attempt passed authentication."""
+        self.count, self._last_at, self._seconds = 0, None, 0.0

@@ -1,0 +1,101 @@
+"""The client's own requests, which bypass the balancer and the interceptors."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+from ....balancers.api import Health, Identity
+from ....protos.rpc import Rpc
+from ....protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
+from ...auth.login import Login
+from ...auth.token import Token
+from ...auth.token_check import TokenChecks
+from ...error_handler.classification import is_unanswered
+from ...runtime import events
+from ...runtime.dispatcher import Dispatcher
+from ...runtime.flow import AttemptFailed, Flow, Metadata, T, with_metadata
+from ..failure_reason import cause
+from ..subchannel import Subchannel
+from .requests import ReadableKey, Requests
+
+CHECK_TIMEOUT_SECONDS: Final = 30.0
+"""The timeout of a check. A member that is busy accepting a fleet's connections responds late, and
+reconnecting would add to its load. Keepalive pings detect a dead member sooner."""
+
+
+_PROXY_LIMITATIONS: Final = {
+    LEASE_LEASE_KEEP_ALIVE.path: "renews leases without the user's token (etcd requires it "
+    "since 3.4.42, 3.5.28 and 3.6.9)",
+    WATCH_WATCH.path: "creates all watches with the token of its first watch, even after that "
+    "token has expired",
+}
+
+
+class Checks:
+    """The background execution of checks. Call the methods without the lock."""
+
+    def __init__(
+        self, login: Login, dispatcher: Dispatcher, metadata: Metadata, has_certificate: bool
+    ) -> None:
+        self._dispatcher = dispatcher
+        self._shared = login, dispatcher, ReadableKey(login, dispatcher), has_certificate
+        self.metadata = metadata
+        """The client's ``metadata`` setting, which every check carries."""
+        self.tokens = TokenChecks(login, dispatcher, metadata)
+        self._asked_if_proxy: set[str] = set()
+        self.on_response: Callable[[float, float], None] = lambda _seconds, _now: None
+        """Gets the duration and end time of each probe or check that a member responded to."""
+
+    def start(
+        self,
+        check: Callable[[Requests], Flow[T]],
+        subchannel: Subchannel,
+        then: Callable[[T], None],
+        failed: Callable[[str], T],
+        seconds: float = CHECK_TIMEOUT_SECONDS,
+    ) -> None:
+        """Run a check, and pass its result to ``then``. ``failed`` builds it if it cannot start."""
+        flow = self.tokens.guard(check(Requests(subchannel, seconds, *self._shared)))
+        started = self._dispatcher.clock()
+
+        def finish(result: T) -> None:
+            now = self._dispatcher.clock()
+            if isinstance(result, Identity):
+                self.on_response(result.seconds, now)
+            elif isinstance(result, Health) and result.answered:
+                self.on_response(now - started, now)
+            then(result)
+
+        self._dispatcher.spawn(
+            with_metadata(flow, self.metadata), finish, lambda e: failed(cause(e))
+        )
+
+    def warn_if_grpc_proxy(self, subchannel: Subchannel, token: Token) -> None:
+        """Find out, once for each endpoint, whether a stream with a token passes grpc-proxy."""
+
+        def check(requests: Requests) -> Flow[None]:
+            try:
+                if (yield from requests.members(token.metadata)) is None:
+                    events.grpc_proxy_with_authentication(subchannel.url)
+            except AttemptFailed as failed:  # the proxy responds by itself, never with an error
+                if is_unanswered(failed):
+                    self._asked_if_proxy.discard(subchannel.url)
+
+        if subchannel.url not in self._asked_if_proxy and not subchannel.info.is_learner:
+            self._asked_if_proxy.add(subchannel.url)
+            self.start(check, subchannel, lambda _: None, lambda _: None)
+
+
+def diagnose_stream(subchannel: Subchannel, rpc: Rpc[Any, Any]) -> str:
+    """Return the likely reason why a stream with a token is not served, or the empty string.
+
+    grpc-proxy serves its clients' streams from separate upstream streams, and does not pass on
+    their errors. No client can change which token those carry, so it can only name the cause.
+    """
+    if not subchannel.info.is_grpc_proxy:
+        return ""
+    return (
+        f"the endpoint is etcd's grpc-proxy, which {_PROXY_LIMITATIONS[rpc.path]}; "
+        "connect to the members directly or through a TCP load balancer"
+    )

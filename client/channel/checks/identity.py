@@ -1,0 +1,123 @@
+"""The checks that find out which cluster a connection leads to."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ....balancers.api import Identity
+from ....protos.rpcs import KV_TXN
+from ...auth.sources import Password
+from ...auth.token_check import RESPONSE_SECONDS, ROUND_TRIPS
+from ...error_handler.classification import TOKEN_REJECTIONS, is_unanswered
+from ...errors import CallError
+from ...runtime.flow import AttemptFailed, Flow, Metadata
+from ..connection import EarlyCall
+from .requests import Requests, is_from_learner
+
+
+class MemberList(NamedTuple):
+    """The members that one member knows of."""
+
+    client_urls: tuple[tuple[str, ...], ...] = ()
+    """The advertised URLs of each member. Empty if the server does not reveal them."""
+    is_blank: bool = False
+    """Whether it is the only member and has never stored a key, like a member that was wiped."""
+
+    def accounts_for(self, responding: Collection[str], others: Collection[str]) -> bool:
+        """Return whether most of the client's endpoints can belong to this cluster.
+
+        ``responding`` are the endpoints that have reported its ID. If none of them is advertised,
+        the client uses other names for the members, and only their number can be compared.
+        """
+        if not self.client_urls:
+            return True
+        advertised = {url for member in self.client_urls for url in member}
+        count = len(self.client_urls)
+        if not advertised.isdisjoint(responding):
+            count = min(count, len(responding) + sum(url in advertised for url in others))
+        return 2 * count > len(responding) + len(others)
+
+
+def identify(requests: Requests, early_call: EarlyCall | None = None) -> Flow[Identity | str]:
+    """Ask a connection for its cluster ID. Return the identity, or why there is none.
+
+    etcd serves an empty transaction locally and to anyone, even without a leader or a token, while
+    most other RPCs require a user. A learner rejects it, and is asked for its Status instead.
+    ``early_call`` is that transaction, if it has been sent already.
+    """
+    subchannel, clock = requests.subchannel, requests.dispatcher.clock
+    if was_learner := subchannel.info.is_learner:
+        yield from requests.login.await_briefly()
+    started = early_call.sent_at if early_call else clock()
+    for uses_status in (was_learner, not was_learner):
+        try:
+            if uses_status:
+                response = yield from requests.status()
+            else:
+                response = yield requests.send(KV_TXN)._replace(subchannel=early_call or subchannel)
+                requests.learn(is_learner=False)
+        except AttemptFailed as failed:
+            if is_unanswered(failed):
+                return failed.text or failed.code.name
+            if is_from_learner(failed):
+                requests.learn(is_learner=True)
+            if failed.text not in TOKEN_REJECTIONS:
+                continue
+            response = yield from _ask_as_user(requests, clock() - started)
+        if response is not None:
+            ids = response.header.cluster_id, response.header.member_id
+            return Identity(*ids, subchannel.info.is_learner, clock() - started)
+    if subchannel.info.is_learner:
+        requests.login.renew_if_rejected(subchannel)
+        return "a learner that does not report its cluster ID"
+    return Identity(seconds=clock() - started)  # not etcd, so calls fail with the server's error
+
+
+def _ask_as_user(requests: Requests, round_trip: float) -> Flow[Any]:
+    """Return a response with a header, or None, from a member that rejects anonymous requests.
+
+    It has taken a gateway's ``authorization`` header for a token. The client cannot log in through
+    connections that have not been identified yet, so it may have to log in on this one. That
+    includes a token that hangs after a restore (token_check.py).
+    """
+    if token := requests.token():
+        seconds = min(requests.seconds, max(RESPONSE_SECONDS, ROUND_TRIPS * round_trip))
+        with suppress(AttemptFailed):
+            return (yield requests._replace(seconds=seconds).send(KV_TXN, token.metadata))
+    with suppress(AttemptFailed, CallError):
+        if isinstance(requests.login.source, Password):
+            return (yield from requests.login.log_in_on(requests.subchannel, requests.seconds))
+        yield from requests.login.await_briefly()
+        if token := requests.token():
+            return (yield requests.send(KV_TXN, token.metadata))
+    return None
+
+
+def list_members(requests: Requests, metadata: Metadata = ()) -> Flow[MemberList | str]:
+    """Ask a member for its own member list. Return the list, or why there was no response.
+
+    A wiped member has authentication disabled and is no learner, so a rejection rules one out.
+    """
+    if requests.subchannel.info.is_learner:
+        return MemberList()
+    try:
+        members = yield from requests.members(metadata)
+        urls = tuple(tuple(each.clientURLs) for each in members or ())
+        if len(urls) != 1:
+            return MemberList(urls)
+        response = yield requests.send(KV_TXN, metadata)
+    except AttemptFailed as failed:
+        return (failed.text or failed.code.name) if is_unanswered(failed) else MemberList()
+    return MemberList(urls, is_blank=response.header.revision <= 1)
+
+
+def list_members_as_user(requests: Requests) -> Flow[MemberList | str]:
+    """Like :func:`list_members`, but log in with the password if the member hides its list."""
+    members = yield from list_members(requests)
+    if members == MemberList() and isinstance(requests.login.source, Password):
+        with suppress(AttemptFailed, CallError):
+            response = yield from requests.login.log_in_on(requests.subchannel, requests.seconds)
+            return (yield from list_members(requests, (("token", response.token),)))
+    return members

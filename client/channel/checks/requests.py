@@ -1,0 +1,166 @@
+"""The requests of which checks consist, chosen so that a healthy member does not reject them.
+
+Each rejection counts toward etcd's alert on failed requests. A learner rejects everything except
+Status, so a known learner gets only Status, which also reveals its promotion.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from math import inf
+from typing import Any, Final, NamedTuple
+
+from ....protos import errors as table
+from ....protos import etcdserverpb as pb
+from ....protos import rpcs
+from ....protos.authpb import Permission
+from ....protos.errors import Code
+from ....protos.rpc import Rpc
+from ...auth.login import Login
+from ...auth.sources import Password
+from ...auth.token import Token
+from ...error_handler.classification import TOKEN_REJECTIONS, UNREACHABLE_CODES, effective_code
+from ...runtime.dispatcher import Dispatcher
+from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Sleep
+from ..subchannel import Subchannel
+
+SETTLE_SECONDS: Final = 0.1
+"""The time in which a new token reaches the members of a healthy cluster."""
+KEY_SEARCH_SECONDS: Final = 300.0
+"""The minimum time between two searches for a readable key."""
+DEFAULT_KEY: Final = b"\0"
+
+
+class ReadableKey:
+    """The key that quorum checks read."""
+
+    def __init__(self, login: Login, dispatcher: Dispatcher) -> None:
+        self._login = login
+        self._dispatcher = dispatcher
+        self.key = DEFAULT_KEY
+        self._search_at = -inf
+
+    def denied(self) -> None:
+        """Take a key from the user's permissions. Every user may read their own roles."""
+        source, now = self._login.source, self._dispatcher.clock()
+        if isinstance(source, Password) and now >= self._search_at:
+            self._search_at = now + KEY_SEARCH_SECONDS
+            self._dispatcher.spawn(self._search(source.username), failed=lambda _: None)
+
+    def _search(self, username: str) -> Flow[None]:
+        invoke = self._login.invoke
+        with suppress(Exception, SystemExit):  # the next call reports a problem that persists
+            user = yield from invoke(rpcs.AUTH_USER_GET, pb.AuthUserGetRequest(name=username), None)
+            for name in user.roles:
+                role = yield from invoke(rpcs.AUTH_ROLE_GET, pb.AuthRoleGetRequest(role=name), None)
+                for permission in role.perm:
+                    if permission.permType != Permission.WRITE:
+                        self.key = permission.key or DEFAULT_KEY
+                        return
+
+
+class Requests(NamedTuple):
+    """The requests of one check. They raise AttemptFailed if there is no response."""
+
+    subchannel: Subchannel
+    seconds: float
+    """The timeout of each request."""
+    login: Login
+    dispatcher: Dispatcher
+    readable: ReadableKey
+    has_certificate: bool
+
+    def send(self, rpc: Rpc[Any, Any], metadata: Metadata = (), **fields: Any) -> Send:
+        """Return the step for a request with these fields."""
+        return Send(self.subchannel, rpc, rpc.request(**fields), self.seconds, metadata or None)
+
+    def learn(self, **findings: Any) -> None:
+        """Update the connection's :class:`.ServerInfo`."""
+        with self.dispatcher.lock:
+            self.subchannel.learn(**findings)
+
+    def token(self) -> Token | None:
+        return self.login.token_for(self.subchannel)
+
+    def is_status_denied(self) -> bool:
+        return self.subchannel.info.status_denied_for == _metadata(self.token())
+
+    def status(self) -> Flow[pb.StatusResponse | None]:
+        """Return the member's status, or None if it rejects the request or has done so before.
+
+        With authentication enabled, etcd requires a known user for Status (since 3.4.43, 3.5.29,
+        3.6.10 and 3.7.0), and some releases require root.
+        """
+        token, now = self.token(), self.dispatcher.clock()
+        is_new = token and token.may_be_unknown_to(self.subchannel.url, now)
+        if token and is_new and now < token.issued + SETTLE_SECONDS:
+            yield Sleep(token.issued + SETTLE_SECONDS - now)
+        if self.is_status_denied():
+            return None
+        try:
+            status: pb.StatusResponse = yield self.send(rpcs.MAINTENANCE_STATUS, _metadata(token))
+        except AttemptFailed as failed:
+            if effective_code(failed) in UNREACHABLE_CODES:
+                raise
+            if token and failed.text in TOKEN_REJECTIONS:
+                token.on_rejection(self.subchannel, self.dispatcher.clock())
+            else:
+                self.learn(status_denied_for=_metadata(token))
+            return None
+        self.learn(is_learner=status.isLearner, version=status.version)
+        return status
+
+    def members(self, metadata: Metadata = (), *, linearizable: bool = False) -> Flow[Any]:
+        """Return the member list, or None from grpc-proxy, whose own list has no cluster ID."""
+        listed = yield self.send(rpcs.CLUSTER_MEMBER_LIST, metadata, linearizable=linearizable)
+        self.learn(is_grpc_proxy=not listed.header.cluster_id)
+        return listed.members if listed.header.cluster_id else None
+
+    def read_quorum(self, metadata: Metadata) -> Flow[None]:
+        """Send a linearizable read. An authentication error counts as a success.
+
+        A user sends a MemberList where possible, which needs no permission. It may check a token
+        before the quorum, unlike a Range, so a rejected read is repeated without the token.
+        """
+        if self.subchannel.info.version is None and self._names_user(self.token()):
+            yield from self.status()
+        yield from self._read(metadata, self.token())
+        self.login.renew_if_rejected(self.subchannel)
+
+    def _read(self, metadata: Metadata, token: Token | None) -> Flow[None]:
+        is_listing = self._names_user(token) and self.subchannel.info.lists_members
+        headers = metadata + _metadata(token)
+        try:
+            if not is_listing:
+                yield self.send(rpcs.KV_RANGE, headers, key=self.readable.key, count_only=True)
+                return
+            if (yield from self.members(headers, linearizable=True)) is not None:
+                return
+        except AttemptFailed as failed:
+            code = effective_code(failed)
+            if code in UNREACHABLE_CODES or is_from_learner(failed) or code is Code.DATA_LOSS:
+                raise
+            if token and failed.text in TOKEN_REJECTIONS:
+                token.on_rejection(self.subchannel, self.dispatcher.clock())
+                token = None
+            elif is_listing:
+                self.learn(rejects_member_list=True)
+            else:
+                if token and code is Code.PERMISSION_DENIED:
+                    self.readable.denied()
+                return
+        yield from self._read(metadata, token)
+
+    def _names_user(self, token: Token | None) -> bool:
+        endpoint = self.subchannel.endpoint
+        has_certificate = endpoint.tls.cert is not None if endpoint.tls else self.has_certificate
+        return bool(_metadata(token)) or (endpoint.secure and has_certificate)
+
+
+def is_from_learner(failed: AttemptFailed) -> bool:
+    """Return whether a request was rejected because the member is a learner."""
+    return failed.text == table.NOT_SUPPORTED_FOR_LEARNER.text
+
+
+def _metadata(token: Token | None) -> Metadata:
+    return token.metadata if token else ()

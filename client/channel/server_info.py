@@ -1,0 +1,36 @@
+"""The description of the server behind a connection."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+
+from ...balancers.api import Identity
+from ..runtime.flow import Metadata
+
+
+@dataclass(frozen=True, slots=True)
+class ServerInfo:
+    """The findings of the client's checks. Each finding replaces the whole description."""
+
+    identity: Identity | None = None
+    """The cluster and member ID, once the connection has reported them."""
+    is_learner: bool = False
+    version: str | None = None
+    is_grpc_proxy: bool = False
+    rejects_member_list: bool = False
+    status_denied_for: Metadata | None = field(default=None, repr=False)
+    """The token, possibly empty, whose user may not call Status."""
+
+    @property
+    def lists_members(self) -> bool:
+        """Whether a linearizable MemberList proves a quorum.
+
+        etcd 3.4 ignores that flag, and grpc-proxy lists only itself.
+        """
+        release = tuple(map(int, re.findall(r"\d{1,9}", self.version or "")[:2]))
+        return release >= (3, 5) and not (self.is_grpc_proxy or self.rejects_member_list)
+
+    def after_reconnect(self) -> ServerInfo:
+        """Return what is assumed of the endpoint's next connection."""
+        return ServerInfo(is_learner=self.is_learner, is_grpc_proxy=self.is_grpc_proxy)
