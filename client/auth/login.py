@@ -53,9 +53,6 @@ def is_login_failure(error: Exception) -> bool:
 class Login:
     """The token that a client's calls, streams and checks share. ``source`` is None without one."""
 
-    invoke: Invoke
-    """Sends an internal call. The interceptor chain sets it."""
-
     def __init__(self, source: Source | None, dispatcher: Dispatcher) -> None:
         self.source = source
         self.session = Session(can_rotate=source is not None and source.is_external)
@@ -63,6 +60,10 @@ class Login:
         self._clock = dispatcher.clock
         self._spare: WeakKeyDictionary[Stub, tuple[Any, float]] = WeakKeyDictionary()
         """The response and end time of each :meth:`log_in_on`, until the session adopts it."""
+
+    def bind(self, invoke: Invoke) -> None:
+        """Set the sender of internal calls, whose chain needs this object first."""
+        self.invoke = invoke
 
     # For calls and streams
 
@@ -113,7 +114,7 @@ class Login:
                 raise copy(rotation.error)
             is_slow = source.error("has not returned yet", Code.DEADLINE_EXCEEDED)
             raise NoToken from (is_slow if source.is_reading else None)
-        error = attempt.error if attempt else None
+        error = attempt.failure if attempt else None
         if isinstance(error, _FINAL):
             raise copy(error) from error.__cause__  # each call needs its own traceback
         if own and isinstance(error, CallError) and not isinstance(error, Refused):

@@ -61,7 +61,7 @@ class Attempt:
 
     started_at: float
     is_for_call: bool
-    error: BaseException | None = None
+    failure: BaseException | None = None
 
 
 @dataclass(frozen=True)
@@ -167,7 +167,7 @@ class Session:
                 self.token, self._rejection = outcome, None
                 self._renew_below_seconds = min(RENEW_AHEAD_SECONDS, outcome.lifetime_seconds / 2)
             else:
-                attempt.error = outcome
+                attempt.failure = outcome
             if self.attempt is attempt:
                 self.attempt = None
 

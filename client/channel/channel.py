@@ -1,232 +1,184 @@
-"""The channel: the interface through which calls and streams get a subchannel.
+"""The channel: the driver of a balancer (balancers/api.py), from which calls get a subchannel.
 
-A :class:`.Subchannel` is one connection to one endpoint. The base class in driver.py keeps the
-subchannels that the balancer asks for. Every pick is reported back once, with :meth:`Channel.done`.
-
-A connection that has been idle for a long time may be dead, so it is replaced before the next call.
+The balancer is called under the dispatcher's lock, and its actions are deferred work. Every pick is
+reported back once, with :meth:`Channel.done`.
 """
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from math import inf
 from typing import Final
 
-from ...balancers.api import (
-    CallOverdue,
-    CallWaiting,
-    Connect,
-    Disconnected,
-    DoneInfo,
-    EndpointsChanged,
-    FailedOver,
-    Failure,
-    PickInfo,
-    ProposalDropped,
-    RequestKind,
-    ResponseHeader,
-)
-from ..endpoints import Endpoint, find_url
+from ...balancers import api
+from ...balancers.adapter import as_request_aware, is_request_aware
+from ...balancers.api import DoneInfo, Failure, PickInfo, RequestKind, ResponseHeader
+from ..auth.login import Login
+from ..auth.sources import Source
+from ..endpoints import Endpoint, configured_url
 from ..errors import ClientClosed, ClientForked
 from ..runtime import events, forks
-from ..runtime.flow import AwaitChange, Flow
-from .candidates import CandidateDriver
-from .driver import streams_on
-from .endpoint_view import ConnectivityState as ConnectivityState
-from .endpoint_view import EndpointView as EndpointView
-from .endpoint_view import HeldWrites
-from .state_changes import describe_outcome
-from .subchannel import CONNECTION_LOST as CONNECTION_LOST
-from .subchannel import MAX_IDLE_SECONDS
-from .subchannel import StreamRegistration as StreamRegistration
-from .subchannel import Subchannel as Subchannel
+from ..runtime.clock import monotonic
+from ..runtime.dispatcher import Dispatcher
+from ..runtime.flow import Metadata
+from .candidates import Candidates
+from .checks import Checks, health
+from .cluster_guard import ClusterGuard
+from .endpoint_view import ConnectivityState, EndpointView, HeldWrites, combine_views
+from .pool import Pool
+from .reconnect_backoff import ReconnectBackoff
+from .runtime import Runtime
+from .state_changes import StateChanges, cause_of, describe_outcome, has_changed
+from .subchannel import State, Subchannel, streams_on
 
-MIN_POLL_SECONDS: Final = 0.01
-"""The shortest delay before a call checks again whether a connection attempt has started."""
-
-LOOK_SECONDS: Final = 1.0
-"""The polling interval of a waiting call when no timer could be set."""
+_READY: Final = State.READY  # looking up an Enum member is slow on Python 3.11
 
 
-class Channel(CandidateDriver):
-    """A balancer and its subchannels. The balancer decides which exist and which serves a call."""
+class Channel:
+    """A balancer and its pool. The balancer decides which connections exist and serve a call."""
 
-    _endpoints: Sequence[Endpoint] = ()
+    def __init__(
+        self,
+        balancer: api.Balancer,
+        runtime: Runtime,
+        clock: Callable[[], float] = monotonic,
+        *,
+        new_backoff: Callable[[], ReconnectBackoff] = lambda: ReconnectBackoff(2.0),
+        idle_clock: Callable[[], float] | None = None,
+        resolves_names: bool = False,
+        transport: str = "",
+        on_ejection: Callable[[str], object] | None = None,
+        zone: str | None = None,
+        cluster_id: int | None = None,
+        credentials: Source | None = None,
+        metadata: Metadata = (),
+        has_certificate: bool = False,
+    ) -> None:
+        self._balancer = balancer
+        self._aware = as_request_aware(balancer)
+        """The balancer, behind an adapter if it is not request-aware."""
+        self._is_aware = is_request_aware(balancer)
+        self.safeguards: api.Safeguards = getattr(self._aware, "safeguards", api.Safeguards())
+        self.reads_headers = self._is_aware or cluster_id is not None
+        """Whether anything needs the headers of responses."""
+        self._zone = zone
+        self._clock = clock
+        self._idle_clock = idle_clock or clock
+        self._transport = transport
+        self.dispatcher = dispatcher = Dispatcher(runtime, clock, self._poll, self._on_timer)
+        self.check_open = dispatcher.check_open
+        self._changes = StateChanges(dispatcher.logs, clock, on_ejection)
+        self.login = Login(credentials, dispatcher)
+        self.checks = Checks(self.login, dispatcher, metadata, has_certificate)
+        leave = partial(dispatcher.defer, self._leave_cluster)
+        self.guard = ClusterGuard(self.safeguards.verify_cluster, cluster_id, dispatcher.log, leave)
+        parts = dispatcher, self.checks, self.guard
+        self.pool = Pool(
+            self,
+            runtime,
+            *parts,
+            new_backoff=new_backoff,
+            idle_clock=self._idle_clock,
+            resolves_names=resolves_names,
+        )
+        self._candidates = Candidates(self, self.pool, *parts)
+        self._balancer_timer_at = inf
+        self._held: set[object] = set()
+        """The calls whose writes the balancer is holding."""
+        self._total_held = 0
+        self.balancer_error: Exception | None = None
+        """The last exception that the balancer raised for an event."""
+        self.missing = ""
+        """The reason why discovery has not found any endpoints yet."""
+        _channels.add(self)
 
     def set_endpoints(self, endpoints: Iterable[Endpoint], *, is_deliberate: bool = False) -> None:
         """Replace the endpoints. Raises ClientClosed.
 
-        A connection to an endpoint that was removed, or whose TLS settings changed, gets no new
-        calls. Its calls in flight finish, and its streams move. With ``is_deliberate``, the
-        application chose the endpoints, so they may belong to another cluster.
+        With ``is_deliberate``, the application chose them, so they may belong to another cluster.
         """
-        self._update_subchannels(tuple(endpoints), is_deliberate=is_deliberate)
-
-    def _members(self) -> dict[str, Endpoint]:
-        """Return the URLs to balance across, each with its endpoint. The lock is held."""
-        return {endpoint.url: endpoint for endpoint in self._endpoints}
-
-    def _update_subchannels(
-        self, endpoints: Sequence[Endpoint] | None = None, *, is_deliberate: bool = False
-    ) -> None:
-        """Give each member of these endpoints, or else of the current ones, a subchannel."""
         with self.dispatcher.lock:
             self.check_open()
-            if endpoints is not None:
-                self._endpoints = endpoints
-            known, wanted = self._subchannels, self._members()
-            self._subchannels = {
-                url: subchannel
-                if (subchannel := known.get(url)) and subchannel.endpoint == each
-                else Subchannel(each, self._attempts(), url)
-                for url, each in wanted.items()
-            }
-            self.size = len(wanted)
-            kept = set(self._subchannels.values())
-            gone = [subchannel for subchannel in known.values() if subchannel not in kept]
-            self._update(EndpointsChanged(tuple(wanted), _labels(wanted), self._zone))
-            for subchannel in gone:
-                self._retired.add(subchannel)
-                subchannel.retired = True
-                self._replace(subchannel)
-            unchecked = self._suspend_unchecked()
-            if is_deliberate:
-                self.guard.endpoints_replaced(self._subchannels.values())
-            self._admit()
-            urls = {subchannel.url for subchannel in gone}
-            leaving = [subchannel for subchannel in self._retired if subchannel.url in urls]
-            for subchannel in leaving:
-                subchannel.gone = True
-            registrations = streams_on(leaving)
-        for subchannel in unchecked:
-            self._identify(subchannel)
-        self.dispatcher.announce()
-        self._execute_pending()
-        for registration in registrations:
-            registration.on_drain()
-        for subchannel in gone:
-            self._close_if_idle(subchannel)
+            self.pool.set_endpoints(tuple(endpoints), is_deliberate=is_deliberate)
+        self.dispatcher.publish()
 
-    def _suspend_unchecked(self) -> list[Subchannel]:
-        """Keep calls off a connection that needed no check while it was the only endpoint."""
-        if not self.guard.checks(self.size):
-            return []
-        unchecked = [
-            each
-            for each in self._subchannels.values()
-            if each.state is ConnectivityState.READY
-            and each.identity is None
-            and each.idle_since != -math.inf
-        ]
-        for subchannel in unchecked:
-            subchannel.is_identifying, subchannel.idle_since = True, -math.inf
-        return unchecked
+    def set_missing(self, reason: str) -> None:
+        self.missing = reason
 
-    def _replace(self, subchannel: Subchannel) -> None:
-        """Report a removed connection to the balancer, if the balancer had asked for it.
-
-        A connection with new TLS settings is requested first, so that the balancer can undo that.
-        """
-        url = subchannel.url
-        if not subchannel.wanted:
-            return
-        if self.has_endpoint(url):
-            self._pending.append(Connect(url))
-        self._update(Disconnected(url, "the endpoints have changed"))
-
-    # For calls
+    # Calls
 
     def pick(self, request: PickInfo, now: float, tried: Sequence[str] = ()) -> Subchannel | None:
         """Ask the balancer for a subchannel. Return None if none is available.
 
         Each pick must be reported back with :meth:`done`.
         """
-        with self.dispatcher.lock:
-            if self.dispatcher.closed_by is not None:
+        dispatcher, pool = self.dispatcher, self.pool
+        with dispatcher.lock:
+            if dispatcher.closed_by is not None:
                 self.check_open()
             url = self._aware.pick_for(request, now, tried)
-            subchannel = None if url is None else self._subchannels[url]
-            if subchannel is not None:
-                # A busy subchannel is not idle, which saves reading the clock
-                is_in_use = subchannel.in_flight and subchannel.idle_since >= 0
-                if is_in_use or self._idle_clock() - subchannel.idle_since < MAX_IDLE_SECONDS:
-                    subchannel.in_flight += 1
-                    return subchannel
-                subchannel = self._pick_fresh(subchannel, request, now, tried)
-            if subchannel is not None:
-                subchannel.in_flight += 1
+            picked = None if url is None else pool.current[url]
+            # A busy subchannel is not idle, which saves reading the clock
+            if picked and ((picked.in_flight and picked.state is _READY) or pool.refresh(picked)):
+                picked.in_flight += 1
+                return picked
+            if picked and (picked := self._pick_another(picked.url, request, now, tried)):
+                picked.in_flight += 1
             elif not request.is_extra:
-                for each in self._subchannels.values():
-                    each.attempts.bring_forward(now)
-                self._pending.extend(self._aware.update_for(CallWaiting(request), now))
-        self._execute_pending()  # including what an interrupted caller left behind
-        return subchannel
-
-    def _pick_fresh(
-        self, picked: Subchannel, request: PickInfo, now: float, tried: Sequence[str]
-    ) -> Subchannel | None:
-        """Skip and replace connections that were idle for too long. The lock is held.
-
-        The balancer still sees the endpoint as connected, unless reconnecting fails.
-        """
-        passed: list[str] = []
-        unused = DoneInfo(request, Failure.CANCELLED, 0.0)
-        while not picked.is_fresh(self._idle_clock()):
-            self._pending.extend(self._aware.done_for(picked.url, unused, now))
-            if picked.url in passed:
-                return None
-            passed.append(picked.url)
-            self._renew(picked, now)
-            url = self._aware.pick_for(request, now, (*tried, *passed))
-            if url is None:
-                return None
-            picked = self._subchannels[url]
+                for each in pool.current.values():
+                    each.record.backoff.bring_forward(now)
+                self._defer(self._aware.update_for(api.CallWaiting(request), now))
+        dispatcher.run()  # including what an interrupted caller left behind
         return picked
 
-    def _renew(self, subchannel: Subchannel, now: float) -> None:
-        """Start replacing an idle connection, unless that has begun. The lock is held."""
-        if subchannel.idle_since != -math.inf:
-            subchannel.attempts.renew(now)
+    def _pick_another(
+        self, url: str | None, request: PickInfo, now: float, tried: Sequence[str]
+    ) -> Subchannel | None:
+        """Skip the connections that are being replaced. The lock is held."""
+        skipped: list[str] = []
+        while url is not None and not self.pool.refresh(self.pool.current[url]):
+            self._defer(self._aware.done_for(url, DoneInfo(request, Failure.CANCELLED, 0.0), now))
+            if url in skipped:
+                return None
+            skipped.append(url)
+            url = self._aware.pick_for(request, now, (*tried, *skipped))
+        return None if url is None else self.pool.current[url]
 
     def done(self, subchannel: Subchannel, outcome: DoneInfo, now: float) -> None:
         """Report the outcome of a call that :meth:`pick` found a subchannel for."""
         failure = outcome.failure
         with self.dispatcher.lock:
-            subchannel.tally.calls += 1
+            subchannel.record.calls += 1
             subchannel.in_flight -= 1
-            if not subchannel.in_flight and not subchannel.is_identifying:
-                subchannel.idle_since = self._idle_clock()
+            if not subchannel.in_flight:
+                subchannel.touch(self._idle_clock())
             actions = self._aware.done_for(subchannel.url, outcome, now)
-            if failure is None and not actions and not subchannel.retired:
+            if failure is None and not actions and subchannel.state is _READY:
                 return  # the usual case
             is_from_hedge = outcome.lost_to_hedge or outcome.request.is_extra
             if failure is not None and not (is_from_hedge and failure is Failure.CANCELLED):
-                subchannel.tally.failures += 1
-            self._pending.extend(actions)
-            self._compare(f"a call on {subchannel.url} ended: {describe_outcome(failure)}")
-        self._changes.publish()
+                subchannel.record.failures += 1
+            self._defer(actions, f"a call on {subchannel.url} ended: {describe_outcome(failure)}")
+        self.dispatcher.logs.tell()
         if actions:
-            self._execute_pending()
-        if subchannel.retired:
-            self._close_if_idle(subchannel)
-        elif failure is Failure.TIMED_OUT:
-            self.checks.tokens.unanswered(subchannel)
+            self.dispatcher.run()
+        self.pool.close_if_idle(subchannel)
+        if failure is Failure.TIMED_OUT:
+            self._check_token(subchannel)
 
-    def accepts(self, subchannel: Subchannel, cluster_id: int) -> bool:
-        """Check the cluster ID of a response, and return whether the response may be used.
-
-        A proxy can switch clusters behind a connection, and a lone endpoint gets no other check.
-        """
-        if cluster_id in (0, self.guard.cluster_id) or not self.guard.is_enabled:
-            return True
+    def call_overdue(self, subchannel: Subchannel, *, is_bulky: bool) -> None:
+        """Report to the balancer that an attempt makes no progress. This wakes no call."""
         with self.dispatcher.lock:
-            if self._subchannels.get(subchannel.url) is not subchannel:
-                return self.guard.accepts_from_retired(subchannel, cluster_id)
-            self.guard.responded(subchannel, cluster_id)
-            self._admit()
-            is_accepted = cluster_id == self.guard.cluster_id
-        self._publish()
-        return is_accepted
+            if subchannel.state is _READY:
+                self.report(api.CallOverdue(subchannel.url, is_bulky))
+        self.dispatcher.run()
+        self._check_token(subchannel)
+
+    def _check_token(self, subchannel: Subchannel) -> None:
+        if subchannel.state is _READY and not subchannel.info.is_learner:
+            self.checks.tokens.unanswered(subchannel)
 
     def saw(self, header: ResponseHeader) -> None:
         """Record the revision of a response, for monotonic reads."""
@@ -246,9 +198,8 @@ class Channel(CandidateDriver):
         if not self._is_aware or request.kind is not RequestKind.WRITE:
             return False
         with self.dispatcher.lock:
-            now = self._idle_clock()
             statuses = self._balancer.standings(self._clock())
-            usable = (url for url, each in self._subchannels.items() if each.is_fresh(now))
+            usable = (url for url, each in self.pool.current.items() if each.state is _READY)
             return any(url in statuses and statuses[url].eligible for url in usable)
 
     def hold_started(self, call: object) -> None:
@@ -268,13 +219,7 @@ class Channel(CandidateDriver):
     def failed_over(self, subchannel: Subchannel, failure: Failure) -> None:
         """Report to the balancer that the error handler wants a failover."""
         if self.has_endpoint(subchannel.url):
-            self._handle(FailedOver(subchannel.url, failure))
-
-    def count_ready(self, besides: Sequence[Subchannel]) -> int:
-        """Return the number of other subchannels that can take a call."""
-        with self.dispatcher.lock:
-            others = (each for each in self._subchannels.values() if each not in besides)
-            return sum(each.state is ConnectivityState.READY for each in others)
+            self.handle(api.FailedOver(subchannel.url, failure))
 
     def has_ejected(self, subchannels: Sequence[Subchannel]) -> bool:
         """Return whether the balancer has ejected the endpoints of all these subchannels."""
@@ -283,95 +228,167 @@ class Channel(CandidateDriver):
         ejected = {url for url, each in statuses.items() if each.ejected_until is not None}
         return all(each.url in ejected for each in subchannels)
 
-    def call_overdue(self, subchannel: Subchannel, *, is_bulky: bool) -> None:
-        """Report to the balancer that an attempt makes no progress. This wakes no call."""
+    def count_ready(self, besides: Sequence[Subchannel]) -> int:
+        """Return the number of other subchannels that can take a call."""
         with self.dispatcher.lock:
-            if not subchannel.retired:
-                self._report(CallOverdue(subchannel.url, is_bulky))
-        self._execute_pending()
-        self.checks.tokens.unanswered(subchannel)
+            return sum(e.is_connected for e in self.pool.current.values() if e not in besides)
 
-    def proposal_dropped(self, subchannel: Subchannel) -> None:
-        """Report to the balancer that a leader has rejected a write, probably in a transfer."""
-        self._handle(ProposalDropped(subchannel.url))
+    def _leave_cluster(self, is_overturned: bool) -> None:
+        """Reopen all streams, so that watches and leases notice the new cluster at once."""
+        for callback in self.guard.on_change + (self.guard.on_overturn if is_overturned else []):
+            callback()
+        for url in list(self.pool.current):
+            self._execute(api.Drain(url))
 
-    def seconds_to_wait(self, left: float) -> float | None:
-        """Return how long a call may wait for a change before polling, or None for no limit."""
-        seconds = min(left, LOOK_SECONDS) if self._pending else left
-        return None if seconds == math.inf else seconds
+    # Events for the balancer
 
-    # For streams
-
-    def reach(self, endpoint: str) -> Subchannel:
-        """Return the subchannel for a request to one endpoint. Raises KeyError for an unknown one.
-
-        If the balancer keeps no connection there, an extra one is opened. It closes with its last
-        stream.
-        """
-        now = self._clock()
+    def handle(self, event: api.RequestAwareEvent) -> None:
+        """Report an event, wake the waiting calls and execute the actions."""
         with self.dispatcher.lock:
-            self.check_open()
-            subchannel = self._subchannels[self._find(endpoint)]
-            if subchannel.is_excluded:
-                return subchannel
-            is_unconnected = not subchannel.wanted
-            if not subchannel.is_fresh(self._idle_clock()):
-                self._renew(subchannel, now)
-            subchannel.attempts.bring_forward(now)
-            is_due = subchannel.attempts.due is not None
-        if is_unconnected:
-            return self._open_extra(subchannel.endpoint, subchannel.url)
-        if is_due:
-            self._execute_pending()
+            self.report(event)
+        self.dispatcher.publish()
+
+    def report(self, event: api.RequestAwareEvent) -> None:
+        """Pass an event to the balancer. The lock is held, and no caller could handle an error."""
+        try:
+            if self.dispatcher.closed_by is None:
+                self._defer(self._aware.update_for(event, self._clock()), cause_of(event))
+        except Exception as error:
+            self.balancer_error = error
+            self.dispatcher.log(events.background_error, "balancer_failed", error)
+
+    def report_endpoints(self, endpoints: dict[str, Endpoint]) -> None:
+        labels = {
+            url: {**each.labels, **({"zone": each.zone} if each.zone else {})}
+            for url, each in endpoints.items()
+            if each.labels or each.zone
+        }
+        event = api.EndpointsChanged(tuple(endpoints), labels, self._zone)
+        self._defer(self._aware.update_for(event, self._clock()), cause_of(event))
+
+    def report_connectivity(self, subchannel: Subchannel, before: ConnectivityState) -> None:
+        url, state, reason = (
+            subchannel.url,
+            subchannel.record.connectivity,
+            subchannel.record.reason,
+        )
+        name = self.pool.resolver.names.get(subchannel.endpoint.url)
+        is_failing = state is ConnectivityState.FAILING
+        if not (is_failing and name and name.may_find_family(self.pool.current)):
+            self.dispatcher.log(self._changes.changes.link, url, before.value, state.value, reason)
+        if subchannel.is_connected:
+            self.report(api.Connected(url, subchannel.identity))
+        elif is_failing or before is ConnectivityState.READY:
+            self.report(api.Disconnected(url, reason))
+
+    def _poll(self, now: float) -> float:
+        return min(self._balancer_timer_at, self.pool.poll(now))
+
+    def _on_timer(self, moment: float) -> None:
         with self.dispatcher.lock:
-            self.check_open()
-            return self._subchannels[self._find(endpoint)]
+            if self._balancer_timer_at > moment:
+                return
+            self._balancer_timer_at = inf
+        self.handle(api.TimerFired())
 
-    def _find(self, endpoint: str) -> str:
-        """Return the key of the subchannel for a targeted request. The lock is held."""
-        return find_url(endpoint, self._subchannels)
+    # The balancer's actions
 
-    def reached(self, endpoint: str, deadline: float) -> Flow[Subchannel]:
-        """Like :meth:`reach`, but wait for the next connection attempt if the last one failed.
+    def _defer(self, actions: Iterable[api.RequestAwareAction], cause: str = "") -> None:
+        """Queue actions, and log the changes of status that have this cause. The lock is held."""
+        for action in actions:
+            self.dispatcher.defer(self._execute, action)
+        if cause and self._changes.wanted:
+            self._changes.compare(self._balancer.standings(self._clock()), cause)
 
-        A call therefore never fails because of an attempt that ended before the call began.
-        """
-        while True:
-            seen = self.dispatcher.version
-            subchannel = self.reach(endpoint)
-            due, now = subchannel.attempts.due, self._clock()
-            if (due is None and subchannel.has_begun) or subchannel.is_excluded or now >= deadline:
-                return subchannel
-            pause = MIN_POLL_SECONDS if due is None else max(MIN_POLL_SECONDS, due - now)
-            yield AwaitChange(seen, min(pause, deadline - now))
+    def _execute(self, action: api.RequestAwareAction) -> None:
+        with suppress(ClientClosed):
+            match action:
+                case api.Connect(url):
+                    self.pool.connect(url)
+                case api.Disconnect(url, graceful):
+                    self.pool.disconnect(url, graceful=graceful)
+                case api.Drain(url):
+                    with self.dispatcher.lock:
+                        subchannels = self.pool.all_of(url)
+                    self.pool.drain(*subchannels)
+                case api.Probe() | api.CheckQuorum() | api.FindLeader():
+                    self._check(action)
+                case api.OpenCandidate(url, seconds):
+                    self._candidates.open(url, seconds)
+                case api.CloseCandidates(url):
+                    self._candidates.close(url)
+                case api.WakeCalls():
+                    self.dispatcher.announce()
+                case api.SetBalancerTimer(moment):
+                    self._balancer_timer_at = moment
 
-    def member_urls(self, deadline: float) -> Flow[list[str]]:
-        """Return a target for :meth:`reached` for every known member. Raises ClientClosed."""
-        yield from ()
-        with self.dispatcher.lock:
-            self.check_open()
-            return list(self._subchannels)
+    def _check(self, action: health.Action) -> None:
+        """Check an endpoint in the background, and report the result to the balancer."""
+        if (current := self.pool.current.get(url := action.endpoint)) is None:
+            return
+        subchannel, record = current, current.record
+        if isinstance(action, api.Probe) and action.fresh_connection:
+            extra = Subchannel(current.endpoint, url, state=State.DRAINING)
+            subchannel = self.pool.open_extra(extra)
+        registration = self.pool.register(subchannel)
 
-    def visit(self, endpoint: Endpoint) -> StreamRegistration:
-        """Connect to an endpoint that serves no calls yet, until the registration ends."""
-        return self.keep_open(self._open_extra(endpoint))
+        def then(event: api.RequestAwareEvent) -> None:
+            is_void = subchannel.state is State.ABANDONED and not isinstance(event, api.LeaderFound)
+            registration.leave()
+            if is_void:  # the endpoint leads to another member by now
+                return
+            if isinstance(event, api.Probed):
+                if has_changed(record.health, event.health):
+                    self.dispatcher.log(self._changes.changes.health, url, event.health)
+                record.set_health(event.health)
+            self.handle(event)
+
+        try:
+            check, failed = partial(health.execute, action), partial(health.failure_of, action)
+            self.checks.start(check, subchannel, then, failed, action.timeout_seconds)
+        except BaseException:
+            registration.leave()
+            raise
 
     # Status
 
-    def view(self) -> Mapping[str, EndpointView]:
-        """Return the state of every endpoint."""
-        with self.dispatcher.lock:
-            return self._views()
+    @property
+    def size(self) -> int:
+        """The number of endpoints, counting each address of a DNS name."""
+        return len(self.pool.current)
 
-    def _views(self) -> dict[str, EndpointView]:
-        """Return the state of every subchannel. The lock is held."""
-        standings = self._balancer.standings(self._clock())
-        leaving = [each.endpoint for each in streams_on(self._retired) if each.is_stream]
+    def has_endpoint(self, url: str) -> bool:
+        """Return whether a URL is among the current endpoints."""
+        return url in self.pool.current
+
+    def views(self) -> dict[str, EndpointView]:
+        """Return the state of every member. The lock is held."""
+        statuses = self._balancer.standings(self._clock())
         return {
-            url: subchannel.view(standings[url], leaving.count(url), self._transport)
-            for url, subchannel in self._subchannels.items()
-            if url in standings
+            url: EndpointView(
+                url=url,
+                state=each.record.connectivity,
+                reason=each.record.reason,
+                calls=each.record.calls,
+                failures=each.record.failures,
+                streams=len(streams_on(self.pool.all_of(url))),
+                standing=statuses[url],
+                health=each.record.health,
+                transport=self._transport,
+                zone=each.endpoint.zone,
+            )
+            for url, each in self.pool.current.items()
+            if url in statuses
         }
+
+    def view(self) -> Mapping[str, EndpointView]:
+        """Return the state of every configured endpoint, combining the addresses of a name."""
+        with self.dispatcher.lock:
+            views, names = self.views(), self.pool.resolver.names
+            return {
+                url: views.get(url) or combine_views(url, views, names[url].removed)
+                for url in dict.fromkeys(map(configured_url, views))
+            }
 
     def held_writes(self) -> HeldWrites:
         """Return the counts of held writes."""
@@ -380,41 +397,36 @@ class Channel(CandidateDriver):
 
     def reasons(self) -> dict[str, str]:
         """Return the reason for each endpoint that cannot serve calls."""
-        if not self._subchannels and self.missing:
+        if not self.size and self.missing:
             return {"discovery_srv": self.missing}
-        return {url: view.trouble for url, view in self.view().items() if view.trouble}
+        return {url: view.last_error for url, view in self.view().items() if view.last_error}
 
     def exclusions(self) -> dict[str, str]:
         """Return the reason for each endpoint that the cluster ID check has rejected."""
         with self.dispatcher.lock:
             return {
-                each.endpoint.url: each.reason
-                for each in self._subchannels.values()
-                if each.is_excluded and each.state is ConnectivityState.FAILING
+                each.endpoint.url: each.record.reason
+                for each in self.pool.current.values()
+                if each.state is State.EXCLUDED and each.record.backoff.due is not None
             }
 
-    def close(self, reason: ClientClosed | None = None) -> list[Subchannel]:
-        """End the streams and reject new calls. Return the subchannels to close, each once."""
-        with self.dispatcher.lock:
-            if self.dispatcher.closed_by is None:
-                self.dispatcher.closed_by = reason or ClientClosed("the client is closed")
-                self._left = [*self._subchannels.values(), *self._retired]
-                self._subchannels, self.size = {}, 0
-                self._retired.clear()
-                self._pending.clear()
-            subchannels = self._left
-            registrations = streams_on(subchannels)
-        for registration in registrations:
-            registration.on_drain()
-        self.dispatcher.announce()
-        self._left = []
-        return subchannels
+    # Closing
+
+    @property
+    def closed(self) -> ClientClosed | None:
+        """A new ClientClosed error if the client is closed, or else None."""
+        return self.dispatcher.closed
+
+    @property
+    def in_use(self) -> bool:
+        """Whether there are connections that have to be closed."""
+        return bool(self.size or self.missing) and self.dispatcher.closed_by is None
 
     @property
     def is_idle(self) -> bool:
         """Whether there are no calls and no streams."""
         with self.dispatcher.lock:
-            return not any(each.busy for each in (*self._subchannels.values(), *self._retired))
+            return not any(e.is_busy for e in (*self.pool.current.values(), *self.pool.others))
 
     @property
     def is_forked(self) -> bool:
@@ -422,11 +434,19 @@ class Channel(CandidateDriver):
         forks.notice()
         return isinstance(self.dispatcher.closed_by, ClientForked)
 
+    def close(self, reason: ClientClosed | None = None) -> list[Subchannel]:
+        """End the streams and reject new calls. Return the subchannels to close, each once."""
+        with self.dispatcher.lock:
+            if isinstance(self.dispatcher.closed_by, ClientForked):
+                return []  # the sockets belong to the parent
+            self.dispatcher.close(reason or ClientClosed("the client is closed"))
+        return self.pool.close()
 
-def _labels(endpoints: Mapping[str, Endpoint]) -> dict[str, dict[str, str]]:
-    """Return the labels of the endpoints that have any, including their zones."""
-    return {
-        url: {**each.labels, **({"zone": each.zone} if each.zone else {})}
-        for url, each in endpoints.items()
-        if each.labels or each.zone
-    }
+    def forked(self) -> None:
+        """Reject all calls in a forked child, where the parent's connections are unusable."""
+        if self.in_use:
+            text = "this belongs to the parent of a forked process; create one in the child"
+            self.dispatcher.forked(ClientForked(text))
+
+
+_channels: Final = forks.reset_in_child(Channel.forked)

@@ -23,9 +23,8 @@ reveal the ID.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum, auto
-from functools import partial
 from math import inf
 from typing import Final, NamedTuple, TypeAlias
 
@@ -33,10 +32,9 @@ from ...balancers.api import Identity, ResponseHeader
 from ...protos.errors import Code
 from ..errors import CallError, ConnectionLost, NotSent, WrongCluster
 from ..runtime import events
-from ..runtime.log_queue import Report
 from .checks.identity import MemberList
 from .endpoint_view import ConnectivityState
-from .subchannel import Subchannel
+from .subchannel import Contact, State, Subchannel
 
 GRACE_SECONDS: Final = 0.5
 """The time that a decision waits for connecting endpoints, if they could change it."""
@@ -44,10 +42,7 @@ GRACE_SECONDS: Final = 0.5
 RECHECK_SECONDS: Final = 2.0
 """The time in which a connection must repeat its ID when another cluster first appears."""
 
-CHECKING: Final = "waiting for the cluster ID check"
 NO_ID: Final = "does not report a cluster ID, but cluster_id is set"
-
-_READY, _FAILING = ConnectivityState.READY, ConnectivityState.FAILING
 
 
 class Trust(Enum):
@@ -74,14 +69,7 @@ class Recheck(NamedTuple):
     timeout_seconds: float
 
 
-class LeaveCluster(NamedTuple):
-    """Task: give up what belongs to the previous cluster."""
-
-    is_overturned: bool
-    """Whether that cluster never had a majority. Otherwise the new one may be its restored copy."""
-
-
-GuardTask: TypeAlias = ListMembers | Recheck | LeaveCluster
+Task: TypeAlias = ListMembers | Recheck
 
 
 class ClusterGuard:
@@ -98,8 +86,8 @@ class ClusterGuard:
         self,
         is_wanted: bool,
         pinned: int | None,
-        log: Callable[[Report], None],
-        schedule: Callable[[GuardTask], None],
+        log: Callable[..., None],
+        schedule: Callable[[bool], None],
     ) -> None:
         self.is_enabled = is_wanted or pinned is not None
         self._is_pinned = pinned is not None
@@ -125,14 +113,14 @@ class ClusterGuard:
         """The member list of each candidate, or None while it is being read."""
         self._asked: set[Subchannel] = set()
         """The connections with a task in flight."""
-        self._rival = self._last_rival = 0
-        """Another cluster's ID that was just reported, and the last that caused a recheck."""
+        self._last_rival = 0
+        """The last ID of another cluster that caused a recheck."""
         self._suspicion = ""
         """Why the only candidate may not serve yet, or empty."""
-        self._obstacle = ""
+        self._block_reason = ""
         """Why every endpoint that responds is excluded, or empty. Others may still connect."""
-        self._obstacle_until = inf
-        """When the obstacle ended. It still explains earlier calls."""
+        self._blocked_until = inf
+        """When that ended. It still explains earlier calls."""
 
     def checks(self, endpoints: int) -> bool:
         """Return whether a new connection must report its cluster ID before it serves."""
@@ -143,29 +131,17 @@ class ClusterGuard:
         if header.cluster_id == self.cluster_id and (revision := header.revision) > self.revision:
             self.revision = revision
 
-    def identified(self, subchannel: Subchannel, identity: Identity) -> None:
-        """Record the identity of a connection."""
-        tally, found = subchannel.tally, identity.cluster_id
-        subchannel.is_identifying, subchannel.identity = False, identity
-        subchannel.was_identified = True
-        tally.cluster_id, tally.is_reachable = found, True
-        tally.member_id = identity.member_id
-        if self.cluster_id not in (0, found):
-            self._rival = found
-
-    def answered(self, task: ListMembers | Recheck, result: MemberList | Identity | str) -> None:
+    def answered(self, task: Task, result: MemberList | Identity | str) -> None:
         """Record the result of a task, which is the reason if it failed."""
         self._asked.discard(task.subchannel)
-        if isinstance(task, ListMembers) and isinstance(result, MemberList):
-            if task.cluster_id in self._lists:
-                self._lists[task.cluster_id] = result
-        elif isinstance(result, Identity) and task.subchannel.identity is not None:
-            self.identified(task.subchannel, result)
+        match task, result:
+            case ListMembers(_, cluster_id), MemberList() as members if cluster_id in self._lists:
+                self._lists[cluster_id] = members
 
     def explain(self, error: CallError, now: float, *, is_read: bool = False) -> CallError:
         """Return WrongCluster if the check has blocked a call without effect. It needs no lock."""
-        obstacle, until = self._obstacle, self._obstacle_until
-        was_blocked = obstacle and now - error.elapsed_seconds + GRACE_SECONDS < until
+        reason, until = self._block_reason, self._blocked_until
+        was_blocked = reason and now - error.elapsed_seconds + GRACE_SECONDS < until
         if was_blocked and type(error) is NotSent:
             lead = "nothing was sent:" if until == inf else f"{error.text}; before that,"
         elif was_blocked and is_read and type(error) is ConnectionLost and until == inf:
@@ -173,7 +149,7 @@ class ClusterGuard:
         else:
             return error
         return WrongCluster(
-            f"{lead} {obstacle}",
+            f"{lead} {reason}",
             code=Code.FAILED_PRECONDITION,
             rpc=error.rpc,
             attempts=error.attempts,
@@ -181,18 +157,17 @@ class ClusterGuard:
             reasons=error.reasons,
         )
 
-    def responded(self, subchannel: Subchannel, cluster_id: int) -> None:
-        """Record the cluster ID of a response."""
-        if subchannel.state is _READY:
-            self.identified(subchannel, Identity(cluster_id))
-            if not self.cluster_id:  # it has served a call already, so it cannot be outvoted
-                self._follow(cluster_id, Trust.CONFIRMED)
+    def responded(self, cluster_id: int) -> None:
+        """Record the cluster ID of a response. Having served a call, it cannot be outvoted."""
+        if not self.cluster_id:
+            self._follow(cluster_id, Trust.CONFIRMED)
 
     def accepts_from_retired(self, subchannel: Subchannel, cluster_id: int) -> bool:
         """Return whether a connection that was replaced has responded from its verified cluster."""
         if cluster_id == self._overturned_id:
             return False
-        return subchannel.identity is None or subchannel.identity.cluster_id in (0, cluster_id)
+        identity = subchannel.info.identity
+        return identity is None or identity.cluster_id in (0, cluster_id)
 
     def endpoints_replaced(self, subchannels: Iterable[Subchannel]) -> None:
         """Start over if the application has removed every endpoint of the current cluster."""
@@ -200,56 +175,46 @@ class ClusterGuard:
         if not self._is_pinned and not (self.cluster_id and self.cluster_id in remaining):
             self.cluster_id, self._trust = 0, Trust.UNDECIDED
 
-    def verdicts(
-        self, subchannels: Sequence[Subchannel], now: float, *, has_waited: bool = False
-    ) -> list[tuple[Subchannel, str]]:
-        """Count the reports, and return the connections whose state must change.
+    def elect(
+        self, subchannels: Sequence[Subchannel], now: float, reported: int, has_waited: bool
+    ) -> list[Task]:
+        """Count the reports, of which ``reported`` is new. Return the questions to ask."""
+        if not self.is_enabled:
+            return []
+        reports = {each: found for each in subchannels if (found := self._report(each))}
+        tasks: list[Task] = []
+        if not self._is_pinned:
+            tasks = self._elect(subchannels, reports, now, reported, has_waited)
+        conflict, problem = "", self._suspicion
+        if self._trust is Trust.TIED:
+            conflict = "the endpoints belong to different clusters; remove some or set cluster_id"
+        elif reports and self.cluster_id not in (0, *reports.values()):
+            problem = f"no reachable endpoint belongs to cluster {self.cluster_id:x}"
+            if len(reports) == len(subchannels):
+                conflict = f"no endpoint belongs to cluster {self.cluster_id:x}"
+        self._block_reason = conflict or problem or self._block_reason
+        self._blocked_until = inf if conflict or problem else min(self._blocked_until, now)
+        may_break_tie = any(each not in reports and _is_connecting(each) for each in subchannels)
+        self.conflict = "" if may_break_tie else conflict
+        tasks = [task for task in tasks if task.subchannel not in self._asked]
+        self._asked.update(task.subchannel for task in tasks)
+        return tasks
+
+    def verdicts(self, subchannels: Sequence[Subchannel]) -> Iterator[tuple[Subchannel, str]]:
+        """Yield the connections whose state must change.
 
         Each comes with the reason to exclude it, or an empty string to admit it. Learners are
         admitted last, so that no waiting call finds only a learner.
         """
-        if not self.is_enabled:
-            return []
-        reports = {each: found for each in subchannels if (found := self._report(each))}
-        if not self._is_pinned:
-            self._elect(subchannels, reports, now, has_waited)
-        if self._trust is Trust.TIED:
-            self.conflict = (
-                "the endpoints belong to different clusters; remove some or set cluster_id"
-            )
-        elif (
-            reports
-            and len(reports) == len(subchannels)
-            and self.cluster_id not in (0, *reports.values())
-        ):
-            self.conflict = f"no endpoint belongs to cluster {self.cluster_id:x}"
-        else:
-            self.conflict = ""
-        self._update_obstacle(reports, now)
-        if any(each not in reports and _is_connecting(each) for each in subchannels):
-            self.conflict = ""  # that endpoint may break the tie
         identified = [(each, each.identity) for each in subchannels if each.identity is not None]
-        changes = []
-        for subchannel, identity in sorted(identified, key=lambda pair: pair[1].is_learner):
-            problem = self._problem(identity.cluster_id)
-            if problem is not None and _is_new_verdict(subchannel, problem):
-                changes.append((subchannel, problem))
-                if (
-                    problem
-                    and problem != subchannel.reason
-                    and identity.cluster_id
-                    and self.cluster_id
-                ):
-                    ids = identity.cluster_id, self.cluster_id
-                    self._log(partial(events.wrong_cluster, subchannel.url, *ids))
-        return changes
-
-    def _update_obstacle(self, reports: dict[Subchannel, int], now: float) -> None:
-        obstacle = self.conflict or self._suspicion
-        if not obstacle and reports and self.cluster_id not in (0, *reports.values()):
-            obstacle = f"no reachable endpoint belongs to cluster {self.cluster_id:x}"
-        self._obstacle = obstacle or self._obstacle
-        self._obstacle_until = inf if obstacle else min(self._obstacle_until, now)
+        for subchannel, (found, *_) in sorted(identified, key=lambda pair: pair[1].is_learner):
+            problem, record = self._problem(found) if self.is_enabled else "", subchannel.record
+            if problem and problem != record.reason and found and self.cluster_id:
+                self._log(events.wrong_cluster, subchannel.url, found, self.cluster_id)
+            if problem and (problem != record.reason or record.backoff.due is None):
+                yield subchannel, problem
+            elif problem == "" and subchannel.state is not State.READY:
+                yield subchannel, ""
 
     def _problem(self, found: int) -> str | None:
         """Return why an ID is excluded, an empty string if it is not, or None if undecided."""
@@ -262,11 +227,11 @@ class ClusterGuard:
 
     def _last_report(self, subchannel: Subchannel) -> int:
         """Return an endpoint's last ID. One that serves without a check has the client's."""
-        is_unchecked = subchannel.state is _READY and subchannel.identity is None
-        return self.cluster_id if is_unchecked else subchannel.tally.cluster_id
+        is_unchecked = subchannel.is_connected and subchannel.identity is None
+        return self.cluster_id if is_unchecked else subchannel.record.identity.cluster_id
 
     def _report(self, subchannel: Subchannel) -> int:
-        is_current = subchannel.tally.is_reachable or subchannel.state is _READY
+        is_current = subchannel.record.contact is Contact.IDENTIFIED or subchannel.is_connected
         return self._last_report(subchannel) if is_current else 0
 
     def _elect(
@@ -274,22 +239,25 @@ class ClusterGuard:
         subchannels: Sequence[Subchannel],
         reports: dict[Subchannel, int],
         now: float,
+        reported: int,
         has_waited: bool,
-    ) -> None:
+    ) -> list[Task]:
         """Apply rules 1 to 3."""
         votes, voters = _count(reports, len(subchannels))
         elects_at, self.elects_at, self._suspicion = self.elects_at, inf, ""
         if not votes:
-            return
+            return []
         (best, count), *others = votes.most_common()
         is_majority, is_tie = 2 * count > voters, bool(others) and others[0][1] == count
         awaited = [each for each in subchannels if each not in reports and _is_connecting(each)]
         # The balancer dials a postponed endpoint only once the tie has excluded the others
-        is_incomplete = any(not is_tie or e.state is not ConnectivityState.CLOSED for e in awaited)
+        is_incomplete = any(not is_tie or e.state is not State.IDLE for e in awaited)
         if self._trust is Trust.CONFIRMED:
             if self.cluster_id in votes:
-                self._recheck(reports, is_outvoted=is_majority and best != self.cluster_id)
-            elif is_majority and is_incomplete and not has_waited:
+                ours = [each for each in reports if reports[each] == self.cluster_id]
+                is_outvoted = is_majority and best != self.cluster_id
+                return self._recheck(ours, reported, is_outvoted=is_outvoted)
+            if is_majority and is_incomplete and not has_waited:
                 self.elects_at = min(elects_at, now + GRACE_SECONDS)
             elif is_majority:
                 self._follow(best, Trust.CONFIRMED)
@@ -300,7 +268,7 @@ class ClusterGuard:
         elif self._trust is Trust.UNDECIDED:
             if is_incomplete and not has_waited and best not in self._lists:
                 self.elects_at = min(elects_at, now + GRACE_SECONDS)
-                return
+                return []
             # A blank suspect must not tie with the first real member that connects
             tied = [each for each in votes if votes[each] == count]
             best, *rivals = [each for each in tied if not self._is_blank(each)] or tied
@@ -309,7 +277,8 @@ class ClusterGuard:
             else:
                 ours = [each for each in reports if reports[each] == best]
                 rest = [each for each in subchannels if each not in ours]
-                self._vet(best, ours, rest, is_half=2 * count == voters)
+                return self._vet(best, ours, rest, is_half=2 * count == voters)
+        return []
 
     def _is_blank(self, cluster_id: int) -> bool:
         members = self._lists.get(cluster_id)
@@ -317,14 +286,12 @@ class ClusterGuard:
 
     def _vet(
         self, found: int, ours: list[Subchannel], rest: list[Subchannel], *, is_half: bool
-    ) -> None:
+    ) -> list[Task]:
         """Follow a cluster that has no majority, if its member list allows that."""
         members = self._lists.setdefault(found, None)
         if members is None:
-            for each in ours:
-                if each.identity is not None:
-                    self._ask(ListMembers(each, found))
-        elif members.accounts_for([each.url for each in ours], [each.url for each in rest]):
+            return [ListMembers(each, found) for each in ours if each.identity]
+        if members.accounts_for([each.url for each in ours], [each.url for each in rest]):
             self._follow(found, Trust.PROVISIONAL)
         elif is_half or all(_is_ruled_out(each, members) for each in rest):
             self._follow(found, Trust.SUSPECT)
@@ -333,32 +300,25 @@ class ClusterGuard:
                 f"the member list of cluster {found:x} does not account for the endpoints that have"
                 " not responded, so it may be a wiped member; remove them or set cluster_id"
             )
+        return []
 
-    def _recheck(self, reports: dict[Subchannel, int], *, is_outvoted: bool) -> None:
+    def _recheck(self, ours: list[Subchannel], rival: int, *, is_outvoted: bool) -> list[Task]:
         """Verify the reports of the client's ID after a rival's. They may be from dead connections.
 
         A rival without a majority triggers this only once, and allows more time.
         """
-        rival, self._rival = self._rival, 0
-        if not rival or (rival == self._last_rival and not is_outvoted):
-            return
+        if rival in (0, self.cluster_id) or (rival == self._last_rival and not is_outvoted):
+            return []
         self._last_rival = rival
         seconds = GRACE_SECONDS if is_outvoted else RECHECK_SECONDS
-        for each, found in reports.items():
-            if found == self.cluster_id and each.identity is not None:
-                self._ask(Recheck(each, seconds + 2 * each.identity.seconds))
-
-    def _ask(self, task: ListMembers | Recheck) -> None:
-        if task.subchannel not in self._asked:
-            self._asked.add(task.subchannel)
-            self._schedule(task)
+        return [Recheck(e, seconds + 2 * e.identity.seconds) for e in ours if e.identity]
 
     def _follow(self, cluster_id: int, trust: Trust) -> None:
         if self._last_id not in (0, cluster_id):
-            self._log(partial(events.cluster_changed, self._last_id, cluster_id))
+            self._log(events.cluster_changed, self._last_id, cluster_id)
             self.revision = 0
             self._overturned_id = 0 if self._was_confirmed else self._last_id
-            self._schedule(LeaveCluster(is_overturned=not self._was_confirmed))
+            self._schedule(not self._was_confirmed)
         self.cluster_id = self._last_id = cluster_id
         self._trust, self._was_confirmed = trust, trust is Trust.CONFIRMED
         self._lists.clear()
@@ -366,26 +326,18 @@ class ClusterGuard:
 
 def _count(reports: dict[Subchannel, int], endpoints: int) -> tuple[Counter[int], int]:
     """Return the votes for each ID, and the number of voters. A member has one vote."""
-    members = {(found, each.tally.member_id or each.url): found for each, found in reports.items()}
+    members = {(found, e.record.identity.member_id or e.url): found for e, found in reports.items()}
     return Counter(members.values()), endpoints - len(reports) + len(members)
 
 
 def _is_ruled_out(subchannel: Subchannel, members: MemberList) -> bool:
     """Return whether a suspect cluster no longer has to wait for this endpoint."""
-    if subchannel.tally.is_reachable:
+    if (contact := subchannel.record.contact) is Contact.IDENTIFIED:
         return True
-    return not _is_connecting(subchannel) and (subchannel.tally.is_down or not members.is_blank)
+    return not _is_connecting(subchannel) and (contact is Contact.REFUSED or not members.is_blank)
 
 
 def _is_connecting(subchannel: Subchannel) -> bool:
     """Return whether an endpoint is likely to report an ID soon."""
-    is_starting = subchannel.state in (ConnectivityState.CLOSED, ConnectivityState.CONNECTING)
-    return subchannel.is_identifying or is_starting
-
-
-def _is_new_verdict(subchannel: Subchannel, problem: str) -> bool:
-    """Return whether a verdict is news for this connection, which inherits its endpoint's state."""
-    if problem:
-        is_excluded = subchannel.state is _FAILING and subchannel.attempts.due is not None
-        return not is_excluded or subchannel.reason != problem
-    return subchannel.state is not _READY or subchannel.idle_since == -inf
+    is_starting = subchannel.record.connectivity is ConnectivityState.CONNECTING
+    return is_starting or subchannel.state in (State.IDLE, State.IDENTIFYING)

@@ -23,7 +23,7 @@ from typing import Final, NamedTuple, TypeAlias
 from ..endpoints import Endpoint, address_url
 from ..runtime.addresses import ATTEMPT_DELAY_SECONDS, Address, format_address
 from .endpoint_view import ConnectivityState
-from .subchannel import Subchannel
+from .subchannel import State, Subchannel
 
 HEALTHY_REFRESH_SECONDS: Final = 15.0
 """The lookup interval while every address works. The system's resolver reports no TTL."""
@@ -73,6 +73,10 @@ class DnsName:
         """The addresses to dial for each member's URL. There are none until a lookup succeeds."""
         self.error = ""
         """Why the latest lookup failed, or empty."""
+        self.removed: Counter[str] = Counter()
+        """The counters of former addresses, so that the name's totals never decrease."""
+        self.target = self.url
+        """The address that serves targeted calls, so that they describe one member."""
         self._has_dialed = False
         """Whether a connection attempt has begun since the latest lookup started."""
         self._is_suspect = False
@@ -92,11 +96,11 @@ class DnsName:
         is_applied = self._looked_up_at > -inf and self.members.keys() <= subchannels.keys()
         return is_applied and not self.may_find_family(subchannels)
 
-    def dial(self, url: str, *, is_candidate: bool = False) -> tuple[Address, ...]:
+    def dial(self, subchannel: Subchannel) -> tuple[Address, ...]:
         """Record a connection attempt to a member, and return the member's known addresses."""
         self._has_dialed = True
-        self._is_suspect |= is_candidate
-        return self.members.get(url, ())
+        self._is_suspect |= subchannel.state is State.CANDIDATE
+        return self.members.get(subchannel.url, ())
 
     # Lookups
 
@@ -104,7 +108,7 @@ class DnsName:
         """Return when the next lookup is due."""
         if self._is_resolving:
             return inf
-        wanted = [each for each in self._own(subchannels) if each.wanted]
+        wanted = [each for each in self._own(subchannels) if each.state is not State.IDLE]
         working = 0 if self._is_suspect else sum(map(_works, wanted))
         if working == len(wanted):
             seconds = HEALTHY_REFRESH_SECONDS
@@ -131,7 +135,7 @@ class DnsName:
         if size == 1 and not self._records:
             self.members = {self.url: tuple(found)}
             return
-        states = {each.url: each.state for each in self._own(subchannels)}
+        states = {each.url: each.record.connectivity for each in self._own(subchannels)}
         listed = {address_url(self.url, format_address(each)): each for each in found}
         merged = {
             family: self._merge(family, listed, states, now) for family in (*counts, *self._records)
@@ -192,7 +196,8 @@ class DnsName:
         }
 
     def _have_all_failed(self, subchannels: Subchannels) -> bool:
-        return sum(each.state is _FAILING for each in self._own(subchannels)) == len(self.members)
+        states = [each.record.connectivity for each in self._own(subchannels)]
+        return states.count(_FAILING) == len(self.members)
 
     def _own(self, subchannels: Subchannels) -> list[Subchannel]:
         return [subchannels[url] for url in self.members if url in subchannels]
@@ -200,13 +205,13 @@ class DnsName:
 
 def _works(subchannel: Subchannel) -> bool:
     """Return whether a member is connected, and had a leader when it was last probed."""
-    health = subchannel.tally.health
+    health = subchannel.record.health
     has_quorum = health is None or (health.answered and health.has_leader)
-    return subchannel.state is _READY and has_quorum
+    return subchannel.is_connected and has_quorum
 
 
 def _is_connected(subchannel: Subchannel) -> bool:
-    return subchannel.state is _READY or subchannel.is_identifying or subchannel.is_excluded
+    return subchannel.is_connected or subchannel.state in (State.IDENTIFYING, State.EXCLUDED)
 
 
 def _host_and_port(endpoint: Endpoint) -> tuple[str, int]:

@@ -47,7 +47,7 @@ class EndpointSet(Generic[Setup]):
             if self.endpoints:
                 channel.set_endpoints(self.endpoints)
             else:
-                channel.missing = "no endpoints have been discovered yet"
+                channel.set_missing("no endpoints have been discovered yet")
             self._channel = channel
             return True
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Final, TypeAlias
@@ -83,8 +84,11 @@ def usability(view: EndpointView) -> tuple[bool, ...]:
     return is_ready, status.eligible, not status.reason, view.state is ConnectivityState.CONNECTING
 
 
-def combine_views(url: str, views: Sequence[EndpointView]) -> EndpointView:
-    """Return the view of a DNS name, given the views of its addresses."""
+def combine_views(
+    url: str, members: Mapping[str, EndpointView], removed: Counter[str]
+) -> EndpointView:
+    """Return the view of a DNS name, given all views and the counters of its former addresses."""
+    views = [view for each, view in members.items() if each.startswith(f"{url}#")]
     best = max(views, key=lambda view: (usability(view), view.standing.leader))
     addresses = {view.url.partition("#")[2]: view for view in views}
     reasons = (
@@ -96,8 +100,8 @@ def combine_views(url: str, views: Sequence[EndpointView]) -> EndpointView:
         best,
         url=url,
         reason="" if best.state is ConnectivityState.READY else "; ".join(reasons),
-        calls=sum(view.calls for view in views),
-        failures=sum(view.failures for view in views),
+        calls=removed["calls"] + sum(view.calls for view in views),
+        failures=removed["failures"] + sum(view.failures for view in views),
         streams=sum(view.streams for view in views),
         standing=replace(best.standing, ejections=sum(view.standing.ejections for view in views)),
         addresses=addresses,

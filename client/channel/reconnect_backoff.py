@@ -38,17 +38,6 @@ class ReconnectBackoff:
         attempt_timeout_seconds: The time after which an attempt without a result counts as failed.
     """
 
-    __slots__ = (
-        "_attempt_timeout_seconds",
-        "_backoff",
-        "_early_until",
-        "_ended",
-        "_failures",
-        "_up_since",
-        "deadline",
-        "due",
-    )
-
     def __init__(
         self,
         max_seconds: float = math.inf,
@@ -82,7 +71,7 @@ class ReconnectBackoff:
 
     def begin(self, now: float) -> None:
         """Record the start of an attempt."""
-        self.due = None
+        self.due = self._up_since = None
         self.deadline = now + self._attempt_timeout_seconds
         self._early_until = now + 0.9 * (self._attempt_timeout_seconds - REPORT_SECONDS)
 
@@ -93,6 +82,10 @@ class ReconnectBackoff:
     def end(self) -> None:
         """Stop reconnecting."""
         self.due = None
+        self.deadline = math.inf
+
+    def handshake_completed(self) -> None:
+        """Lift the attempt's deadline, because the cluster ID check has its own."""
         self.deadline = math.inf
 
     def succeed(self, now: float) -> None:
@@ -112,11 +105,6 @@ class ReconnectBackoff:
         self._ended = now
         self._failures += 1
         self.due = now + self._backoff.seconds(self._failures)
-
-    def renew(self, now: float) -> None:
-        """Schedule the immediate replacement of a connection that may be dead."""
-        self._up_since = None
-        self.due = now
 
     def bring_forward(self, now: float) -> None:
         """Start the next attempt as soon as allowed, because a call needs the endpoint."""

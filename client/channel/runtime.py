@@ -9,12 +9,13 @@ import weakref
 from typing import Protocol
 
 from ..runtime.dispatcher import Background
+from .connection import EarlyCall
 from .endpoint_view import ConnectivityState
 from .subchannel import Subchannel
 
 
 class SubchannelChanged(Protocol):
-    """Callback for a subchannel's state changes; see :meth:`.Channel.subchannel_changed`."""
+    """Callback for a subchannel's state changes; see :meth:`.Pool.subchannel_changed`."""
 
     def __call__(
         self,
@@ -23,6 +24,7 @@ class SubchannelChanged(Protocol):
         reason: str,
         *,
         is_draining: bool = False,
+        early_call: EarlyCall | None = None,
     ) -> None: ...
 
 

@@ -32,6 +32,7 @@ class StateChanges:
 
     def __init__(
         self,
+        reports: Reports,
         clock: Callable[[], float] = monotonic,
         on_ejection: Callable[[str], object] | None = None,
     ) -> None:
@@ -39,7 +40,7 @@ class StateChanges:
         self.changes = Changes(clock, on_ejection)
         self._always_wanted = on_ejection is not None
         self._seen: Mapping[str, EndpointStatus] = {}
-        self._reports = Reports()
+        self._reports = reports
 
     @property
     def wanted(self) -> bool:
@@ -50,14 +51,6 @@ class StateChanges:
         """Collect the differences from the previous statuses, attributing them to ``cause``."""
         self._reports.add(differences(self._seen, statuses, cause, self.changes))
         self._seen = statuses
-
-    def add(self, report: Report) -> None:
-        """Collect a report of another change."""
-        self._reports.add([report])
-
-    def publish(self) -> None:
-        """Report the collected changes in order."""
-        self._reports.tell()
 
 
 def differences(

@@ -1,221 +1,176 @@
-"""A connection to one endpoint, with its calls and streams."""
+"""One connection to one endpoint, and its states. pool.py decides on the transitions."""
 
 from __future__ import annotations
 
-import math
-from collections.abc import Callable
-from dataclasses import replace
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
 from itertools import count
+from math import inf
 from typing import Any, Final
 
-from ...balancers.api import EndpointStatus, Health, Identity
+from ...balancers.api import Health, Identity
 from ...http2.delivery import Delivery
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
 from ..runtime.addresses import Address
 from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
-from .connection import Connection, EarlyCall, EarlyRequest
-from .endpoint_view import ConnectivityState, EndpointView
+from .connection import Connection, EarlyRequest
+from .endpoint_view import ConnectivityState
 from .reconnect_backoff import ReconnectBackoff
 from .server_info import ServerInfo
 
-MAX_IDLE_SECONDS: Final = 50.0
-"""The idle time after which the next call replaces a connection.
 
-NAT gateways, load balancers and firewalls forget idle connections and may then drop their packets
-silently. etcd allows no pings on a connection without streams, so only a call can detect this. That
-call would use up its whole timeout and, if it is a write, have an unknown outcome. Such idle limits
-are commonly a minute or more, while a new connection costs milliseconds."""
+class State(Enum):
+    """The state of a subchannel. In the first six, it is its endpoint's *current* subchannel."""
+
+    IDLE = auto()
+    """The balancer has not asked for a connection."""
+    DIALING = auto()
+    IDENTIFYING = auto()
+    """The cluster ID check is in flight."""
+    EXCLUDED = auto()
+    """The cluster ID is known, but is not the client's, or not yet."""
+    READY = auto()
+    FAILED = auto()
+    """The attempt has failed or the connection is lost. A successor follows after the backoff."""
+    CANDIDATE = auto()
+    """It is being checked as a replacement of the current subchannel."""
+    DRAINING = auto()
+    """The balancer cannot pick it, and it closes after its last call or stream."""
+    ABANDONED = auto()
+    """It is draining, its streams must move, and its results no longer describe the endpoint."""
+    CLOSED = auto()
 
 
-CONNECTION_LOST: Final = "the connection was lost"
+_RETIRED: Final = (State.DRAINING, State.ABANDONED)
+TRANSITIONS: Final = {
+    State.IDLE: (State.DIALING, *_RETIRED),
+    State.DIALING: (State.IDENTIFYING, State.READY, State.FAILED, *_RETIRED),
+    State.IDENTIFYING: (State.EXCLUDED, State.FAILED, *_RETIRED),
+    State.EXCLUDED: (State.READY, State.FAILED, *_RETIRED),
+    State.READY: (State.IDENTIFYING, State.EXCLUDED, State.FAILED, *_RETIRED),
+    State.FAILED: (State.IDENTIFYING, State.READY, *_RETIRED),  # grpcio may reconnect by itself
+    State.CANDIDATE: (State.EXCLUDED, State.CLOSED, *_RETIRED),
+    State.DRAINING: (State.ABANDONED, State.CLOSED),
+    State.ABANDONED: (State.CLOSED,),
+    State.CLOSED: (),
+}
+
+
+class Contact(Enum):
+    """The result of an endpoint's latest connection, for the cluster ID check."""
+
+    SILENT = auto()
+    REFUSED = auto()
+    """The attempt failed before its timeout, so no silent member hides there."""
+    IDENTIFIED = auto()
+
+
+@dataclass(slots=True)
+class EndpointRecord:
+    """The state of an endpoint that outlasts its connections."""
+
+    backoff: ReconnectBackoff = field(default_factory=ReconnectBackoff)
+    connectivity: ConnectivityState = ConnectivityState.CLOSED
+    """The state that the balancer and the application see. A routine replacement keeps it READY."""
+    reason: str = ""
+    """Why the latest attempt failed, or the last connection was lost."""
+    contact: Contact = Contact.SILENT
+    identity: Identity = field(default_factory=Identity)
+    """The identity that the endpoint reported last."""
+    calls: int = 0
+    failures: int = 0
+    health: Health | None = None
+    """The result of the last probe."""
+
+    def set_health(self, health: Health | None) -> None:
+        self.health = health
 
 
 class Subchannel:
-    """One connection to one endpoint.
-
-    A subchannel connects only once. If that fails or the connection is lost, its :meth:`successor`
-    replaces it.
-    """
-
-    __slots__ = (
-        "__weakref__",
-        "addresses",
-        "attempts",
-        "callables",
-        "early_call",
-        "early_request",
-        "endpoint",
-        "gone",
-        "handle",
-        "identity",
-        "idle_since",
-        "in_flight",
-        "info",
-        "is_identifying",
-        "reason",
-        "registrations",
-        "retired",
-        "state",
-        "tally",
-        "unopened",
-        "url",
-        "wanted",
-        "was_identified",
-        "watcher",
-    )
+    """One connection to one endpoint. It connects only once. Guarded by the channel's lock."""
 
     def __init__(
-        self, endpoint: Endpoint, attempts: ReconnectBackoff | None = None, url: str = ""
+        self,
+        endpoint: Endpoint,
+        url: str = "",
+        record: EndpointRecord | None = None,
+        state: State = State.IDLE,
     ) -> None:
         self.endpoint = endpoint
         self.url = url or endpoint.url
         """The balancer's key: the endpoint's URL, or the URL of one of its addresses."""
+        self.record = record or EndpointRecord()
+        self.state = state
+        self.info = ServerInfo()
         self.addresses: tuple[Address, ...] = ()
         """The addresses to dial. If there are none, the transport resolves the endpoint's host."""
         self.early_request: EarlyRequest | None = None
-        self.early_call: EarlyCall | None = None
-        """Set before the transport reports READY, if it has sent the early request."""
         self.handle: Any = None
         """The transport's :class:`.Connection`, or None if there is none."""
-        self.unopened = ""
-        """Why the transport could not start connecting, or empty."""
-        self.watcher: Any = None
-        """The runtime's task or object that watches the connection's state."""
         self.callables = Callables(self)
-        """The cached callable of each unary RPC."""
-        self.state = ConnectivityState.CLOSED
-        """The endpoint's state. After a failure it stays FAILING until a connection succeeds."""
-        self.reason = ""
-        """Why the latest attempt failed, or the last connection was lost."""
-        self.idle_since = math.inf
-        """When the last call or stream ended. ``-math.inf`` marks a subchannel that counts as
-        ready but cannot serve yet: it replaces an idle one, or awaits its cluster ID check."""
-        self.is_identifying = False
-        """Whether the transport is connected and the cluster ID check is in flight."""
-        self.identity: Identity | None = None
-        """The result of that check, for as long as the connection lasts."""
-        self.was_identified = False
-        """Whether the check has ever succeeded. The transport must not reconnect after that."""
-        self.info = ServerInfo()
-        self.tally = Tally()
-        self.attempts = attempts or ReconnectBackoff()
         self.in_flight = 0
         """The number of picks that have not been reported as done."""
+        self.idle_since = inf
         self.registrations: set[StreamRegistration] = set()
-        """The open streams, and the calls that target this specific endpoint."""
-        self.wanted = False
-        """Whether the balancer wants the endpoint connected."""
-        self.retired = False
-        """Whether the subchannel is draining: it gets no new calls and closes after the last."""
-        self.gone = False
-        """Whether the endpoint was removed or changed, so that streams must move too."""
+
+    def __repr__(self) -> str:
+        return f"<Subchannel {self.url} {self.state.name}>"
+
+    def enter(self, state: State) -> None:
+        """Make a transition."""
+        assert state is self.state or state in TRANSITIONS[self.state], (self, state)
+        self.state = state
 
     def successor(self) -> Subchannel:
-        """Return the next, unconnected subchannel for the same endpoint."""
-        subchannel = Subchannel(self.endpoint, self.attempts, self.url)
-        subchannel.tally, subchannel.info = self.tally, self.info.after_reconnect()
+        """Return the next, idle subchannel for the same endpoint."""
+        subchannel = Subchannel(self.endpoint, self.url, self.record)
+        subchannel.info = self.info.after_reconnect()
         return subchannel
 
     def learn(self, **findings: Any) -> None:
         """Replace the description of the server."""
         self.info = replace(self.info, **findings)
 
-    def enter(self, state: ConnectivityState, reason: str, now: float, idle_now: float) -> bool:
-        """Record a state change, and return whether the visible state or reason has changed.
+    def touch(self, now: float) -> None:
+        """Record that the connection was just in use."""
+        self.idle_since = now
 
-        ``idle_now`` is the current time on the clock that measures idleness.
-        """
-        before = self.state, self.reason
-        if state is ConnectivityState.READY:
-            self.attempts.succeed(now)
-            self.idle_since = idle_now
-        elif self.attempts.due is None:
-            self.attempts.fail(now)
-        if state is not ConnectivityState.CLOSED:
-            self.state, self.reason = state, reason
-        elif self.state is not ConnectivityState.FAILING:  # the channel will reconnect
-            self.state, self.reason = ConnectivityState.CONNECTING, reason or CONNECTION_LOST
-        return before != (self.state, self.reason)
+    def attach(self, connection: Any) -> None:
+        """Take the transport's connection."""
+        self.handle = connection
 
-    def view(self, standing: EndpointStatus, leaving: int, transport: str) -> EndpointView:
-        """Return a snapshot. ``leaving`` counts the endpoint's streams on draining connections."""
-        return EndpointView(
-            url=self.url,
-            state=self.state,
-            reason=self.reason,
-            calls=self.tally.calls,
-            failures=self.tally.failures,
-            streams=sum(each.is_stream for each in self.registrations) + leaving,
-            standing=standing,
-            health=self.tally.health,
-            transport=transport,
-            zone=self.endpoint.zone,
-        )
+    def detach(self) -> Any:
+        """Return the transport's connection, if any, and fail all later requests."""
+        connection, self.handle = self.handle, None
+        self.callables.clear()
+        return connection
 
     @property
-    def has_begun(self) -> bool:
-        """Whether the transport has started connecting, or failed to start."""
-        return self.handle is not None or bool(self.unopened)
+    def is_connected(self) -> bool:
+        """Whether the balancer sees the endpoint as connected."""
+        return self.record.connectivity is ConnectivityState.READY
 
     @property
-    def is_excluded(self) -> bool:
-        """Whether the connection is open, but has not been admitted because of its cluster ID."""
-        return self.identity is not None and self.state is not ConnectivityState.READY
+    def identity(self) -> Identity | None:
+        """The result of the cluster ID check, while the connection is current and open."""
+        return self.info.identity if self.state in (State.READY, State.EXCLUDED) else None
 
     @property
-    def busy(self) -> bool:
+    def is_busy(self) -> bool:
         """Whether the subchannel has calls or streams in flight."""
         return bool(self.in_flight or self.registrations)
 
-    def is_fresh(self, now: float) -> bool:
-        """Return whether the connection is in use or was used recently enough to be trusted."""
-        if now - self.idle_since < MAX_IDLE_SECONDS:
-            return True
-        return self.busy and self.idle_since != -math.inf
-
     @property
     def connection(self) -> Connection:
-        """The transport's connection. Raises AttemptFailed if it was just closed."""
+        """The transport's connection. Raises AttemptFailed if there is none."""
         handle: Connection | None = self.handle
         if handle is None:
-            raise AttemptFailed(
-                Code.UNAVAILABLE, self.unopened or CLOSED_BEFORE_SEND, Delivery.NOT_SENT
-            )
+            text = self.record.reason or CLOSED_BEFORE_SEND
+            raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.NOT_SENT)
         return handle
-
-    def callable(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
-        """Return the callable for a unary RPC. Raises AttemptFailed if the connection is closed."""
-        return self.callables[rpc]
-
-
-class Tally:
-    """An endpoint's counters and health, which persist across reconnects."""
-
-    __slots__ = (
-        "calls",
-        "cluster_id",
-        "failures",
-        "health",
-        "is_down",
-        "is_reachable",
-        "member_id",
-    )
-
-    def __init__(self) -> None:
-        self.calls = 0
-        self.failures = 0
-        self.health: Health | None = None
-        """The result of the last probe."""
-        self.cluster_id = 0
-        """The cluster ID that the endpoint reported last, or 0."""
-        self.is_reachable = False
-        """Whether that report still counts, because no connection has failed since."""
-        self.member_id = 0
-        """The member ID in that report, or 0."""
-        self.is_down = False
-        """Whether the last failed attempt was refused, so that no silent member hides there."""
 
 
 class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
@@ -233,37 +188,25 @@ class Callables(dict[Rpc[Any, Any], Callable[..., Any]]):
         return made
 
 
+@dataclass(frozen=True, slots=True, eq=False)
 class StreamRegistration:
-    """A stream's registration for drain notifications; see :meth:`.Channel.register_stream`."""
+    """A stream, check or targeted call that keeps a subchannel open."""
 
-    __slots__ = ("_end", "can_move", "is_stream", "number", "on_drain", "subchannel")
-    _numbers = count()
-
-    def __init__(
-        self,
-        subchannel: Subchannel,
-        on_drain: Callable[[], None],
-        end: Callable[[StreamRegistration], None],
-        can_move: bool = False,
-        *,
-        is_stream: bool = True,
-    ) -> None:
-        self.subchannel = subchannel
-        self.is_stream = is_stream
-        """False if the registration only keeps the connection open, as for a probe."""
-        self.number = next(self._numbers)
-        """A serial number, which gives a set of registrations a reproducible order."""
-        self.can_move = can_move
-        """Whether it is a watch or keep-alive stream, which reopens elsewhere after a drain."""
-        self.on_drain = on_drain
-        """Asks the stream to move, or to end if the client is closed. It is called from any thread,
-        with no lock held."""
-        self._end = end
-
-    @property
-    def endpoint(self) -> str:
-        return self.subchannel.url
+    subchannel: Subchannel
+    on_drain: Callable[[], None] | None
+    """Asks a stream to move, or to end if the client is closed. It is called from any thread, with
+    no lock held. A check has none."""
+    can_move: bool
+    """Whether the stream reopens elsewhere after a drain, like a watch or keep-alive stream."""
+    _end: Callable[[StreamRegistration], None]
+    number: int = field(default_factory=count().__next__)
 
     def leave(self) -> None:
-        """Unregister the stream. Call this once, when the stream has ended."""
+        """End the registration. Call this once."""
         self._end(self)
+
+
+def streams_on(subchannels: Iterable[Subchannel]) -> list[Callable[[], None]]:
+    """Return ``on_drain`` of each stream on these subchannels, oldest first."""
+    found = [registration for each in subchannels for registration in each.registrations]
+    return [each.on_drain for each in sorted(found, key=lambda each: each.number) if each.on_drain]

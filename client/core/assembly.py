@@ -13,10 +13,8 @@ from ..auth.sources import Password, PreissuedToken, Source, read_password_file
 from ..balancing import policy_of
 from ..channel.channel import Channel
 from ..channel.endpoint_set import EndpointSet
-from ..channel.reconnect_backoff import REPORT_SECONDS
-from ..channel.resolving_channel import ResolvingChannel
+from ..channel.reconnect_backoff import REPORT_SECONDS, ReconnectBackoff
 from ..channel.runtime import Runtime
-from ..channel.state_changes import StateChanges
 from ..config import Config, parse_cluster_id
 from ..error_handler.backoff import Backoff
 from ..error_handler.retry_limiter import RetryLimiter
@@ -52,15 +50,19 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     )
     credentials = _credentials(config)
     balancer = policy.build(environment.new_random(), config.balancer_options)
-    channel = _channel_type(config, balancer)(
+    channel = Channel(
         balancer,
         runtime,
-        max_backoff_seconds=config.reconnect_backoff_max,
-        attempt_timeout_seconds=config.connect_timeout + REPORT_SECONDS,
+        new_backoff=partial(
+            ReconnectBackoff,
+            config.reconnect_backoff_max,
+            attempt_timeout_seconds=config.connect_timeout + REPORT_SECONDS,
+        ),
+        resolves_names=_resolves_names(config, balancer),
         clock=request_clock(),
         idle_clock=request_clock(counts_sleep=True),
         transport=runtime.transport_name,
-        changes=StateChanges(on_ejection=metrics.ejected) if metrics else None,
+        on_ejection=metrics.ejected if metrics else None,
         zone=config.zone,
         cluster_id=parse_cluster_id(config.cluster_id),
         credentials=credentials,
@@ -108,10 +110,10 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     return caller
 
 
-def _channel_type(config: Config, balancer: Balancer) -> type[Channel]:
+def _resolves_names(config: Config, balancer: Balancer) -> bool:
     # A proxy resolves the names, which may be unknown on this side of it
     has_proxy = config.proxy is not None or config.grpc_options.get("grpc.enable_http_proxy")
-    return ResolvingChannel if balances_addresses(balancer) and not has_proxy else Channel
+    return balances_addresses(balancer) and not has_proxy
 
 
 def _credentials(config: Config) -> Source | None:

@@ -121,7 +121,7 @@ class Caller:
 
             self._batching = ReadBatchingInterceptor(self._tracker)
         self._build_chains()
-        channel.login.invoke = self.internal().invoke
+        channel.login.bind(self.internal().invoke)
 
     @property
     def has_interceptors(self) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import Any, Final
 
-from ...balancers.api import Consistency, DoneInfo, Failure, PickInfo, RequestKind
+from ...balancers.api import Consistency, DoneInfo, Failure, PickInfo, ProposalDropped, RequestKind
 from ...http2.delivery import Delivery
 from ...protos.errors import PROPOSAL_DROPPED, Code
 from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_RANGE, KV_TXN
@@ -174,7 +174,7 @@ class PickInterceptor(Interceptor):
                         raise self._tracker.error(state, now)
                     state.is_held = False
                 with call.waiting("held" if is_held else "connect"):
-                    yield AwaitChange(seen, channel.seconds_to_wait(until - now))
+                    yield AwaitChange(seen, channel.dispatcher.seconds_to_wait(until - now))
                 # An attempt would only time out, with an error that hides the cause of the wait
                 is_late = call.deadline - call.clock() < MIN_ATTEMPT_SECONDS
         finally:
@@ -195,10 +195,10 @@ class PickInterceptor(Interceptor):
         outcome = DoneInfo(request, failure, seconds, lost_to_hedge=lost_to_hedge)
         self._channel.done(call.subchannel, outcome, now)
         if isinstance(error, AttemptFailed) and error.text == PROPOSAL_DROPPED.text:
-            self._channel.proposal_dropped(call.subchannel)
+            self._channel.handle(ProposalDropped(call.subchannel.url))
 
     def _check_cluster(self, subchannel: Subchannel, cluster_id: int) -> None:
-        if not self._channel.accepts(subchannel, cluster_id):
+        if not self._channel.pool.accepts(subchannel, cluster_id):
             text = f"the response came from another cluster, {cluster_id:x}"
             raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.UNKNOWN)
 

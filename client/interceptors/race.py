@@ -21,7 +21,7 @@ from google.protobuf.message import Message
 from ...balancers.api import PickInfo
 from ...protos.errors import Code
 from ...protos.rpcs import LEASE_LEASE_GRANT
-from ..channel.subchannel import Subchannel
+from ..channel.subchannel import State, Subchannel
 from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts, RaceInfo
 from ..error_handler.classification import Cause
 from ..error_handler.hedge_policy import HedgePolicy
@@ -242,7 +242,9 @@ class Race:
             info = info._replace(is_expensive=False)
         if (delay := self._timeouts.delay(info, now)) == inf:
             return inf
-        sent_at = sorted(each.sent_at for each in self._racers if not each.call.subchannel.gone)
+        sent_at = sorted(
+            e.sent_at for e in self._racers if e.call.subchannel.state is not State.ABANDONED
+        )
         due_at = now  # the channel has left these members, which is evidence enough
         if sent_at:
             unused, left = channel.count_ready(besides=used), len(used) - len(sent_at)

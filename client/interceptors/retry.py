@@ -10,7 +10,7 @@ from typing import Any, Final, NoReturn
 
 from ...http2.delivery import Delivery
 from ...protos.rpcs import AUTH_AUTHENTICATE
-from ..channel.channel import MIN_POLL_SECONDS
+from ..channel.targets import MIN_POLL_SECONDS
 from ..error_handler.advice import advice_on
 from ..error_handler.classification import OVERDUE, Cause
 from ..error_handler.decision import RetryDecision

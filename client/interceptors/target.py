@@ -7,6 +7,7 @@ from typing import Any
 
 from ..channel.channel import Channel
 from ..channel.subchannel import Subchannel
+from ..channel.targets import reach
 from ..errors import ConfigError, InvalidArgument
 from ..runtime.flow import AttemptFailed, Flow
 from .api import Proceed
@@ -18,7 +19,7 @@ def send_to_target(tracker: AttemptTracker, call: Call, target: str, proceed: Pr
     """Send an attempt to the endpoint that the application chose, without the balancer."""
     channel = tracker.channel
     subchannel = yield from _connect(channel, target, call.deadline)
-    registration = channel.register_stream(subchannel, lambda: None)  # keeps it open
+    registration = channel.pool.register(subchannel, lambda: None)  # keeps it open
     call.subchannel, call.endpoint = subchannel, subchannel.endpoint.url
     call.attempt += 1
     call.attempt_timeout = None if call.deadline == math.inf else call.time_left
@@ -36,7 +37,7 @@ def send_to_target(tracker: AttemptTracker, call: Call, target: str, proceed: Pr
 
 def _connect(channel: Channel, endpoint: str, deadline: float) -> Flow[Subchannel]:
     try:
-        return (yield from channel.reached(endpoint, deadline))
+        return (yield from reach(channel, endpoint, deadline))
     except ConfigError as error:
         raise InvalidArgument(f"endpoint: {error.problem}") from error
     except KeyError:

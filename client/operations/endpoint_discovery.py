@@ -21,6 +21,7 @@ from ...protos.rpcs import MAINTENANCE_STATUS
 from ..arguments import Duration
 from ..channel.endpoint_set import EndpointSet
 from ..channel.endpoint_view import ConnectivityState
+from ..channel.targets import visit
 from ..config import Config
 from ..config_sources.srv import (
     SrvRecord,
@@ -167,7 +168,7 @@ class Discovery:
 
         An authentication error also proves that the endpoint is reachable.
         """
-        registration = self._caller.channel.visit(endpoint)
+        registration = visit(self._caller.channel, endpoint)
         seconds = min(self._config.connect_timeout, self._caller.left(deadline))
         current = self._caller.channel.login.session.token
         token = current.metadata if current else ()
@@ -202,7 +203,7 @@ class Discovery:
             except Exception as error:  # whatever the error, the next attempt may succeed
                 failures += 1
                 reason = events.describe(error)
-                self._caller.channel.missing = reason
+                self._caller.channel.set_missing(reason)
                 events.endpoints_sync_failed(reason, failures)
             delay_seconds = self._next_delay(failures)
             if delay_seconds is None:

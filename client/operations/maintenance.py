@@ -17,6 +17,7 @@ from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ...protos.rpc import Rpc
 from ..arguments import Duration, is_text, set_numbers
+from ..channel.targets import member_urls
 from ..error_handler.decision import Idempotency
 from ..errors import CallError, InvalidArgument
 from ..interceptors.caller import Caller
@@ -261,7 +262,7 @@ def _leader_endpoint(caller: Caller, deadline: float) -> Flow[str]:
     If that endpoint is not the leader either, it rejects the request. Each endpoint gets an equal
     share of the remaining time, so an unresponsive member cannot use up the whole timeout.
     """
-    endpoints = yield from caller.channel.member_urls(caller.now() + caller.left(deadline) / 2)
+    endpoints = yield from member_urls(caller.channel, caller.now() + caller.left(deadline) / 2)
     for index, endpoint in enumerate(endpoints[:-1]):
         share = caller.left(deadline) / (len(endpoints) - index)
         try:

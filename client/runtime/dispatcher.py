@@ -1,10 +1,18 @@
-"""The lock, the background work and the waiting flows that the parts of a channel share."""
+"""The lock, the work queue, the timer and the waiting flows that the parts of a channel share.
+
+Decisions are made under the lock. Their effects, such as dialing or a callback, are *deferred*.
+They run in order and one at a time, without the lock. If one raises (Ctrl-C, no thread available),
+the next caller runs it again, so each must be idempotent.
+"""
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
+from functools import partial
 from math import inf
 from typing import Any, Final, Protocol
+from weakref import WeakMethod
 
 from ... import environment
 from ...protos.errors import Code
@@ -14,6 +22,12 @@ from .in_flight import InFlight
 from .log_queue import Reports
 
 MIN_WAIT_SECONDS: Final = 0.001
+POLL_SECONDS: Final = 1.0
+"""The polling interval of a waiting call when no timer could be set."""
+
+
+class _NoTimer(Exception):
+    """The timer could not be set, so the next caller has to try again."""
 
 
 class Background(Protocol):
@@ -27,9 +41,21 @@ class Background(Protocol):
 
 
 class Dispatcher:
-    """The concurrency of one channel. Its lock is never held across a wait or a callback."""
+    """The concurrency of one channel.
 
-    def __init__(self, background: Background, clock: Callable[[], float]) -> None:
+    ``poll`` gets the time whenever the queue is empty. It defers the work that is due, and returns
+    when more will be. ``on_timer`` is then called with that time, without the lock.
+    """
+
+    def __init__(
+        self,
+        background: Background,
+        clock: Callable[[], float],
+        poll: Callable[[float], float],
+        on_timer: Callable[[float], None],
+    ) -> None:
+        self._on_timer = on_timer
+        self._poll = poll
         self._background = background
         self.clock = clock
         self.lock = environment.new_lock()
@@ -39,6 +65,11 @@ class Dispatcher:
         self._waiting: list[Callable[[], None]] = []
         self.logs = Reports()
         """The log events that were collected under the lock."""
+        self._queue: deque[Callable[[], object]] = deque()
+        self._is_running = False
+        self._timer_at = inf
+        self._fired_at = -inf
+        """The latest time that the timer fired for. It may be slightly ahead of the clock."""
 
     @property
     def closed(self) -> ClientClosed | None:
@@ -50,6 +81,78 @@ class Dispatcher:
         """Raise ClientClosed after the client was closed."""
         if closed := self.closed:
             raise closed
+
+    def close(self, reason: ClientClosed) -> None:
+        """Stop all deferred work. The lock is held."""
+        self.closed_by = self.closed_by or reason
+        self._queue.clear()
+
+    def forked(self, reason: ClientClosed) -> None:
+        """Close in a forked child, where the holder of the lock may not exist."""
+        self.lock = environment.new_lock()
+        self.close(reason)
+
+    # Work
+
+    def defer(self, function: Callable[..., object], *args: Any) -> None:
+        """Queue work for :meth:`run`. The lock is held."""
+        if self.closed_by is None:
+            self._queue.append(partial(function, *args))
+
+    def log(self, event: Callable[..., None], *args: Any) -> None:
+        """Queue a log event for :meth:`announce`."""
+        self.logs.add([partial(event, *args)])
+
+    def publish(self) -> None:
+        """Wake the waiting flows, log the changes and run the deferred work."""
+        try:
+            self.announce()
+        finally:  # even if one of the application's log handlers raised
+            self.run()
+
+    def run(self) -> None:
+        """Run the deferred work, unless another thread is already doing so."""
+        queue, is_mine = self._queue, False
+        try:
+            with self.lock:
+                if self._is_running:
+                    return
+                is_mine = self._is_running = True
+            while True:
+                with self.lock:
+                    if not queue and self.closed_by is None:
+                        due_at = self._poll(max(self.clock(), self._fired_at))
+                        if not queue and due_at not in (inf, self._timer_at):
+                            self._timer_at = due_at
+                            self.defer(self._set_timer, due_at)
+                    if not queue:
+                        self._is_running = is_mine = False
+                        return
+                    work = queue[0]
+                work()
+                with self.lock:
+                    if queue:  # closing the client clears it
+                        queue.popleft()
+        except _NoTimer:
+            pass
+        finally:
+            if is_mine:
+                self._is_running = False
+
+    def _set_timer(self, moment: float) -> None:
+        on_timer = WeakMethod(self._fire)  # the timer must not keep a dropped client alive
+        try:
+            self._background.wake_at(moment, lambda: fire(moment) if (fire := on_timer()) else None)
+        except Exception as error:
+            raise _NoTimer from error
+
+    def _fire(self, moment: float) -> None:
+        with self.lock:
+            self._fired_at = max(self._fired_at, moment)
+            if self._timer_at <= moment:
+                self._timer_at = inf
+        self._on_timer(moment)
+        self.run()
 
     def spawn(
         self,
@@ -89,6 +192,11 @@ class Dispatcher:
         with self.lock:
             if wake in self._waiting:
                 self._waiting.remove(wake)
+
+    def seconds_to_wait(self, left: float) -> float | None:
+        """Return how long a call may wait for a change before polling, or None for no limit."""
+        seconds = min(left, POLL_SECONDS) if self._queue else left
+        return None if seconds == inf else seconds
 
     def wait_for(
         self, condition: Callable[[], object], deadline: float, request: InFlight | None = None

@@ -110,7 +110,7 @@ class StreamAttempt:
         self._subchannel, self._owes_report = subchannel, picked
         self.endpoint = subchannel.url
         self._started = self._clock()
-        self._registration = self._caller.channel.register_stream(
+        self._registration = self._caller.channel.pool.register(
             subchannel, on_drain, can_move=can_move or self._rpc.client_streaming
         )
         self._caller.observer.stream_opened(self, self._rpc.name)
@@ -123,7 +123,7 @@ class StreamAttempt:
         header = None
         if response is not None and channel.reads_headers:
             header = response.header
-            channel.accepts(subchannel, header.cluster_id)  # or else the stream is drained
+            channel.pool.accepts(subchannel, header.cluster_id)  # or else the stream is drained
             if header.revision > channel.guard.revision:
                 channel.saw(header)
         if self._owes_report:
@@ -164,7 +164,7 @@ class StreamAttempt:
         """Return the reason to log for a stream that ended without a failure."""
         if not self.moved:
             return "ended by the server"
-        is_removed = subchannel.gone and not self._caller.channel.has_endpoint(subchannel.url)
+        is_removed = not self._caller.channel.has_endpoint(subchannel.url)
         return "no longer an endpoint" if is_removed else "moved by the balancer"
 
     def _report(

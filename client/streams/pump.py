@@ -293,7 +293,7 @@ def _read_version_page(caller: Caller, endpoint: str) -> Flow[str | None]:
     if caller.version_page is None:
         return None
     try:
-        member = caller.channel.subchannel(endpoint).endpoint
+        member = caller.channel.pool.current[endpoint].endpoint
         version: str = yield CallBlocking(partial(caller.version_page, member))
     except Exception:  # the page is only a fallback, and may not be served
         return None

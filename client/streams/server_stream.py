@@ -13,8 +13,8 @@ from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..arguments import Duration
 from ..auth.token import TokenRejections
-from ..channel.channel import MIN_POLL_SECONDS
 from ..channel.subchannel import Subchannel
+from ..channel.targets import MIN_POLL_SECONDS, reach
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.classification import is_about_token
 from ..errors import (
@@ -117,7 +117,7 @@ class ServerStreamSource:
         attempt.token = yield from self._caller.stream_token(self._rpc, self._left_to_begin)
         if self._endpoint is not None:
             try:
-                subchannel = yield from self._caller.channel.reached(self._endpoint, self._begin_by)
+                subchannel = yield from reach(self._caller.channel, self._endpoint, self._begin_by)
             except KeyError:
                 text = f"{self._endpoint} is not among the client's endpoints"
                 raise InvalidArgument(text) from None

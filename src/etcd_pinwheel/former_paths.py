@@ -71,7 +71,7 @@ MOVED_MODULES: Final = {
     "client.connections.link": "client.channel.subchannel",
     "client.connections.pool": "client.channel.channel",
     "client.connections.ready_token": "client.auth.sources",
-    "client.connections.timetable": "client.channel.scheduler",
+    "client.connections.timetable": "client.runtime.dispatcher",
     "client.copy_file": "client.recipes.cache_file",
     "client.election_state": "client.recipes.election_state",
     "client.endpoint_view": "client.channel.endpoint_view",

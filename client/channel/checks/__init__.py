@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from ....balancers.api import Health, Identity
+from ....balancers.api import Identity, Probed, QuorumChecked
 from ....protos.rpc import Rpc
 from ....protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ...auth.login import Login
@@ -63,7 +63,7 @@ class Checks:
             now = self._dispatcher.clock()
             if isinstance(result, Identity):
                 self.on_response(result.seconds, now)
-            elif isinstance(result, Health) and result.answered:
+            elif isinstance(result, Probed | QuorumChecked) and result.health.answered:
                 self.on_response(now - started, now)
             then(result)
 

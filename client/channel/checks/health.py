@@ -4,11 +4,19 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
-from ....balancers.api import Health, LeaderFound
+from ....balancers.api import (
+    CheckQuorum,
+    FindLeader,
+    Health,
+    LeaderFound,
+    Probe,
+    Probed,
+    QuorumChecked,
+)
 from ....protos import errors as table
 from ....protos.etcdserverpb import StatusResponse
 from ....protos.rpc import Rpc
@@ -22,6 +30,29 @@ HEALTH_CHECK: Final[Rpc[Any, Any]] = Rpc(
 
 _NOT_SERVING: Final = "reports that it is not serving"
 _CORRUPT_MEMBER: Final = re.compile(r"\bmemberID:(\d+)\s+alarm:CORRUPT\b")
+
+
+Action: TypeAlias = Probe | CheckQuorum | FindLeader
+Result: TypeAlias = Probed | QuorumChecked | LeaderFound
+
+
+def execute(action: Action, requests: Requests) -> Flow[Result]:
+    """Execute a balancer's action, and return the event that reports its result."""
+    match action:
+        case Probe(url, linearizable=linearizable, brief=brief):
+            health = yield from check_health(requests, linearizable=linearizable, brief=brief)
+            return Probed(url, health)
+        case CheckQuorum(url, _, require_leader):
+            return QuorumChecked(url, (yield from check_quorum(requests, require_leader)))
+    return (yield from find_leader(requests))
+
+
+def failure_of(action: Action, reason: str) -> Result:
+    """Return the event for an action that could not start."""
+    if isinstance(action, FindLeader):
+        return LeaderFound()
+    event = Probed if isinstance(action, Probe) else QuorumChecked
+    return event(action.endpoint, Health(serving=False, reason=reason, answered=False))
 
 
 def check_health(requests: Requests, *, linearizable: bool, brief: bool) -> Flow[Health]:
@@ -38,7 +69,7 @@ def check_health(requests: Requests, *, linearizable: bool, brief: bool) -> Flow
         serving = is_learner or (yield from _is_serving(requests))
         status = yield from requests.status()
     except AttemptFailed as failed:
-        return unanswered(failed.text)
+        return Health(serving=False, reason=failed.text, answered=False)
     if not serving:
         health = Health(serving=False) if status is None else _health_of(status)
         return replace(health, serving=False, reason=_NOT_SERVING)
@@ -136,8 +167,3 @@ def find_version(requests: Requests) -> Flow[str | None]:
     except AttemptFailed:
         return None
     return "" if status is None else status.version
-
-
-def unanswered(reason: str) -> Health:
-    """Return the result of a check that got no response."""
-    return Health(serving=False, reason=reason, answered=False)

@@ -69,8 +69,8 @@ class GrpcioTransport:
             channel = grpc.aio.insecure_channel(setup.target, setup.options)
         else:
             channel = grpc.aio.secure_channel(setup.target, setup.credentials, setup.options)
-        subchannel.handle = GrpcioConnection(channel, subchannel, self._in_background)
-        subchannel.watcher = self._in_background(
+        subchannel.attach(connection := GrpcioConnection(channel, subchannel, self._in_background))
+        connection.watcher = self._in_background(
             _watch(subchannel, channel, setup.server_name, changed)
         )
 
@@ -79,16 +79,13 @@ class GrpcioTransport:
 
     def close(self, subchannel: Subchannel) -> None:
         """Close a subchannel's grpc.aio channel in the background, which also ends its watcher."""
-        connection, subchannel.handle = subchannel.handle, None
-        subchannel.callables.clear()
+        connection = subchannel.detach()
         if connection is not None:
-            self._in_background(_close(connection.channel, subchannel))
+            self._in_background(_close(connection))
 
     async def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these subchannels, and wait for their watchers and for gRPC's own tasks."""
-        watchers = [
-            subchannel.watcher for subchannel in subchannels if subchannel.handle is not None
-        ]
+        watchers = [each.handle.watcher for each in subchannels if each.handle is not None]
         for subchannel in subchannels:
             self.close(subchannel)
         if watchers:
@@ -99,7 +96,7 @@ class GrpcioTransport:
     async def close_orphans(self, subchannels: list[Subchannel]) -> None:
         """Close subchannels whose event loop is closed and whose tasks no longer run."""
         for subchannel in subchannels:
-            connection, subchannel.handle = subchannel.handle, None
+            connection = subchannel.detach()
             if connection is not None:
                 await connection.channel.close(None)
 
@@ -118,12 +115,13 @@ class GrpcioConnection:
     ) -> None:
         self._in_background = in_background
         self.channel: Final = channel
+        self.watcher: asyncio.Task[None] | None = None
         self._subchannel = subchannel
 
     @property
     def _is_lost(self) -> bool:
         """Whether the verified connection has ended, which the watcher may not have reported."""
-        return self._subchannel.was_identified and self.channel.get_state() is not _READY
+        return self._subchannel.info.identity is not None and self.channel.get_state() is not _READY
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         call = multi_callable(self.channel, rpc)
@@ -338,10 +336,10 @@ async def _watch(
         return
 
 
-async def _close(channel: grpc.aio.Channel, subchannel: Subchannel) -> None:
+async def _close(connection: GrpcioConnection) -> None:
     """Close a channel and end its watcher, which gRPC does not always notify."""
-    await channel.close(None)
-    if watcher := subchannel.watcher:  # unset while an eager watcher takes its first step
+    await connection.channel.close(None)
+    if watcher := connection.watcher:  # unset while an eager watcher takes its first step
         try:
             await asyncio.wait([watcher], timeout=UNWATCHED_SECONDS)
         finally:
@@ -351,7 +349,7 @@ async def _close(channel: grpc.aio.Channel, subchannel: Subchannel) -> None:
 async def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
     """Return why a channel is failing. grpcio fails calls on it locally, with that reason."""
     try:
-        await subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), DIAGNOSE_SECONDS, None)
+        await subchannel.callables[MAINTENANCE_STATUS](StatusRequest(), DIAGNOSE_SECONDS, None)
     except AttemptFailed as failed:
         if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)

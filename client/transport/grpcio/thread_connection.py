@@ -65,7 +65,11 @@ class GrpcioConnection:
     def _check_connected(self) -> None:
         """Raise if the verified connection has ended, which the watcher may not have reported."""
         read_state = self._read_state
-        if self._subchannel.was_identified and read_state and read_state(False) != _READY:
+        if (
+            self._subchannel.info.identity is not None
+            and read_state
+            and read_state(False) != _READY
+        ):
             raise not_connected()
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:

@@ -58,7 +58,7 @@ class GrpcioTransport:
         self._workers = workers
         self._lock = threading.RLock()
         """Held while starting or stopping a watcher, and throughout a fork."""
-        self._watched: list[Subchannel] = []
+        self._watched: dict[Subchannel, WatchedChannel] = {}
         self._unwatched: list[WatchedChannel] = []
         """Channels whose watcher threads may still run. Invariant: a thread waits for them."""
         self._to_close: list[Subchannel] = []
@@ -86,16 +86,14 @@ class GrpcioTransport:
             channel = grpc.secure_channel(setup.target, setup.credentials, setup.options)
         watched = WatchedChannel(channel, _watcher(subchannel, setup.server_name, changed))
         with self._lock:
-            subchannel.handle = GrpcioConnection(channel, subchannel, self._workers)
-            subchannel.watcher = watched
+            subchannel.attach(GrpcioConnection(channel, subchannel, self._workers))
             try:
                 watched.watch()
             except BaseException:  # no thread could be started; the subchannel can be reopened
-                subchannel.handle = None
-                subchannel.callables.clear()
+                subchannel.detach()
                 channel.close()
                 raise
-            self._watched.append(subchannel)
+            self._watched[subchannel] = watched
 
     def discard_all(self) -> None:
         """Do nothing, because grpcio must not be used in a forked child."""
@@ -153,18 +151,9 @@ class GrpcioTransport:
 
     def _close_channels(self, subchannels: list[Subchannel]) -> None:
         with self._lock:
-            open_ = [
-                subchannel
-                for subchannel in dict.fromkeys(subchannels)
-                if subchannel.handle is not None
-            ]
-            watched: list[WatchedChannel] = [subchannel.watcher for subchannel in open_]
+            watched = [self._watched.pop(each) for each in subchannels if each in self._watched]
             for subchannel in subchannels:
-                subchannel.handle = None
-                subchannel.callables.clear()
-            self._watched = [
-                subchannel for subchannel in self._watched if subchannel not in subchannels
-            ]
+                subchannel.detach()
             self._unwatched += watched
             for each in watched:
                 each.unwatch()
@@ -189,8 +178,8 @@ class GrpcioTransport:
             self._unwatched.clear()
             self._to_close.clear()
             self._is_closing = False
-        for subchannel in self._watched:
-            subchannel.watcher.watch()
+        for watched in self._watched.values():
+            watched.watch()
         self._lock.release()
 
     def at_exit(self) -> None:
@@ -199,7 +188,7 @@ class GrpcioTransport:
             self._unwatch_all()
 
     def _unwatch_all(self) -> None:
-        watched: list[WatchedChannel] = [subchannel.watcher for subchannel in self._watched]
+        watched = list(self._watched.values())
         for each in watched:
             each.unwatch()
         for each in watched + self._unwatched:
@@ -232,7 +221,7 @@ def _watcher(
 def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
     """Return why a channel is failing. grpcio fails calls on it locally, with that reason."""
     try:
-        subchannel.callable(MAINTENANCE_STATUS)(StatusRequest(), DIAGNOSE_SECONDS, None)
+        subchannel.callables[MAINTENANCE_STATUS](StatusRequest(), DIAGNOSE_SECONDS, None)
     except AttemptFailed as failed:
         if failed.code is Code.UNAVAILABLE:  # otherwise it has just connected
             return connect_failure(failed.text, server_name)

@@ -53,17 +53,17 @@ class Http2Transport(Http2Subchannels):
         """Connect a subchannel; see :meth:`.Runtime.open`."""
         setup, report = self.prepare(subchannel, changed)
         connection = Http2Connection(setup, report, self._patience_timer)
-        subchannel.handle = connection
+        subchannel.attach(connection)
         self._open.add(connection)
-        subchannel.watcher = self._in_background(connection.connect())
+        connection.dialing = self._in_background(connection.connect())
 
     def close(self, subchannel: Subchannel) -> None:
         """Close a subchannel's connection."""
-        connection, subchannel.handle = subchannel.handle, None
-        subchannel.callables.clear()
+        connection = subchannel.detach()
         if connection is not None:
             connection.close()
-            subchannel.watcher.cancel()
+            if connection.dialing:  # unset while an eager task takes its first step
+                connection.dialing.cancel()
 
     async def close_all(self, subchannels: list[Subchannel]) -> None:
         """Close these subchannels. The caller waits for the tasks."""
@@ -75,8 +75,7 @@ class Http2Transport(Http2Subchannels):
     async def close_orphans(self, subchannels: list[Subchannel]) -> None:
         """Close subchannels whose event loop is closed and whose tasks no longer run."""
         for subchannel in subchannels:
-            connection, subchannel.handle = subchannel.handle, None
-            subchannel.callables.clear()
+            connection = subchannel.detach()
             if connection is not None:
                 connection.discard()
 
@@ -93,6 +92,7 @@ class Http2Connection:
         self._patience_timer = patience_timer
         self._setup: Final = setup
         self._report = report
+        self.dialing: asyncio.Task[None] | None = None
         self._wire: Wire | None = None
         self._failed: str | None = None
         """Why connecting failed or was abandoned."""

@@ -38,12 +38,13 @@ class SubchannelReport:
 
     def connected(self, session: Http2Session, await_early_call: Callable[..., Any]) -> None:
         """Report READY. ``await_early_call`` takes a timeout in seconds and a response parser."""
+        early_call = None
         if (request := session.setup.early_request) is not None:
             parse = request.rpc.reply.FromString
             callables = {request.rpc: lambda _, seconds, *__: await_early_call(seconds, parse)}
-            url = self._subchannel.url
-            self._subchannel.early_call = EarlyCall(url, callables, session.preface_sent_at)
-        self(ConnectivityState.READY, "")
+            early_call = EarlyCall(self._subchannel.url, callables, session.preface_sent_at)
+        if (changed := self._changed()) is not None:
+            changed(self._subchannel, ConnectivityState.READY, "", early_call=early_call)
 
     def of_goaway(self, goaway: GoAway, http2: ClientSide[Any]) -> partial[None]:
         """Return a callback that reports a GOAWAY, so that the channel replaces the connection.

@@ -67,19 +67,17 @@ class Http2Transport(Http2Subchannels):
         """Connect a subchannel; see :meth:`.Runtime.open`."""
         setup, report = self.prepare(subchannel, changed)
         connection = Http2Connection(setup, self._look_up, report, self._in_background)
-        subchannel.handle = connection
+        subchannel.attach(connection)
         try:
             self._in_background(connection.run)
         except BaseException:  # no thread could be started; the subchannel can be reopened
-            subchannel.handle = None
-            subchannel.callables.clear()
+            subchannel.detach()
             raise
         self._open.add(connection)
 
     def close(self, subchannel: Subchannel) -> None:
         """Close a subchannel's connection. Its thread exits shortly afterward."""
-        connection, subchannel.handle = subchannel.handle, None
-        subchannel.callables.clear()
+        connection = subchannel.detach()
         if connection is not None:
             connection.close()
 

@@ -11,8 +11,10 @@ from typing import Any
 
 from etcd_pinwheel.balancers.api import PickInfo, RequestKind
 from etcd_pinwheel.client.balancing import policy_of
-from etcd_pinwheel.client.channel.channel import Channel, Subchannel
+from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.client.channel.subchannel import Subchannel
+from etcd_pinwheel.client.channel.targets import reach
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.error_handler.backoff import Backoff
 from etcd_pinwheel.client.error_handler.retry_policy import to_retry_policy
@@ -46,6 +48,11 @@ def play(flow: Flow[Any], execute: Callable[[Any], Any]) -> Any:
         next(wrap_steps(flow, at_once))
     except StopIteration as stop:
         return stop.value
+
+
+def reach_now(channel, url):
+    """Return the subchannel for a targeted call that does not wait."""
+    return play(reach(channel, url, -math.inf), None)
 
 
 def answer_checks(flow: Flow[Any], then: Callable[[Any], None]) -> bool:
@@ -99,7 +106,7 @@ class StubRuntime:
         """Report the open subchannels as ready, in order."""
         for subchannel in list(self.open_links):
             if subchannel in self.open_links:  # the balancer may close the rest
-                channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
+                channel.pool.subchannel_changed(subchannel, ConnectivityState.READY, "")
 
 
 class Scene:
@@ -152,7 +159,7 @@ class Scene:
 
     def say(self, url: str, state: ConnectivityState, reason: str = "") -> None:
         """Report the state of an endpoint's connection."""
-        self.channel.subchannel_changed(self.channel.subchannel(url), state, reason)
+        self.channel.pool.subchannel_changed(self.channel.pool.current[url], state, reason)
 
     def get(self, timeout: float | None = None) -> Flow[Any]:
         return self.call.invoke(KV_RANGE, KV_RANGE.request(key=b"k"), timeout)

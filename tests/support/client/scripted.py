@@ -64,7 +64,7 @@ class Runtime(StubRuntime):
         assert isinstance(step, Send)
         assert step.rpc is MAINTENANCE_STATUS
         assert step.subchannel.handle is not None
-        assert step.subchannel.busy
+        assert step.subchannel.is_busy
         self.did.append(("probe", step.subchannel.endpoint.url))
         with pytest.raises(StopIteration) as stop:
             flow.send(StatusResponse(leader=0, raftTerm=4, isLearner=True))

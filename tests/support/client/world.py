@@ -96,7 +96,7 @@ class World(Scene, StubRuntime):
             self._connecting.remove(subchannel := due[0])
             is_up = self.members[subchannel.url].is_up
             state = ConnectivityState.READY if is_up else ConnectivityState.FAILING
-            self.channel.subchannel_changed(subchannel, state, "" if is_up else "refused")
+            self.channel.pool.subchannel_changed(subchannel, state, "" if is_up else "refused")
 
     def _play(self, flow, log):
         return play(flow, lambda step: self._execute(step, log))

@@ -148,5 +148,5 @@ FAULTS: Final = (
 
 def serves_stream(client: Any, url: str) -> bool:
     """Return whether an endpoint serves a watch or keep-alive stream."""
-    subchannel = getattr(client, "_inner", client)._caller.channel.subchannel(url)
+    subchannel = getattr(client, "_inner", client)._caller.channel.pool.current[url]
     return any(each.can_move for each in tuple(subchannel.registrations))

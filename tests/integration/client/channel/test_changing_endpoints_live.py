@@ -67,7 +67,7 @@ def test_calls_under_way_end_as_they_would_have(
     client.put("k", "v")
     stalled.stall()
     channel = getattr(client, "_inner", client)._caller.channel
-    link = channel.subchannel(f"http://{stalled.endpoint}")
+    link = channel.pool.current[f"http://{stalled.endpoint}"]
     with ThreadPoolExecutor(1) as pool:
         in_flight = pool.submit(client.put, "slow", "v", timeout=SOON)
         eventually(lambda: link.in_flight)
@@ -154,7 +154,7 @@ def test_moves_are_reported(
     eventually(lambda: all(each.standing.connected for each in client.endpoints.values()))
     second.stall()
     (url,) = urls(second)
-    link = getattr(client, "_inner", client)._caller.channel.subchannel(url)
+    link = getattr(client, "_inner", client)._caller.channel.pool.current[url]
     with ThreadPoolExecutor(1) as pool:
         in_flight = pool.submit(client.get, "k", timeout=SOON)
         eventually(lambda: link.in_flight == 1)  # the proxy reads no more, and cannot tell

@@ -15,7 +15,7 @@ import pytest
 from etcd_pinwheel import NotSent
 from etcd_pinwheel.client.channel import reconnect_backoff
 from etcd_pinwheel.client.channel.channel import Channel
-from etcd_pinwheel.client.channel.subchannel import MAX_IDLE_SECONDS
+from etcd_pinwheel.client.channel.pool import MAX_IDLE_SECONDS
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign
 from tests.support.client.failing import wait_for_reason
@@ -74,7 +74,7 @@ def test_the_first_call_after_a_pause_finds_a_way(server: LocalMember, connect: 
         ):
             way.forget()
             (url,) = client.endpoints
-            connections_of(client).subchannel(url).idle_since -= MAX_IDLE_SECONDS
+            connections_of(client).pool.current[url].idle_since -= MAX_IDLE_SECONDS
             before = way.accepted
             assert call()
             assert way.accepted == before + 1

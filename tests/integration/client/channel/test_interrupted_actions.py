@@ -27,7 +27,9 @@ from etcd_pinwheel.balancers.api import (
     Probe,
 )
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
-from etcd_pinwheel.client.channel.channel import Channel, Subchannel
+from etcd_pinwheel.client.channel.channel import Channel
+from etcd_pinwheel.client.channel.subchannel import Subchannel
+from etcd_pinwheel.client.channel.targets import visit
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -91,7 +93,7 @@ def test_a_call_without_an_endpoint_continues_interrupted_actions() -> None:
     balancer, channel = connected(runtime := Interrupted("spawn"))
     balancer.actions[FailedOver] = [Probe(B, 1.0), Disconnect(B), Connect(B)]
     with pytest.raises(KeyboardInterrupt):
-        channel.failed_over(channel.subchannel(B), Failure.BROKEN)
+        channel.failed_over(channel.pool.current[B], Failure.BROKEN)
     assert runtime.did[2:] == []
     balancer.next = None
     assert channel.pick(READ, 50.0) is None
@@ -101,8 +103,8 @@ def test_a_call_without_an_endpoint_continues_interrupted_actions() -> None:
 
 def test_a_connection_is_closed_after_an_interrupted_drain() -> None:
     balancer, channel = connected(runtime := Runtime())
-    subchannel = channel.subchannel(A)
-    channel.register_stream(subchannel, interrupt)
+    subchannel = channel.pool.current[A]
+    channel.pool.register(subchannel, interrupt)
     balancer.actions[FailedOver] = [Disconnect(A), Drain(B)]
     with pytest.raises(KeyboardInterrupt):
         channel.failed_over(subchannel, Failure.BROKEN)
@@ -115,13 +117,13 @@ def test_a_separate_connection_that_failed_to_open_is_forgotten() -> None:
     _, channel = connected(runtime)
     runtime.open = lambda *_: interrupt()  # type: ignore[method-assign]
     with pytest.raises(KeyboardInterrupt):
-        channel.visit(Endpoint("c"))
+        visit(channel, Endpoint("c"))
     assert {subchannel.url for subchannel in channel.close()} == {A, B}
 
 
 def test_closing_again_returns_the_links_of_an_interrupted_close() -> None:
     _, channel = connected(Runtime())
-    registration = channel.register_stream(channel.subchannel(A), interrupt)
+    registration = channel.pool.register(channel.pool.current[A], interrupt)
     with pytest.raises(KeyboardInterrupt):
         channel.close()
     registration.leave()
@@ -174,12 +176,13 @@ def test_a_candidate_that_is_closed_while_it_opens_does_not_leak(server, monkeyp
         do_open = runtime.open
 
         def close_and_open(subchannel, changed):
-            channel._close_candidates(subchannel.url)  # as the winning candidate's thread does
+            channel._candidates.close(subchannel.url)  # as the winning candidate's thread does
+            channel.pool.close_if_idle(subchannel)
             do_open(subchannel, changed)
             opened.append(subchannel)
 
         monkeypatch.setattr(runtime, "open", close_and_open)
-        channel._open_candidate(next(iter(client.endpoints)), SOON)
+        channel._candidates.open(next(iter(client.endpoints)), SOON)
         eventually(lambda: opened[0].handle is None)
 
 

@@ -215,9 +215,9 @@ def test_a_write_whose_member_is_killed_under_it_is_sent_once(
 ) -> None:
     client = connect([own_server.endpoint])
     client.put("k", "v")
-    link = getattr(client, "_inner", client)._caller.channel.subchannel(
+    link = getattr(client, "_inner", client)._caller.channel.pool.current[
         f"http://{own_server.endpoint}"
-    )
+    ]
 
     def kill_during_the_call() -> None:
         eventually(lambda: link.in_flight > 0)

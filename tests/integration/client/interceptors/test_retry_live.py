@@ -111,7 +111,7 @@ def lose_answers(client: Any, lost: int) -> None:
     is_async = isinstance(client, Blocked)
     inner = client._inner if is_async else client
     (url,) = inner.endpoints
-    link = inner._caller.channel.subchannel(url)
+    link = inner._caller.channel.pool.current[url]
     real = link.callable(rpcs.KV_TXN)
     left = iter(range(lost))
 

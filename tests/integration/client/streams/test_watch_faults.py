@@ -81,7 +81,7 @@ def test_a_drained_stream_moves_to_another_endpoint(
             (taken,) = [url for url, view in client.endpoints.items() if view.streams]
             places.add(taken)
             expected += written(direct, range(round_ * 10, round_ * 10 + 5))
-            for registration in list(channel.subchannel(taken).registrations):
+            for registration in list(channel.pool.current[taken].registrations):
                 registration.on_drain()
             expected += written(direct, range(round_ * 10 + 5, round_ * 10 + 10))
             got += values(watch, 10)

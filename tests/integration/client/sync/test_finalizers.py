@@ -64,8 +64,10 @@ def test_a_dropped_stream_ends(server, transport, open_stream):
 
 def test_a_finalizer_can_call_the_client_during_a_connectivity_change(server, transport):
     client = Client([server.endpoint], transport=transport, timeout=DEADLOCK_SECONDS)
-    client._core.caller.channel._log_state = lambda *_: client.put("from", "finalizer")
+    channel = client._core.caller.channel
+    report = channel.report_connectivity
+    channel.report_connectivity = lambda *args: (client.put("from", "finalizer"), report(*args))
     assert finishes(lambda: client.put("k", "v"))
-    del client._core.caller.channel._log_state
+    del channel.report_connectivity
     with client:
         assert client.get("from").text == "finalizer"

@@ -29,6 +29,7 @@ from etcd_pinwheel.client.error_handler.classification import (
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT
+from tests.support.client.scene import reach_now
 from tests.support.faults.scripted_server import (
     MAX_STREAM_ID,
     OK,
@@ -127,7 +128,7 @@ def send_once(client: Any, endpoint: str, timeout: float) -> AttemptError | None
     call = client._caller if isinstance(client, Client) else client._inner._caller
 
     def flow() -> Flow[None]:
-        subchannel = call.channel.reach(f"http://{endpoint}")
+        subchannel = reach_now(call.channel, f"http://{endpoint}")
         yield Send(subchannel, KV_PUT, PutRequest(key=b"k"), timeout, None)
 
     try:
@@ -184,8 +185,8 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
     client = connect([server.endpoint], **PATIENT)
     assert send_once(client, server.endpoint, SOON) is None
     call = client._caller if isinstance(client, Client) else client._inner._caller
-    subchannel = call.channel.subchannel(f"http://{server.endpoint}")
-    put = subchannel.callable(KV_PUT)
+    subchannel = call.channel.pool.current[f"http://{server.endpoint}"]
+    put = subchannel.callables[KV_PUT]
     close_connection(client, subchannel)
 
     def flow() -> Flow[None]:
@@ -252,7 +253,7 @@ def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
     thread.start()
     assert server.arrived.wait(SOON)
     call = client._caller if isinstance(client, Client) else client._inner._caller
-    close_connection(client, call.channel.subchannel(f"http://{server.endpoint}"))
+    close_connection(client, call.channel.pool.current[f"http://{server.endpoint}"])
     thread.join(SOON)
     (error,) = errors
     assert error is not None

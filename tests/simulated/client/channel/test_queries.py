@@ -102,7 +102,7 @@ async def test_a_rejected_token_does_not_pass_for_a_quorum(cluster, connect):
     channel, results = etcd._caller.channel, asyncio.Queue()
 
     async def has_quorum():
-        subchannel = channel.subchannel(member.client_url)
+        subchannel = channel.pool.current[member.client_url]
         channel.checks.start(
             lambda each: check_quorum(each, False), subchannel, results.put_nowait, str, 0.5
         )

@@ -21,8 +21,9 @@ from etcd_pinwheel.balancers.api import (
     Probe,
 )
 from etcd_pinwheel.client.balancing import BUILT_IN
-from etcd_pinwheel.client.channel.channel import Channel, StreamRegistration, Subchannel
+from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.client.channel.subchannel import StreamRegistration, Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from tests.support.client.scene import READ, StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
@@ -48,7 +49,7 @@ def channel(balancer: Scripted, runtime: Runtime) -> Channel:
     balancer.actions[EndpointsChanged] = [Connect(A), Connect(B)]
     made = Channel(balancer, runtime, lambda: NOW)
     made.set_endpoints([a, b])
-    made.subchannel_changed(made.subchannel(A), ConnectivityState.READY, "")
+    made.pool.subchannel_changed(made.pool.current[A], ConnectivityState.READY, "")
     runtime.did.clear()
     balancer.told.clear()
     return made
@@ -76,7 +77,7 @@ def test_calls_on_an_endpoint_that_is_gone_end_as_they_would_have(
     assert balancer.paid == [(A, Failure.TIMED_OUT)]
     assert runtime.did == [("open", C), ("close", A)]
     with pytest.raises(KeyError):
-        channel.subchannel(A)
+        channel.pool.current[A]
 
 
 def test_an_idle_connection_is_closed_at_once(runtime: Runtime, channel: Channel) -> None:
@@ -88,25 +89,25 @@ def test_streams_move_once_there_is_somewhere_to_go(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     at_the_move: list[list[tuple[str, str]]] = []
-    registration = channel.register_stream(
-        channel.subchannel(A), lambda: at_the_move.append([*runtime.did])
+    registration = channel.pool.register(
+        channel.pool.current[A], lambda: at_the_move.append([*runtime.did])
     )
-    stays = channel.register_stream(channel.subchannel(B), lambda: pytest.fail("moved"))
+    stays = channel.pool.register(channel.pool.current[B], lambda: pytest.fail("moved"))
     balancer.actions[EndpointsChanged] = [Connect(B), Connect(C), Disconnect(A)]
     channel.set_endpoints([b, c])
     assert at_the_move == [[("open", C)]]
     registration.leave()
     assert runtime.did == [("open", C), ("close", A)]
-    assert stays.subchannel is channel.subchannel(B)
+    assert stays.subchannel is channel.pool.current[B]
 
 
 def test_streams_on_a_connection_that_was_left_before_move_too(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     moved: list[str] = []
-    registration = channel.register_stream(channel.subchannel(A), lambda: moved.append(A))
+    registration = channel.pool.register(channel.pool.current[A], lambda: moved.append(A))
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True)]
-    channel.failed_over(channel.subchannel(A), Failure.TIMED_OUT)
+    channel.failed_over(channel.pool.current[A], Failure.TIMED_OUT)
     assert moved == []
     channel.set_endpoints([b])
     assert moved == [A]
@@ -118,7 +119,7 @@ def test_a_stream_that_was_on_its_way_there_is_told_on_arrival(channel: Channel)
     subchannel = pick(channel)
     channel.set_endpoints([b])
     moved: list[str] = []
-    channel.register_stream(subchannel, lambda: moved.append(A))
+    channel.pool.register(subchannel, lambda: moved.append(A))
     assert moved == [A]
 
 
@@ -164,7 +165,7 @@ def test_a_balancer_that_does_not_want_the_new_connection_has_the_last_word(
     channel.set_endpoints([first])
     balancer.actions[Disconnected] = [Disconnect(first.url)]
     channel.set_endpoints([other])
-    assert channel.subchannel(first.url).handle is None
+    assert channel.pool.current[first.url].handle is None
     assert runtime.did.count(("open", first.url)) == runtime.did.count(("close", first.url))
 
 
@@ -176,7 +177,7 @@ def test_wishes_for_who_is_gone_are_void(
     channel.set_endpoints([b])
     assert runtime.did == []
     channel.failed_over(subchannel, Failure.BROKEN)
-    channel.subchannel_changed(subchannel, ConnectivityState.FAILING, "late news")
+    channel.pool.subchannel_changed(subchannel, ConnectivityState.FAILING, "late news")
     assert balancer.told[-1] == Disconnected(A, "the endpoints have changed")
 
 
@@ -195,7 +196,7 @@ def test_wishes_are_carried_out_in_the_order_of_the_changes_that_made_them(
     runtime.open = change_meanwhile  # type: ignore[method-assign]
     balancer.actions[EndpointsChanged] = [Connect(C), Disconnect(A), Disconnect(B)]
     channel.set_endpoints([c])
-    assert channel.subchannel(A).handle is not None
+    assert channel.pool.current[A].handle is not None
     assert runtime.did.count(("open", C)) == runtime.did.count(("close", C)) == 1
 
 
@@ -235,7 +236,7 @@ def test_a_thousand_changes_leave_nothing_behind(policy: str) -> None:
         assert subchannel.endpoint.url in urls
         in_flight.append(subchannel)
         told = list[int]()
-        registration = channel.register_stream(pick(channel), lambda told=told: told.append(1))  # type: ignore[misc]
+        registration = channel.pool.register(pick(channel), lambda told=told: told.append(1))  # type: ignore[misc]
         channel.done(registration.subchannel, DoneInfo(READ, None, 0.01), NOW)
         registrations.append(registration)
         channel.set_endpoints(everybody[-2:])

@@ -100,10 +100,10 @@ def test_a_majority_overturns_a_minority_and_a_tie_suspends_a_suspect(letters, m
 
 def test_a_late_response_from_an_overturned_cluster_is_rejected():
     world = world_of("t--")
-    connection = world.channel.subchannel(A)
+    connection = world.channel.pool.current[A]
     world.restart(B, Member())
     world.restart(C, Member())
-    assert not world.channel.accepts(connection, THEIRS)
+    assert not world.channel.pool.accepts(connection, THEIRS)
 
 
 def test_endpoints_that_lead_to_one_member_have_one_vote():

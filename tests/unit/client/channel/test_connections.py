@@ -25,12 +25,13 @@ from etcd_pinwheel.balancers.api import (
     SetBalancerTimer,
     TimerFired,
 )
-from etcd_pinwheel.client.channel.channel import Channel, Subchannel
+from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos.rpcs import KV_RANGE
-from tests.support.client.scene import READ
+from tests.support.client.scene import READ, reach_now
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 
@@ -58,12 +59,12 @@ def test_the_endpoints_are_the_first_event(balancer: Scripted, channel: Channel)
 
 def test_connect_opens_once(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
     balancer.actions[Connected] = [Connect(A), Connect(B)]
-    channel.subchannel_changed(channel.subchannel(A), ConnectivityState.READY, "")
+    channel.pool.subchannel_changed(channel.pool.current[A], ConnectivityState.READY, "")
     assert runtime.did == [("open", A), ("open", B)]
 
 
 def test_states_become_events(balancer: Scripted, channel: Channel) -> None:
-    subchannel = channel.subchannel(A)
+    subchannel = channel.pool.current[A]
     for state, reason in [
         (ConnectivityState.CONNECTING, ""),
         (ConnectivityState.READY, ""),
@@ -73,7 +74,7 @@ def test_states_become_events(balancer: Scripted, channel: Channel) -> None:
         (ConnectivityState.FAILING, "refused"),
         (ConnectivityState.FAILING, "refused"),
     ]:
-        channel.subchannel_changed(subchannel, state, reason)
+        channel.pool.subchannel_changed(subchannel, state, reason)
     assert balancer.told[1:] == [
         Connected(A),
         Disconnected(A),
@@ -85,15 +86,15 @@ def test_states_become_events(balancer: Scripted, channel: Channel) -> None:
 def test_disconnect_closes_and_tells_streams_and_balancer(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    subchannel = channel.subchannel(A)
+    subchannel = channel.pool.current[A]
     moved: list[str] = []
-    channel.register_stream(subchannel, lambda: moved.append(A))
+    channel.pool.register(subchannel, lambda: moved.append(A))
     balancer.actions[FailedOver] = [Disconnect(A)]
     channel.failed_over(subchannel, Failure.BROKEN)
     assert runtime.did[2:] == [("close", A)]
     assert moved == [A]
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
-    channel.subchannel_changed(
+    channel.pool.subchannel_changed(
         subchannel, ConnectivityState.READY, ""
     )  # late news of the old connection
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
@@ -109,14 +110,16 @@ def test_a_graceful_disconnect_lets_calls_and_streams_end_first(
     assert first is not None
     assert second is first
     moved: list[str] = []
-    registration = channel.register_stream(first, lambda: moved.append(A))
+    registration = channel.pool.register(first, lambda: moved.append(A))
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True), Connect(A)]
     channel.failed_over(first, Failure.TIMED_OUT)
     assert runtime.did[2:] == [("open", A)]  # beside the old connection
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
     later = channel.pick(READ, 50.0)
     assert later is not first
-    channel.subchannel_changed(first, ConnectivityState.READY, "")  # its state no longer matters
+    channel.pool.subchannel_changed(
+        first, ConnectivityState.READY, ""
+    )  # its state no longer matters
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
     channel.done(first, DoneInfo(READ, None, 0.1), 50.0)
     registration.leave()
@@ -130,8 +133,8 @@ def test_a_stream_keeps_a_connection_open_that_was_closed_gracefully(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     """As clientv3 does (etcd#9212)."""
-    subchannel = channel.subchannel(A)
-    registration = channel.register_stream(subchannel, lambda: None)
+    subchannel = channel.pool.current[A]
+    registration = channel.pool.register(subchannel, lambda: None)
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True)]
     channel.failed_over(subchannel, Failure.TIMED_OUT)
     assert ("close", A) not in runtime.did
@@ -145,7 +148,7 @@ def test_a_graceful_disconnect_of_an_idle_connection_closes_it_at_once(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True)]
-    channel.failed_over(channel.subchannel(A), Failure.TIMED_OUT)
+    channel.failed_over(channel.pool.current[A], Failure.TIMED_OUT)
     assert runtime.did[2:] == [("close", A)]
 
 
@@ -162,9 +165,9 @@ def test_counts_outlive_a_connection(balancer: Scripted, channel: Channel) -> No
 def test_closing_ends_what_is_left_on_connections_that_were_closed_gracefully(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    subchannel = channel.subchannel(A)
+    subchannel = channel.pool.current[A]
     ended: list[str] = []
-    registration = channel.register_stream(subchannel, lambda: ended.append(A))
+    registration = channel.pool.register(subchannel, lambda: ended.append(A))
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True)]
     channel.failed_over(subchannel, Failure.TIMED_OUT)
     assert subchannel in channel.close()
@@ -184,27 +187,27 @@ def test_a_connection_that_is_made_while_the_client_closes_is_closed(
 
     balancer.actions[FailedOver] = [Disconnect(A), Connect(A)]
     monkeypatch.setattr(runtime, "open", open_while_closing)
-    channel.failed_over(channel.subchannel(A), Failure.BROKEN)
+    channel.failed_over(channel.pool.current[A], Failure.BROKEN)
     assert runtime.did[2:] == [("close", A), ("open", A), ("close", A)]
 
 
 def test_where_the_balancer_keeps_no_connection_one_is_opened_for_the_time_being(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
-    assert channel.reach(A) is channel.subchannel(A)
+    assert reach_now(channel, A) is channel.pool.current[A]
     balancer.actions[FailedOver] = [Disconnect(A)]
-    channel.failed_over(channel.subchannel(A), Failure.BROKEN)
-    subchannel = channel.reach(A)
-    registration = channel.register_stream(subchannel, lambda: None)
+    channel.failed_over(channel.pool.current[A], Failure.BROKEN)
+    subchannel = reach_now(channel, A)
+    registration = channel.pool.register(subchannel, lambda: None)
     assert runtime.did[3:] == [("open", A)]
-    assert subchannel is not channel.subchannel(A)
+    assert subchannel is not channel.pool.current[A]
     told = len(balancer.told)
-    channel.subchannel_changed(subchannel, ConnectivityState.READY, "")
+    channel.pool.subchannel_changed(subchannel, ConnectivityState.READY, "")
     assert len(balancer.told) == told
     registration.leave()
     assert runtime.did[4:] == [("close", A)]
     with pytest.raises(KeyError):
-        channel.reach("http://c:2379")
+        reach_now(channel, "http://c:2379")
 
 
 def test_callers_are_woken_before_connections_are_made_and_closed(
@@ -214,23 +217,23 @@ def test_callers_are_woken_before_connections_are_made_and_closed(
         channel.dispatcher.version, lambda: runtime.did.append(("woken", ""))
     )
     balancer.actions[FailedOver] = [Disconnect(B)]
-    channel.failed_over(channel.subchannel(A), Failure.BROKEN)
+    channel.failed_over(channel.pool.current[A], Failure.BROKEN)
     assert runtime.did[2:] == [("woken", ""), ("close", B)]
 
 
 def test_a_link_just_closed_was_sent_nothing(runtime: Runtime, channel: Channel) -> None:
-    subchannel = channel.subchannel(A)
+    subchannel = channel.pool.current[A]
     runtime.close(subchannel)
     with pytest.raises(AttemptFailed, match="before the call was sent"):
-        subchannel.callable(KV_RANGE)
+        subchannel.callables[KV_RANGE]
 
 
 def test_drain_tells_the_streams_of_that_link_only(balancer: Scripted, channel: Channel) -> None:
     moved: list[str] = []
-    registration = channel.register_stream(channel.subchannel(A), lambda: moved.append(A))
-    channel.register_stream(channel.subchannel(B), lambda: moved.append(B))
+    registration = channel.pool.register(channel.pool.current[A], lambda: moved.append(A))
+    channel.pool.register(channel.pool.current[B], lambda: moved.append(B))
     balancer.actions_when_done = [Drain(A)]
-    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
+    channel.done(channel.pool.current[A], DoneInfo(READ, None, 0.1), 50.0)
     assert moved == [A]
     registration.leave()
     assert channel.view()[A].streams == 0
@@ -239,7 +242,7 @@ def test_drain_tells_the_streams_of_that_link_only(balancer: Scripted, channel: 
 
 def test_probes_are_answered(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0)]
-    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
+    channel.done(channel.pool.current[A], DoneInfo(READ, None, 0.1), 50.0)
     assert ("probe", B) in runtime.did
     health = Health(serving=True, has_leader=False, learner=True, raft_term=4, leads=False)
     assert balancer.told[-1] == Probed(B, health)
@@ -249,7 +252,7 @@ def test_a_brief_probe_asks_one_question(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0, linearizable=True, brief=True)]
-    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
+    channel.done(channel.pool.current[A], DoneInfo(READ, None, 0.1), 50.0)
     assert ("brief probe", B) in runtime.did
     assert balancer.told[-1] == Probed(B, Health(serving=True))
 
@@ -258,14 +261,14 @@ def test_a_probe_over_a_connection_of_its_own(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0, fresh_connection=True)]
-    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
+    channel.done(channel.pool.current[A], DoneInfo(READ, None, 0.1), 50.0)
     assert runtime.did[2:] == [("open", B), ("probe", B), ("close", B)]
     assert isinstance(balancer.told[-1], Probed)
 
 
 def test_the_balancer_is_woken(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
     balancer.actions_when_done = [SetBalancerTimer(60.0)]
-    channel.done(channel.subchannel(A), DoneInfo(READ, None, 0.1), 50.0)
+    channel.done(channel.pool.current[A], DoneInfo(READ, None, 0.1), 50.0)
     assert runtime.did[-1] == ("wake_at", "60.0")
     assert runtime.wake is not None
     runtime.wake()
@@ -277,7 +280,7 @@ def test_wishes_are_carried_out_in_order_even_when_they_make_new_ones(
 ) -> None:
     balancer.actions[FailedOver] = [Disconnect(A), Disconnect(B)]
     balancer.actions[Disconnected] = [Connect(A)]  # returned while B is still to be closed
-    channel.failed_over(channel.subchannel(A), Failure.BROKEN)
+    channel.failed_over(channel.pool.current[A], Failure.BROKEN)
     assert runtime.did[2:] == [("close", A), ("close", B), ("open", A)]
 
 
@@ -292,7 +295,7 @@ def test_picks_are_counted_when_paid_back(balancer: Scripted, channel: Channel) 
 
 def test_closing_ends_streams_refuses_calls_and_wakes_waiters(channel: Channel) -> None:
     ended: list[str] = []
-    channel.register_stream(channel.subchannel(A), lambda: ended.append("stream"))
+    channel.pool.register(channel.pool.current[A], lambda: ended.append("stream"))
     channel.dispatcher.when_changed(channel.dispatcher.version, lambda: ended.append("waiter"))
     assert len(channel.close()) == 2
     assert ended == ["stream", "waiter"]
@@ -300,7 +303,7 @@ def test_closing_ends_streams_refuses_calls_and_wakes_waiters(channel: Channel) 
     with pytest.raises(ClientClosed):
         channel.pick(READ, 0.0)
     with pytest.raises(ClientClosed):
-        channel.subchannel(A)
+        reach_now(channel, A)
 
 
 def test_a_fork_leaves_a_used_client_useless_even_if_its_lock_was_held(

@@ -8,7 +8,7 @@ import pytest
 from etcd_pinwheel import ConnectivityState, Endpoint
 from etcd_pinwheel.balancers.api import Health
 from etcd_pinwheel.client.channel.dns_name import DnsName, has_dns_name
-from etcd_pinwheel.client.channel.subchannel import Subchannel
+from etcd_pinwheel.client.channel.subchannel import State, Subchannel
 from etcd_pinwheel.client.endpoints import configured_url
 
 ENDPOINT = Endpoint("etcd.test")
@@ -27,11 +27,12 @@ class Stage:
 
     @property
     def subchannels(self):
-        found = {url: Subchannel(ENDPOINT, url=url) for url in self.name.members}
+        found = {url: Subchannel(ENDPOINT, url, state=State.DIALING) for url in self.name.members}
         for url, subchannel in found.items():
             is_up = any(each[1][0] not in self.down for each in self.name.members[url])
-            subchannel.state = ConnectivityState.READY if is_up else ConnectivityState.FAILING
-            subchannel.wanted = True
+            subchannel.record.connectivity = (
+                ConnectivityState.READY if is_up else ConnectivityState.FAILING
+            )
         return found
 
     def resolve(self, listed, now):
@@ -107,7 +108,7 @@ def test_many_addresses_yield_a_stable_random_subset_without_the_failing_ones():
 def test_lookups_are_more_frequent_while_addresses_fail(down, seconds):
     stages = [Stage("abc", down, seed) for seed in range(10)]
     for each in stages:
-        each.name.dial(ENDPOINT.url)
+        each.name.dial(Subchannel(ENDPOINT))
     times = [each.name.lookup_at(each.subchannels) for each in stages]
     assert 0.8 * seconds <= min(times) < max(times) <= seconds
 
@@ -115,5 +116,5 @@ def test_lookups_are_more_frequent_while_addresses_fail(down, seconds):
 def test_a_connected_member_without_a_leader_causes_only_occasional_lookups():
     stage = Stage("a")
     subchannels = stage.subchannels
-    subchannels[ENDPOINT.url].tally.health = Health(serving=True, has_leader=False)
+    subchannels[ENDPOINT.url].record.health = Health(serving=True, has_leader=False)
     assert 4 <= stage.name.lookup_at(subchannels) <= 5

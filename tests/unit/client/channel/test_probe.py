@@ -42,7 +42,7 @@ def asked(
     *answers: Message | AttemptFailed, linearizable: bool = True, brief: bool = False
 ) -> tuple[list[Any], Health]:
     """Play a probe with these answers; return what was asked, and what was found."""
-    dispatcher = Dispatcher(None, float)
+    dispatcher = Dispatcher(None, float, None, None)
     login, subchannel = Login(None, dispatcher), Subchannel(Endpoint("a"))
     requests = Requests(subchannel, 0.7, login, dispatcher, ReadableKey(login, dispatcher), False)
     flow = check_health(requests, linearizable=linearizable, brief=brief)

@@ -12,8 +12,9 @@ import pytest
 
 from etcd_pinwheel.balancers.api import DoneInfo, Failure
 from etcd_pinwheel.balancers.round_robin import RoundRobin
-from etcd_pinwheel.client.channel.channel import CONNECTION_LOST, LOOK_SECONDS, Channel
+from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.client.channel.pool import CONNECTION_LOST, MAX_IDLE_SECONDS
 from etcd_pinwheel.client.channel.reconnect_backoff import (
     EAGER_SECONDS,
     FIRST_BACKOFF_SECONDS,
@@ -21,13 +22,15 @@ from etcd_pinwheel.client.channel.reconnect_backoff import (
     STEADY_SECONDS,
     ReconnectBackoff,
 )
-from etcd_pinwheel.client.channel.subchannel import MAX_IDLE_SECONDS, Subchannel
+from etcd_pinwheel.client.channel.subchannel import Subchannel
+from etcd_pinwheel.client.channel.targets import reach
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
+from etcd_pinwheel.client.runtime.dispatcher import POLL_SECONDS
 from etcd_pinwheel.client.runtime.flow import AwaitChange
-from tests.support.client.scene import READ, StubRuntime
+from tests.support.client.scene import READ, StubRuntime, reach_now
 from tests.support.client.scripted import A, B
 
-LONGEST, PATIENCE = 2.0, 4.0
+LONGEST, ATTEMPT_SECONDS = 2.0, 4.0
 READY, FAILING, CLOSED = (
     ConnectivityState.READY,
     ConnectivityState.FAILING,
@@ -50,8 +53,7 @@ class Attempted(StubRuntime):
             RoundRobin(Random(1)),
             self,
             lambda: self.now,
-            max_backoff_seconds=LONGEST,
-            attempt_timeout_seconds=PATIENCE,
+            new_backoff=lambda: ReconnectBackoff(LONGEST, attempt_timeout_seconds=ATTEMPT_SECONDS),
             idle_clock=lambda: self.now + self.slept,
         )
         self.channel.set_endpoints(map(Endpoint, urls))
@@ -71,7 +73,7 @@ class Attempted(StubRuntime):
             raise RuntimeError("can't start new thread")
 
     def say(self, url: str, state: ConnectivityState, reason: str = "") -> None:
-        self.channel.subchannel_changed(self.channel.subchannel(url), state, reason)
+        self.channel.pool.subchannel_changed(self.channel.pool.current[url], state, reason)
 
     def pass_time(self, seconds: float, answer: Callable[[str], None] = lambda _: None) -> int:
         """Let time pass, with every alarm in it, and have each attempt answered.
@@ -144,7 +146,7 @@ def test_a_member_that_is_down_is_attempted_again_and_again(runtime: Attempted) 
     assert len(runtime.open_links) == 1, "the channels of failed attempts are closed"
     assert runtime.pick() is None
     runtime.pass_time(LONGEST, lambda url: runtime.say(url, READY))
-    assert runtime.pick() is runtime.channel.subchannel(A)
+    assert runtime.pick() is runtime.channel.pool.current[A]
 
 
 def test_an_attempt_that_cannot_begin_is_followed_by_the_next(runtime: Attempted) -> None:
@@ -154,14 +156,14 @@ def test_an_attempt_that_cannot_begin_is_followed_by_the_next(runtime: Attempted
     assert runtime.wake_time == wake_time, "nor could a timer be set"
     assert runtime.channel.reasons() == {A: "can't start new thread"}
     assert runtime.pick() is None
-    assert runtime.channel.seconds_to_wait(math.inf) == LOOK_SECONDS
+    assert runtime.channel.dispatcher.seconds_to_wait(math.inf) == POLL_SECONDS
     runtime.has_threads = True
-    runtime.now += LOOK_SECONDS
+    runtime.now += POLL_SECONDS
     assert runtime.pick() is None
     assert runtime.attempts == [(runtime.now, A)]
-    assert runtime.channel.seconds_to_wait(math.inf) is None
+    assert runtime.channel.dispatcher.seconds_to_wait(math.inf) is None
     runtime.say(A, READY)
-    assert runtime.pick() is runtime.channel.subchannel(A)
+    assert runtime.pick() is runtime.channel.pool.current[A]
 
 
 def test_the_latest_reason_is_told_and_an_attempt_under_way_hides_none(runtime: Attempted) -> None:
@@ -217,7 +219,7 @@ def test_no_attempt_follows_where_the_endpoint_is_none_any_more(runtime: Attempt
 
 def test_an_attempt_of_which_nothing_is_heard_is_given_up(runtime: Attempted) -> None:
     runtime.say(A, CLOSED)
-    assert runtime.pass_time(PATIENCE - 0.01) == 0
+    assert runtime.pass_time(ATTEMPT_SECONDS - 0.01) == 0
     assert runtime.pass_time(LONGEST) == 1
     runtime.say(A, READY)
     assert runtime.pass_time(60) == 0
@@ -281,7 +283,7 @@ def test_a_thousand_calls_bring_about_no_more_attempts_than_one(runtime: Attempt
 
 def test_a_call_to_one_endpoint_is_not_told_of_a_failure_from_before_it(runtime: Attempted) -> None:
     down_for_long(runtime)
-    flow = runtime.channel.reached(A, runtime.now + 5)
+    flow = reach(runtime.channel, A, runtime.now + 5)
     step = next(flow)
     assert isinstance(step, AwaitChange)
     assert step.seconds is not None
@@ -289,17 +291,17 @@ def test_a_call_to_one_endpoint_is_not_told_of_a_failure_from_before_it(runtime:
     runtime.pass_time(EAGER_SECONDS)
     with pytest.raises(StopIteration) as reached:
         flow.send(None)
-    assert reached.value.value is runtime.channel.subchannel(A)
-    assert runtime.channel.subchannel(A).attempts.due is None, "the attempt is under way"
+    assert reached.value.value is runtime.channel.pool.current[A]
+    assert runtime.channel.pool.current[A].record.backoff.due is None, "the attempt is under way"
 
 
 def test_it_waits_no_longer_than_it_may(runtime: Attempted) -> None:
     down_for_long(runtime)
     with pytest.raises(StopIteration) as reached:
-        next(runtime.channel.reached(A, runtime.now))
-    assert reached.value.value is runtime.channel.subchannel(A)
+        next(reach(runtime.channel, A, runtime.now))
+    assert reached.value.value is runtime.channel.pool.current[A]
     with pytest.raises(KeyError):
-        next(runtime.channel.reached(B, runtime.now))
+        next(reach(runtime.channel, B, runtime.now))
 
 
 def test_a_first_pause_is_no_longer_for_those_who_hurry() -> None:
@@ -314,7 +316,7 @@ def test_a_first_pause_is_no_longer_for_those_who_hurry() -> None:
 
 
 def test_the_first_call_after_a_pause_gets_a_new_connection(runtime: Attempted) -> None:
-    old = runtime.channel.subchannel(A)
+    old = runtime.channel.pool.current[A]
     runtime.pass_time(MAX_IDLE_SECONDS)
     seen = runtime.channel.dispatcher.version
     assert runtime.pick() is None
@@ -329,7 +331,7 @@ def test_the_first_call_after_a_pause_gets_a_new_connection(runtime: Attempted) 
     runtime.say(A, READY)
     assert woken == [A]
     assert runtime.channel.dispatcher.version != seen
-    assert runtime.pick() is runtime.channel.subchannel(A)
+    assert runtime.pick() is runtime.channel.pool.current[A]
 
 
 def test_the_first_call_after_the_machine_slept_gets_a_new_connection(runtime: Attempted) -> None:
@@ -340,12 +342,12 @@ def test_the_first_call_after_the_machine_slept_gets_a_new_connection(runtime: A
 
 
 def test_a_connection_in_use_is_kept(runtime: Attempted) -> None:
-    subchannel = runtime.channel.subchannel(A)
+    subchannel = runtime.channel.pool.current[A]
     for _ in range(10):
         runtime.pass_time(MAX_IDLE_SECONDS - 2)
         assert runtime.pick() is subchannel
         runtime.channel.done(subchannel, DoneInfo(READ, None, 0.01), runtime.now)
-    registration = runtime.channel.register_stream(
+    registration = runtime.channel.pool.register(
         subchannel, lambda: None
     )  # a stream, on which grpc pings
     runtime.pass_time(MAX_IDLE_SECONDS * 10)
@@ -362,8 +364,8 @@ def test_calls_go_where_a_connection_was_in_use_meanwhile() -> None:
     runtime.say(A, READY)
     runtime.say(B, READY)
     runtime.pass_time(MAX_IDLE_SECONDS - 1)
-    fresh = runtime.channel.subchannel(B)
-    runtime.channel.register_stream(fresh, lambda: None).leave()
+    fresh = runtime.channel.pool.current[B]
+    runtime.channel.pool.register(fresh, lambda: None).leave()
     runtime.pass_time(2)
     assert [runtime.pick() for _ in range(4)] == [fresh] * 4
     assert [url for _, url in runtime.attempts] == [A, B, A]
@@ -376,19 +378,19 @@ def test_a_member_that_vanished_meanwhile_gets_no_call() -> None:
     runtime.pass_time(MAX_IDLE_SECONDS)
     assert runtime.pick() is None
     runtime.say(B, READY)  # and of A nothing is heard
-    alive = runtime.channel.subchannel(B)
+    alive = runtime.channel.pool.current[B]
     assert [runtime.pick() for _ in range(4)] == [alive] * 4
     runtime.say(A, FAILING, "connect() timed out")
     assert runtime.channel.reasons() == {A: "connect() timed out"}
 
 
 def test_a_call_to_one_endpoint_gets_a_new_connection_too(runtime: Attempted) -> None:
-    old = runtime.channel.subchannel(A)
+    old = runtime.channel.pool.current[A]
     runtime.pass_time(MAX_IDLE_SECONDS)
-    subchannel = runtime.channel.reach(A)
+    subchannel = reach_now(runtime.channel, A)
     assert subchannel is not old
     assert subchannel.handle is not None
-    registration = runtime.channel.register_stream(subchannel, lambda: None)
+    registration = runtime.channel.pool.register(subchannel, lambda: None)
     assert runtime.pick() is None, "that it is used by one is no sign that it is up"
     registration.leave()
     runtime.channel.done(subchannel, DoneInfo(READ, Failure.NOT_SENT, 0.0), runtime.now)

@@ -85,7 +85,7 @@ def test_a_wrapper_keeps_its_own_pick_and_gets_only_the_original_events():
     world.restart(A, Member(is_up=False))
     world.run(kv.put, "k", "v")
     subchannel = world.run(lambda caller: caller.place(WATCH_WATCH))
-    world.channel.register_stream(subchannel, lambda: None, can_move=True).leave()
+    world.channel.pool.register(subchannel, lambda: None, can_move=True).leave()
     assert world.balancer.picks == 2
     assert world.balancer.events == {EndpointsChanged, Connected, Disconnected}
 

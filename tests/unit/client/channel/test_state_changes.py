@@ -31,6 +31,7 @@ from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, has_changed
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.runtime.events import MAX_CHANGES, THROTTLE_SECONDS, Changes
+from etcd_pinwheel.client.runtime.log_queue import Reports
 from tests.support.client.scene import READ, StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
@@ -47,8 +48,8 @@ def news(logged: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return told
 
 
-def test_a_newsroom_tells_differences_once(logged: list[dict[str, Any]]) -> None:
-    room = StateChanges()
+def test_each_difference_is_logged_once(logged: list[dict[str, Any]]) -> None:
+    changes = StateChanges(Reports())
     for standings, cause in (
         ({A: WELL, B: PINNED}, "c1"),
         ({A: WELL, B: PINNED}, "c2"),
@@ -58,9 +59,9 @@ def test_a_newsroom_tells_differences_once(logged: list[dict[str, Any]]) -> None
         ({A: OUT}, "c6"),
         ({}, "c7"),
     ):
-        room.compare(standings, cause)
-    room.publish()
-    room.publish()
+        changes.compare(standings, cause)
+    changes._reports.tell()
+    changes._reports.tell()
     assert news(logged) == [
         {"event": "pin_changed", "from": None, "to": B, "why": "c1"},
         {"event": "pin_changed", "from": B, "to": A, "why": "c3"},
@@ -73,11 +74,11 @@ def test_a_newsroom_tells_differences_once(logged: list[dict[str, Any]]) -> None
 
 def test_the_last_report_tells_how_it_is(logged: list[dict[str, Any]]) -> None:
     """However often it was so before, and whatever another client has told."""
-    for room in (StateChanges(lambda: NOW), StateChanges(lambda: NOW)):
+    for changes in (StateChanges(Reports(), lambda: NOW), StateChanges(Reports(), lambda: NOW)):
         for number in range(MAX_CHANGES // 2):
-            room.compare({A: PINNED, B: WELL}, f"there {number}")
-            room.compare({A: WELL, B: OUT}, f"back {number}")
-        room.publish()
+            changes.compare({A: PINNED, B: WELL}, f"there {number}")
+            changes.compare({A: WELL, B: OUT}, f"back {number}")
+        changes._reports.tell()
         told = news(logged)
         assert [each["to"] for each in told if each["event"] == "pin_changed"] == (
             [A, None] * (MAX_CHANGES // 2)
@@ -88,23 +89,23 @@ def test_the_last_report_tells_how_it_is(logged: list[dict[str, Any]]) -> None:
 
 def test_reports_keep_their_order_whoever_publishes() -> None:
     """Also where the application's logging calls the client, which has news then."""
-    room, told = StateChanges(), list[Any]()
+    changes, told = StateChanges(Reports()), list[Any]()
 
     def log(logger: Any, level: str, event: Any) -> Any:
         told.append(event["to"])
         if len(told) == 1:
-            room.compare({A: WELL, B: PINNED}, "meanwhile")
-            other = threading.Thread(target=room.publish)
+            changes.compare({A: WELL, B: PINNED}, "meanwhile")
+            other = threading.Thread(target=changes._reports.tell)
             other.start()
             other.join()
-            room.publish()
+            changes._reports.tell()
         told.append("end")
         raise structlog.DropEvent
 
     structlog.configure(processors=[log])
     try:
-        room.compare({A: PINNED, B: WELL}, "first")
-        room.publish()
+        changes.compare({A: PINNED, B: WELL}, "first")
+        changes._reports.tell()
     finally:
         structlog.reset_defaults()
     assert told == [A, "end", B, "end"]
@@ -181,8 +182,8 @@ def begun(policy: str) -> Channel:
     channel = Channel(BUILT_IN[policy].build(Random(1), {}), StubRuntime(), lambda: NOW)
     channel.set_endpoints([Endpoint("a"), Endpoint("b")])
     for url in (A, B):
-        if channel.subchannel(url).handle is not None:
-            channel.subchannel_changed(channel.subchannel(url), ConnectivityState.READY, "")
+        if channel.pool.current[url].handle is not None:
+            channel.pool.subchannel_changed(channel.pool.current[url], ConnectivityState.READY, "")
     return channel
 
 
@@ -194,7 +195,7 @@ def of_pins(logged: list[dict[str, Any]]) -> list[tuple[str, str, str]]:
 def test_a_pin_that_is_lost(logged: list[dict[str, Any]]) -> None:
     channel = begun("pinned_multi")
     assert of_pins(logged) == [(None, A, f"{A} is connected")]
-    channel.subchannel_changed(channel.subchannel(A), ConnectivityState.FAILING, "refused")
+    channel.pool.subchannel_changed(channel.pool.current[A], ConnectivityState.FAILING, "refused")
     assert of_pins(logged) == [(A, B, f"{A} is disconnected: refused")]
     channel.set_endpoints([Endpoint("a")])
     assert of_pins(logged) == [(B, None, "the endpoints have changed")]
@@ -203,7 +204,7 @@ def test_a_pin_that_is_lost(logged: list[dict[str, Any]]) -> None:
 def test_a_pin_that_is_left_and_is_unhealthy_then(logged: list[dict[str, Any]]) -> None:
     channel = begun("pinned_single")
     news(logged)
-    channel.failed_over(channel.subchannel(A), Failure.TIMED_OUT)
+    channel.failed_over(channel.pool.current[A], Failure.TIMED_OUT)
     why = f"a call on {A} failed: timed out"
     assert news(logged)[:2] == [
         {"event": "pin_changed", "from": A, "to": None, "why": why},
@@ -220,7 +221,7 @@ def test_calls_that_fail_eject(logged: list[dict[str, Any]]) -> None:
     news(logged)
     for _ in range(2):
         link = channel.pick(READ, NOW, [B])
-        assert link is channel.subchannel(A)
+        assert link is channel.pool.current[A]
         channel.done(link, DoneInfo(READ, Failure.UNAVAILABLE, 0.001), NOW)
     (told,) = [each for each in news(logged) if each["event"] == "endpoint_ejected"]
     assert told["endpoint"] == A
@@ -238,7 +239,7 @@ def test_health_that_a_probe_finds_is_kept_and_told(logged: list[dict[str, Any]]
     assert channel.view()[A].health is None
     for _ in range(2):
         balancer.actions[FailedOver] = [Probe(A, 1.0)]
-        channel.failed_over(channel.subchannel(A), Failure.BROKEN)
+        channel.failed_over(channel.pool.current[A], Failure.BROKEN)
     (told,) = news(logged)
     assert told["event"] == "endpoint_health_changed"
     assert (told["endpoint"], told["has_leader"], told["learner"]) == (A, False, True)
@@ -268,5 +269,5 @@ def test_a_listener_may_look_at_the_endpoints(logged: list[dict[str, Any]]) -> N
 
     structlog.get_config()["processors"][:] = [look]
     channel.set_endpoints([Endpoint("a"), Endpoint("b")])
-    channel.subchannel_changed(channel.subchannel(A), ConnectivityState.READY, "")
+    channel.pool.subchannel_changed(channel.pool.current[A], ConnectivityState.READY, "")
     assert seen == [2, 2]

@@ -88,7 +88,7 @@ def test_an_interceptor_can_respond_without_sending(per_attempt):
     scene = scene_with(interceptor(before=lambda call: OK, per_attempt=per_attempt))
     assert read(scene) == OK
     assert scene.sent == []
-    assert [scene.channel.subchannel(url).in_flight for url in (A, B, C)] == [0, 0, 0]
+    assert [scene.channel.pool.current[url].in_flight for url in (A, B, C)] == [0, 0, 0]
 
 
 def test_an_interceptor_can_replace_an_error_with_a_response():
@@ -157,7 +157,7 @@ def test_an_exception_reaches_the_caller_and_is_not_retried(per_attempt, hook):
     assert caught.value is bug
     assert not hasattr(bug, "__notes__")
     assert len(scene.sent) == (hook == "after")
-    assert [scene.channel.subchannel(url).in_flight for url in (A, B, C)] == [0, 0, 0]
+    assert [scene.channel.pool.current[url].in_flight for url in (A, B, C)] == [0, 0, 0]
 
 
 def test_after_sees_an_interrupt():

@@ -94,8 +94,8 @@ def test_multi_a_read_goes_on_where_the_next_pin_is() -> None:
     stage = pinned("pinned_multi", A, B)
     flow = stage.get()
     assert isinstance(next(flow), Send)
-    stage.channel.subchannel_changed(
-        stage.channel.subchannel(A), ConnectivityState.FAILING, "reset"
+    stage.channel.pool.subchannel_changed(
+        stage.channel.pool.current[A], ConnectivityState.FAILING, "reset"
     )
     step = flow.throw(BROKEN)
     assert isinstance(step, Send)
@@ -200,7 +200,7 @@ def test_a_stream_that_breaks_switches_nothing(policy: str) -> None:
     stage = Stage(policy, A, B)
     stage.runtime.connect(stage.channel)
     pin = stage.pin
-    subchannel = stage.channel.subchannel(A)
+    subchannel = stage.channel.pool.current[A]
     for failed in (BROKEN, NO_LEADER, LATE):
         failure, _ = stage.call.classify_stream_end(rpcs.WATCH_WATCH, subchannel, failed, stage.now)
         assert failure in Failure

@@ -364,8 +364,8 @@ def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: Attempt
         step = flow.throw(AttemptFailed(trouble.code, trouble.text))
         while not isinstance(step, Send):
             for url in (A, B):
-                stage.channel.subchannel_changed(
-                    stage.channel.subchannel(url), ConnectivityState.READY, ""
+                stage.channel.pool.subchannel_changed(
+                    stage.channel.pool.current[url], ConnectivityState.READY, ""
                 )
             step = flow.send(None)
         assert step.rpc is rpcs.AUTH_AUTHENTICATE

@@ -283,8 +283,8 @@ def test_a_bug_in_the_background_is_reported_and_does_not_end_it(
 def start_check(stage: Stage) -> tuple[Any, Send]:
     """Run discovery on a connected client until it checks the first address from DNS."""
     stage.endpoint_set.change("a:1", "set")
-    stage.channel.subchannel_changed(
-        stage.channel.subchannel("http://a:1"), ConnectivityState.READY, ""
+    stage.channel.pool.subchannel_changed(
+        stage.channel.pool.current["http://a:1"], ConnectivityState.READY, ""
     )
     stage.runtime.did.clear()
     flow = stage.discovery.once(timeout=2)

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel.balancers.api import Failure, Health
+from etcd_pinwheel.balancers.api import Failure, Health, Probed
 from etcd_pinwheel.balancers.health_aware import HealthAware
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
@@ -60,7 +60,7 @@ def connected_to(balancer: Any, runtime: Runtime | None = None) -> Channel:
     channel = Channel(balancer, runtime or Runtime(), lambda: 0.0)
     channel.set_endpoints([Endpoint("a"), Endpoint("b")])
     for url in (A, B):
-        channel.subchannel_changed(channel.subchannel(url), ConnectivityState.READY, "")
+        channel.pool.subchannel_changed(channel.pool.current[url], ConnectivityState.READY, "")
     return channel
 
 
@@ -114,7 +114,7 @@ def test_moving_the_stream_of_a_hanging_member_is_no_success() -> None:
     attempt.now = 1.3
     channel.failed_over(attempt.subchannel, Failure.TIMED_OUT)
     assert not attempt.moved
-    runtime.probed(Health(serving=False, answered=False, reason="no answer"))
+    runtime.probed(Probed(url, Health(serving=False, answered=False, reason="no answer")))
     assert attempt.moved
     attempt.finish(None)
     standing = balancer.standings(1.3)[url]
