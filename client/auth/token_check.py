@@ -11,6 +11,7 @@ its connections open, so a late request also causes a check.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from math import inf
 from typing import Any, Final
@@ -55,7 +56,10 @@ wait even longer."""
 class TokenChecks:
     """The checks of a client's token on its connections. Call the methods without a lock."""
 
-    def __init__(self, login: Login, dispatcher: Dispatcher, metadata: Metadata) -> None:
+    def __init__(
+        self, login: Login, dispatcher: Dispatcher, metadata: Metadata, on_hang: Callable[[], None]
+    ) -> None:
+        self._on_hang = on_hang
         self._login = login
         self._dispatcher = dispatcher
         self._clock = dispatcher.clock
@@ -130,6 +134,7 @@ class TokenChecks:
                 if (yield from self._hangs(connection, request)):
                     token.rejected_by.add(connection)
                     self._login.renew_if_rejected(connection)  # before it hangs on other members
+                    self._on_hang()
                 outcome = request.outcome
             finally:
                 request.cancel()

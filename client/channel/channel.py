@@ -14,9 +14,9 @@ from typing import Final
 
 from ...balancers import api
 from ...balancers.adapter import as_request_aware, is_request_aware
-from ...balancers.api import DoneInfo, Failure, PickInfo, RequestKind, ResponseHeader
+from ...balancers.api import DoneInfo, Failure, PickInfo, RequestKind
 from ..auth.login import Login
-from ..auth.sources import Source
+from ..auth.sources import Password, Source
 from ..endpoints import Endpoint, configured_url
 from ..errors import ClientClosed, ClientForked
 from ..runtime import events, forks
@@ -27,6 +27,7 @@ from .candidates import Candidates
 from .checks import Checks, health
 from .cluster_guard import ClusterGuard
 from .endpoint_view import ConnectivityState, EndpointView, HeldWrites, combine_views
+from .history import Change, History
 from .pool import Pool
 from .reconnect_backoff import ReconnectBackoff
 from .runtime import Runtime
@@ -71,9 +72,10 @@ class Channel:
         self.check_open = dispatcher.check_open
         self._changes = StateChanges(dispatcher.logs, clock, on_ejection)
         self.login = Login(credentials, dispatcher)
-        self.checks = Checks(self.login, dispatcher, metadata, has_certificate)
-        leave = partial(dispatcher.defer, self._leave_cluster)
-        self.guard = ClusterGuard(self.safeguards.verify_cluster, cluster_id, dispatcher.log, leave)
+        self.history = history = History(dispatcher, cluster_id or 0)
+        history.subscribe(self._history_changed)
+        self.checks = Checks(self.login, dispatcher, history, metadata, has_certificate)
+        self.guard = ClusterGuard(self.safeguards.verify_cluster, history, dispatcher.log)
         parts = dispatcher, self.checks, self.guard
         self.pool = Pool(
             self,
@@ -180,19 +182,6 @@ class Channel:
         if subchannel.state is _READY and not subchannel.info.is_learner:
             self.checks.tokens.unanswered(subchannel)
 
-    def saw(self, header: ResponseHeader) -> None:
-        """Record the revision of a response, for monotonic reads."""
-        with self.dispatcher.lock:
-            self.guard.saw(header)
-
-    def rewind(self, revision: int, seen: int) -> None:
-        """Handle a linearizable read below a revision that was seen before the read was sent."""
-        with self.dispatcher.lock:
-            if seen > self.guard.revision:  # another read has noticed it
-                return
-            self.guard.revision = revision
-        events.revision_went_back(revision, seen)
-
     def holds(self, request: PickInfo) -> bool:
         """Return whether the balancer holds a write back although it has an eligible endpoint."""
         if not self._is_aware or request.kind is not RequestKind.WRITE:
@@ -233,12 +222,13 @@ class Channel:
         with self.dispatcher.lock:
             return sum(e.is_connected for e in self.pool.current.values() if e not in besides)
 
-    def _leave_cluster(self, is_overturned: bool) -> None:
-        """Reopen all streams, so that watches and leases notice the new cluster at once."""
-        for callback in self.guard.on_change + (self.guard.on_overturn if is_overturned else []):
-            callback()
-        for url in list(self.pool.current):
-            self._execute(api.Drain(url))
+    def _history_changed(self, change: Change) -> None:
+        """Reopen all streams in another cluster, so that watches and leases notice it at once."""
+        if change in (Change.REPLACED, Change.OVERTURNED):
+            if isinstance(self.login.source, Password):
+                self.login.session.discard(self.login.session.token)
+            for url in list(self.pool.current):
+                self._execute(api.Drain(url))
 
     # Events for the balancer
 

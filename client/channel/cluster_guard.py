@@ -28,12 +28,13 @@ from enum import Enum, auto
 from math import inf
 from typing import Final, NamedTuple, TypeAlias
 
-from ...balancers.api import Identity, ResponseHeader
+from ...balancers.api import Identity
 from ...protos.errors import Code
 from ..errors import CallError, ConnectionLost, NotSent, WrongCluster
 from ..runtime import events
 from .checks.identity import MemberList
 from .endpoint_view import ConnectivityState
+from .history import History
 from .subchannel import Contact, State, Subchannel
 
 GRACE_SECONDS: Final = 0.5
@@ -73,41 +74,26 @@ Task: TypeAlias = ListMembers | Recheck
 
 
 class ClusterGuard:
-    """The client's cluster ID, and the latest revision seen in it. Guarded by the channel's lock.
+    """The election of the client's cluster ID. Guarded by the channel's lock.
 
     Args:
         is_wanted: Whether the balancer asks for the check. A pinned ID is checked regardless.
-        pinned: The configured cluster ID, if any.
+        history: Gets the result. If it has an ID already, that is pinned.
         log: Collects an event to log after the lock is released.
-        schedule: Collects a task to execute after the lock is released.
     """
 
-    def __init__(
-        self,
-        is_wanted: bool,
-        pinned: int | None,
-        log: Callable[..., None],
-        schedule: Callable[[bool], None],
-    ) -> None:
-        self.is_enabled = is_wanted or pinned is not None
-        self._is_pinned = pinned is not None
+    def __init__(self, is_wanted: bool, history: History, log: Callable[..., None]) -> None:
+        self._is_pinned = bool(history.cluster_id)
+        self.is_enabled = is_wanted or self._is_pinned
+        self._history = history
         self._log = log
-        self._schedule = schedule
-        self.cluster_id = self._last_id = pinned or 0
-        """The client's cluster, or 0 while it is undecided."""
-        self.revision = 0
-        """The highest revision that the client has seen in its cluster."""
         self.conflict = ""
         """Why no endpoint can serve until the configuration or the servers change, or empty."""
         self.elects_at = inf
         """When to decide without the endpoints that are still connecting."""
-        self.on_change: list[Callable[[], None]] = []
-        """The callbacks for every :class:`LeaveCluster`."""
-        self.on_overturn: list[Callable[[], None]] = []
-        """The callbacks for a cluster that the client should never have used."""
-        self._trust = Trust.UNDECIDED
+        self._trust = Trust.CONFIRMED if self._is_pinned else Trust.UNDECIDED
         self._was_confirmed = False
-        """Whether ``_last_id`` had a majority."""
+        """Whether the history's ID had a majority."""
         self._overturned_id = 0
         self._lists: dict[int, MemberList | None] = {}
         """The member list of each candidate, or None while it is being read."""
@@ -122,14 +108,14 @@ class ClusterGuard:
         self._blocked_until = inf
         """When that ended. It still explains earlier calls."""
 
+    @property
+    def cluster_id(self) -> int:
+        """The ID that a connection must report, or 0 while that is undecided."""
+        return 0 if self._trust in (Trust.UNDECIDED, Trust.TIED) else self._history.cluster_id
+
     def checks(self, endpoints: int) -> bool:
         """Return whether a new connection must report its cluster ID before it serves."""
         return self._is_pinned or (self.is_enabled and endpoints > 1)
-
-    def saw(self, header: ResponseHeader) -> None:
-        """Record the revision of a response, unless it is from another cluster."""
-        if header.cluster_id == self.cluster_id and (revision := header.revision) > self.revision:
-            self.revision = revision
 
     def answered(self, task: Task, result: MemberList | Identity | str) -> None:
         """Record the result of a task, which is the reason if it failed."""
@@ -173,7 +159,7 @@ class ClusterGuard:
         """Start over if the application has removed every endpoint of the current cluster."""
         remaining = {self._last_report(each) for each in subchannels}
         if not self._is_pinned and not (self.cluster_id and self.cluster_id in remaining):
-            self.cluster_id, self._trust = 0, Trust.UNDECIDED
+            self._trust = Trust.UNDECIDED
 
     def elect(
         self, subchannels: Sequence[Subchannel], now: float, reported: int, has_waited: bool
@@ -264,7 +250,7 @@ class ClusterGuard:
         elif is_majority:
             self._follow(best, Trust.CONFIRMED)
         elif self._trust is Trust.SUSPECT and others and (is_tie or best != self.cluster_id):
-            self.cluster_id, self._trust = 0, Trust.TIED
+            self._trust = Trust.TIED
         elif self._trust is Trust.UNDECIDED:
             if is_incomplete and not has_waited and best not in self._lists:
                 self.elects_at = min(elects_at, now + GRACE_SECONDS)
@@ -314,12 +300,9 @@ class ClusterGuard:
         return [Recheck(e, seconds + 2 * e.identity.seconds) for e in ours if e.identity]
 
     def _follow(self, cluster_id: int, trust: Trust) -> None:
-        if self._last_id not in (0, cluster_id):
-            self._log(events.cluster_changed, self._last_id, cluster_id)
-            self.revision = 0
-            self._overturned_id = 0 if self._was_confirmed else self._last_id
-            self._schedule(not self._was_confirmed)
-        self.cluster_id = self._last_id = cluster_id
+        if (previous := self._history.cluster_id) != cluster_id:
+            self._overturned_id = 0 if self._was_confirmed else previous
+        self._history.follow(cluster_id, overturns=not self._was_confirmed)
         self._trust, self._was_confirmed = trust, trust is Trust.CONFIRMED
         self._lists.clear()
 

@@ -41,6 +41,8 @@ class EndpointSet(Generic[Setup]):
 
     def begin(self, channel: Channel) -> bool:
         """Start connecting, or return False if already started. Raises ClientClosed."""
+        if self._channel is not None:  # deferred work may get here while change() holds the lock
+            return False
         with self._lock:
             if self._channel is not None:
                 return False

@@ -100,8 +100,6 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         batch_reads=config.batch_reads,
         slow_call_seconds=config.slow_call_threshold or math.inf,
     )
-    if isinstance(credentials, Password):
-        channel.guard.on_change.append(lambda: session.discard(session.token))
     if not environment.current().is_simulated:  # the page is read with a blocking socket
         caller.version_page = partial(read_version, config)
     if metrics is not None:

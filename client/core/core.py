@@ -15,6 +15,7 @@ from ...ordered_set import OrderedSet
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
+from ..channel.history import Change, History
 from ..channel.plain_password import InsecurePasswordWarning
 from ..channel.runtime import Runtime
 from ..config import Config
@@ -35,6 +36,7 @@ if TYPE_CHECKING:  # imported on first use, because many applications open no st
 
 AnyPump = TypeVar("AnyPump", bound="Pump[Any, Any]")
 
+_Pumps: TypeAlias = "WeakValueDictionary[Any, Any]"
 _WatchKey: TypeAlias = tuple[bool, str, Metadata]
 
 
@@ -57,7 +59,9 @@ class ClientCore(Generic[AnyPump]):
         """By the token in a view's metadata, which must renew the view's leases too."""
         self._default_pumps: list[AnyPump] = []
         """Keeps the client's own pumps. Any other lasts only while it is in use."""
-        caller.channel.guard.on_overturn.append(partial(_lose_leases, self._keep_alives))
+        caller.channel.history.subscribe(
+            partial(_on_history_change, caller.channel.history, self._watches, self._keep_alives)
+        )
         self.claims: dict[bytes, Any] = {}
         """The locks and candidacies that may have a key, by its full key."""
         self.leases: OrderedSet[Any] = OrderedSet()
@@ -178,9 +182,12 @@ class ClientCore(Generic[AnyPump]):
         is_named: bool = False,
     ) -> AnyPump:
         """Create a pump whose requests carry ``metadata``. Its streams also carry ``own``."""
+        from ..streams.stream import SUSPECT_RESTORE
+
         options = self._own_caller.options
         caller = self._own_caller.with_options(options._replace(metadata=metadata))
         pump = self._pump(caller, rpc, machine, own)
+        pump.subscribe(SUSPECT_RESTORE.subject, caller.channel.history.suspect)
         if self.root._closed_by is not None:  # close() has already listed the pumps
             machine.close(self.root._closed_by)
         if is_named or metadata != options.metadata:  # these may differ for every web request
@@ -292,11 +299,13 @@ class ClientCore(Generic[AnyPump]):
             return [*self._watches.values(), *self._keep_alives.values()]
 
 
-def _alive(pumps: WeakValueDictionary[Metadata, Any]) -> list[Any]:
+def _alive(pumps: _Pumps) -> list[Any]:
     """Return the pumps, even while another thread adds one."""
     return [pump for reference in pumps.valuerefs() if (pump := reference()) is not None]
 
 
-def _lose_leases(pumps: WeakValueDictionary[Metadata, Any]) -> None:
-    for pump in _alive(pumps):
+def _on_history_change(history: History, watches: _Pumps, leases: _Pumps, change: Change) -> None:
+    for pump in _alive(watches) if change is Change.REWOUND else ():
+        pump.update(partial(pump.machine.on_rewind, history.revision))
+    for pump in _alive(leases) if change is Change.OVERTURNED else ():
         pump.update(pump.machine.lose_all)

@@ -46,7 +46,7 @@ class MonotonicReadInterceptor(Interceptor):
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         if call.consistency is _QUORUM or call.target is not None:
             return proceed(call)
-        seen = self._channel.guard.revision if call.rpc is KV_RANGE or call.rpc is KV_TXN else 0
+        seen = self._channel.history.revision if call.rpc is KV_RANGE or call.rpc is KV_TXN else 0
         if call.rpc is KV_RANGE and (asked := call.request.revision):
             seen = asked if 0 < asked <= seen else 0  # newer revisions do not affect the result
         return self._read(call, proceed, seen) if seen else proceed(call)
@@ -74,7 +74,7 @@ class MonotonicReadInterceptor(Interceptor):
         revision = response.header.revision
         if (
             0 < revision < seen
-            and revision < self._channel.guard.revision
+            and revision < self._channel.history.revision
             and call.sent_at is not None
         ):
             return (
@@ -102,7 +102,7 @@ class NewerData:
         call, seen = self._call, self._request.min_revision
         newest = yield from self.search(stale)
         revision = newest.header.revision
-        if revision >= min(seen, self._channel.guard.revision):
+        if revision >= min(seen, self._channel.history.revision):
             return newest
         if self._channel.safeguards.monotonic_reads != "strict":
             events.stale_read(call.subchannel.url, revision, seen)

@@ -72,7 +72,7 @@ class PickInterceptor(Interceptor):
             return (yield from send_to_target(self._tracker, call, call.target, proceed))
         channel, clock, state, rpc = self._channel, call.clock, call.state, call.rpc
         request = call.pick_info or pick_info_of(rpc, call.request, call.consistency)
-        kind, is_small, seen = request.kind, request.is_small, channel.guard.revision
+        kind, is_small, seen = request.kind, request.is_small, channel.history.revision
         now = clock()
         subchannel = channel.pick(request, now, state.tried if state else ())
         if call.excluded is not None and (subchannel is None or subchannel in call.excluded):
@@ -117,7 +117,7 @@ class PickInterceptor(Interceptor):
                 response = yield from proceed(call)
             if channel.reads_headers and call.sent_at is not None:
                 header = getattr(response, "header", None)
-                if header is not None and header.cluster_id != channel.guard.cluster_id:
+                if header is not None and header.cluster_id != channel.history.cluster_id:
                     self._check_cluster(subchannel, header.cluster_id)
         except BaseException as error:
             self._report_failure(call, request, error)
@@ -133,7 +133,7 @@ class PickInterceptor(Interceptor):
             self._timeouts.responded(seconds, ended)
         revision = seen if header is None else header.revision
         if header is not None and revision > seen:
-            channel.saw(header)
+            channel.history.observe_revision(header)
         try:
             channel.done(subchannel, _new(DoneInfo, (request, None, seconds, header, False)), ended)
         except Exception as error:  # from a custom balancer
@@ -208,4 +208,4 @@ class PickInterceptor(Interceptor):
             return
         is_linearizable = consistency_of(call.rpc, call.request) is Consistency.QUORUM
         if is_linearizable and self._channel.has_endpoint(call.subchannel.url):
-            self._channel.rewind(revision, seen)
+            self._channel.history.rewind(revision, seen)

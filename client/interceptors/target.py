@@ -31,7 +31,7 @@ def send_to_target(tracker: AttemptTracker, call: Call, target: str, proceed: Pr
     finally:
         registration.leave()
     if (header := getattr(response, "header", None)) is not None:
-        channel.saw(header)
+        channel.history.observe_revision(header)
     return response
 
 

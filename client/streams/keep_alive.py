@@ -46,6 +46,7 @@ from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import PermissionDenied, Unauthenticated
 from .renewal_streams import RenewalStream, Request, StreamDemand
 from .stream import (
+    SUSPECT_RESTORE,
     Actions,
     CancelStream,
     Notify,
@@ -131,8 +132,6 @@ class Renewal:
     """The send time of the latest acknowledged request."""
     scheduled_at: float = _NEVER
     """The time of this renewal's valid entry in the machine's schedule."""
-    streams_seen: int = 0
-    """The number of streams that had responded when this lease was added or last acknowledged."""
 
     @classmethod
     def granted(cls, lease_id: int, ttl_seconds: int, sent_at: float) -> Renewal:
@@ -158,17 +157,6 @@ class Renewal:
 
 
 _Stream: TypeAlias = RenewalStream[Renewal]
-
-
-@dataclass(frozen=True, slots=True)
-class Resumed:
-    """The subject of a Notify that the cluster may have been restored from a snapshot.
-
-    It follows a lease's first response after any new stream has responded, and a revision that went
-    backward.
-    """
-
-    renewal: Renewal
 
 
 class _Entry(NamedTuple):
@@ -247,8 +235,6 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         """The main stream and then the extra ones, by number."""
         self._numbers = count(1)
         self._demand = StreamDemand()
-        self._streams_seen = 0
-        """The number of streams that have ever responded."""
         self._timeouts: Counter[float] = Counter()
         """The response timeouts of all renewals."""
         self._timeout_seconds = _NEVER
@@ -268,7 +254,6 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             renewal.loss, renewal.cause = LossReason.CLOSED, self.closed_by
             return ()
         renewal.added_at = self._checked_at = now
-        renewal.streams_seen = self._streams_seen
         self._renewals.setdefault(renewal.lease_id, []).append(renewal)
         self._count_timeout(renewal.response_timeout_seconds, 1)
         self._plan(renewal, now)
@@ -490,7 +475,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     # Responses
 
     def _on_response(self, stream: _Stream, message: LeaseKeepAliveResponse, now: float) -> None:
-        self._check_revision(stream, message.header.revision)
+        if message.TTL > 0:  # the users of a lost lease start over anyway
+            self._check_revision(stream, message.header.revision)
         busy_seconds = now - stream.silent_since
         request = stream.responded(message.ID, now)
         if request is not None:
@@ -514,11 +500,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     def _check_revision(self, stream: _Stream, revision: int) -> None:
         """Look for signs of a restore. Revisions are comparable only within a stream."""
-        if stream.revision is None:
-            self._streams_seen += 1
-        elif revision < stream.revision:
-            for renewal in self._all_renewals():
-                self._do(Notify(Resumed(renewal)))
+        if stream.revision is None or revision < stream.revision:
+            self._do(SUSPECT_RESTORE)
         stream.revision = revision
 
     def _prolong(self, renewal: Renewal, ttl_seconds: int, sent_at: float, now: float) -> None:
@@ -533,9 +516,6 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 return
             self._backlog.discard(renewal)
             self._plan(renewal, now)
-        if renewal.streams_seen != self._streams_seen:
-            renewal.streams_seen = self._streams_seen
-            self._do(Notify(Resumed(renewal)))
 
     # Failures
 

@@ -11,7 +11,7 @@ from operator import attrgetter
 from typing import Final
 
 from ..runtime import forks
-from .watch import WatchBatch, WatchEvent, WatchOptions, to_events
+from .watch import Resumption, WatchBatch, WatchEvent, WatchOptions, to_events
 from .watcher import RawBatch
 
 READ_AHEAD_EVENTS: Final = 256
@@ -48,7 +48,8 @@ class ReadPosition:
     def consume(self, batch: RawBatch) -> WatchBatch:
         """Read the next revision as a whole, after all earlier events have been read."""
         self._run = _Run(max(self.revision, batch.revision), ())
-        return WatchBatch(batch.revision, tuple(self._convert(batch)))
+        kind = Resumption if batch.is_resumption else WatchBatch
+        return kind(batch.revision, tuple(self._convert(batch)))
 
     def next_event(self) -> WatchEvent | None:
         """Return the next converted event, if there is one."""

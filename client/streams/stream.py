@@ -109,6 +109,10 @@ class Notify:
     subject: object
 
 
+SUSPECT_RESTORE: Final = Notify("history")
+"""Report a sign of a restore to the client's :class:`.History`."""
+
+
 @dataclass(frozen=True, slots=True)
 class ReadRevision:
     """Read the store's revision linearizably, and report it to ``revision_read``."""

@@ -148,6 +148,10 @@ class WatchBatch:
         return not self.events
 
 
+class Resumption(WatchBatch):
+    """The progress notification of a recipe's watch that has resumed, possibly after a restore."""
+
+
 @dataclass(frozen=True, slots=True)
 class WatchOptions:
     """The validated arguments of :func:`watch`."""
@@ -236,7 +240,7 @@ def _known_revision(caller: Caller, start_revision: int) -> int:
 
     A cluster below it has lost data. A start revision beyond it may just be in the future.
     """
-    return min(start_revision - 1, caller.channel.guard.revision) if start_revision else 0
+    return min(start_revision - 1, caller.channel.history.revision) if start_revision else 0
 
 
 def _no_key() -> Refused:
@@ -261,9 +265,9 @@ def watch_after(
     If the cluster loses data between the read and the watch, the watch raises HistoryLost. With
     only ``start_revision``, it would stay silent until the cluster reached that revision again.
 
-    ``notify_resumed`` requests a progress notification each time the watch resumes, and every ten
-    minutes. A restored store that has caught up with its former revision looks like the original,
-    so the caller can detect the restore only by comparing data.
+    ``notify_resumed`` requests a :class:`Resumption` each time the watch resumes, and a progress
+    notification every ten minutes. A restored store that has caught up with its former revision
+    looks like the original, so the caller can detect the restore only by comparing data.
     """
     options = watch(
         caller, key, range_end, prefix=prefix, filters=filters, progress_notify=notify_resumed

@@ -38,6 +38,7 @@ from ..auth.token import TokenRejections
 from ..error_handler.classification import is_about_token, nothing_came_of
 from ..errors import (
     CallError,
+    HistoryLost,
     NotEtcd,
     PermissionDenied,
     ReplyTooLarge,
@@ -48,6 +49,7 @@ from .private_range import NONCE_BYTES
 from .progress import ProgressRequests
 from .silence import SilenceChecks, Step
 from .stream import (
+    SUSPECT_RESTORE,
     Actions,
     CancelStream,
     CheckPermission,
@@ -169,6 +171,14 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             for watcher, known_revision in lost:
                 self._end(watcher, history_lost(watcher, known_revision, header))
             self._check_history()
+        return self._settle(now)
+
+    def on_rewind(self, revision: int, now: float) -> Actions[WatchRequest]:
+        """Check the watches that are ahead of a restored cluster. A proxy keeps them open."""
+        for watcher in self._live.values():
+            if watcher.known_revision > revision:
+                self._history.add(watcher)
+        self._check_history()
         return self._settle(now)
 
     def permission_checked(
@@ -582,6 +592,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._progress.discard(watcher)
         watcher.end(error)
         self._do(Notify(watcher))
+        if isinstance(error, HistoryLost):
+            self._do(SUSPECT_RESTORE)
 
     def _max_bytes(self, watcher: Watcher) -> int:
         """Return the current byte limit of a live or paused watch."""

@@ -66,6 +66,7 @@ class RawBatch:
     """The response header, which identifies the sending member and its revision."""
     size_bytes: int = field(default=0, compare=False, repr=False)
     """The size of the responses that end with this batch. An event keeps its response in memory."""
+    is_resumption: bool = field(default=False, compare=False, repr=False)
 
 
 class Watcher:
@@ -208,7 +209,7 @@ class Watcher:
             self.start_revision = self.next_revision = self.next_revision or header.revision + 1
             self.replay.started_at(self.next_revision)
         elif self.notify_resumed and not self.is_unblocking:
-            self._queue.append(RawBatch(self.next_revision - 1, (), header))
+            self._queue.append(RawBatch(self.next_revision - 1, (), header, is_resumption=True))
         self.watch_id = watch_id
         self.state = WatcherState.LIVE
         self.created = True
@@ -299,7 +300,7 @@ class Watcher:
 
     def queue_progress(self) -> None:
         """Queue a progress notification at the position. Consecutive notifications merge."""
-        if self._queue and not self._queue[-1].events:
+        if self._queue and not (self._queue[-1].events or self._queue[-1].is_resumption):
             self._queue.pop()
         revision = min(self.next_revision - 1, self.known_revision)
         self._queue.append(RawBatch(revision, (), self.header))
@@ -337,7 +338,9 @@ class Watcher:
         else:
             self._queue.popleft()
             self._taken = 0
-            batch = RawBatch(first.revision, taken, first.header, first.size_bytes)
+            batch = RawBatch(
+                first.revision, taken, first.header, first.size_bytes, first.is_resumption
+            )
         self._buffered -= len(batch.events)
         self.buffered_bytes -= batch.size_bytes
         return batch

@@ -23,15 +23,15 @@ from weakref import WeakValueDictionary
 
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..arguments import Duration, Ttl
+from ..channel.history import Change
 from ..core.service_base import ServiceBase
 from ..errors import ClientClosed, EtcdError, InvalidArgument, LeaseLost, LeaseNotFound
 from ..keys import LeaseLike
 from ..operations import lease as flows
 from ..operations.lease import LeaseGrant, LeaseRevocation, LeaseTimeToLive
-from ..runtime.callbacks import call_back
 from ..runtime.clock import clock_that_counts_sleep
 from ..runtime.waiting import Event, cleanup, postponable, shielded, undone_by
-from ..streams.keep_alive import LossReason, Renewal, Resumed
+from ..streams.keep_alive import LossReason, Renewal
 from ..streams.lease import Opening, keep_alive, renewed_ttl
 from ..streams.release import RELEASE_SECONDS
 from ..telemetry import losses
@@ -71,7 +71,7 @@ class Lease:
         """False for a lease that was granted elsewhere and outlives this object."""
         self._started = False
         """Whether the lease is open or being opened."""
-        self._resume_callbacks: list[Callable[[], None]] = []
+        self._history_callbacks: list[Callable[[Change], None]] = []
         self._granted: LeaseGrant | None = None
         """None until the lease is open. The next two attributes are unset until then."""
         self._renewal: Renewal
@@ -115,21 +115,19 @@ class Lease:
         self._lost.add_callback(partial(_report_loss, self._caller.observer, renewal, granted.ttl))
         self._caller.observer.lease_kept(renewal)
         pump.subscribe(renewal, self._on_end)
-        pump.subscribe(Resumed(renewal), self._resumed)
         pump.update(partial(machine.add, renewal))
 
-    def _on_resume(self, callback: Callable[[], None]) -> None:
-        """Call back, without locks, whenever the cluster may have been restored from a snapshot.
+    def _follow_history(self, callback: Callable[[Change], None]) -> None:
+        """Subscribe to the cluster's history until the lease ends."""
+        self._history_callbacks.append(callback)
+        self._caller.channel.history.subscribe(callback)
+        if self._renewal.loss is not None:
+            self._unfollow_history()
 
-        That is after the first acknowledged renewal that follows a reconnection, and when the
-        revision in a keep-alive response goes backward. Calls may be spurious. The callback must
-        not block, and stays registered until the lease ends.
-        """
-        self._resume_callbacks.append(callback)
-
-    def _resumed(self) -> None:
-        for callback in tuple(self._resume_callbacks):
-            call_back(callback)
+    def _unfollow_history(self) -> None:
+        callbacks, self._history_callbacks = self._history_callbacks, []
+        for callback in callbacks:
+            self._caller.channel.history.unsubscribe(callback)
 
     def _refresh(self) -> None:
         """Mark the lease as lost if its deadline has passed."""
@@ -140,8 +138,7 @@ class Lease:
         """Notify the observer and any waiters that renewal has stopped."""
         _, pump = self._core.for_leases()
         pump.unsubscribe(self._renewal)
-        pump.unsubscribe(Resumed(self._renewal))
-        self._resume_callbacks.clear()
+        self._unfollow_history()
         self._caller.observer.lease_ended(self._renewal)
         if self._renewal.loss is LossReason.EXPIRED:
             self._forget()
@@ -287,7 +284,7 @@ class Lease:
         machine, pump = self._core.for_leases()
         pump.update(partial(machine.remove, self._renewal, reason))
         pump.unsubscribe(self._renewal)
-        pump.unsubscribe(Resumed(self._renewal))
+        self._unfollow_history()
 
     def _forget(self) -> None:
         """Exclude the lease from revocation on client close: it is gone, or must stay alive."""

@@ -86,7 +86,8 @@ class Sweeper:
         log = self._logs.get(lease)
         if log is None:
             log = self._logs.setdefault(lease, ClaimLog())
-            lease._on_resume(partial(self._add, lease, lease, partial(self._sweep, lease), (0.0,)))
+            sweep = partial(self._sweep, lease)
+            lease._follow_history(lambda _: self._add(lease, lease, sweep, (0.0,)))
         return log
 
     def expect_late_write(self, lease: Lease, key: bytes, value: bytes) -> None:

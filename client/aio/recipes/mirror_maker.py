@@ -36,7 +36,7 @@ from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.async_waiting import shielded, sleep, undone_by
 from ...runtime.clock import monotonic
-from ...streams.watch import WatchBatch, watch_after
+from ...streams.watch import Resumption, WatchBatch, watch_after
 from ..drivers.core import AsyncCore
 from ..kv import AsyncKV
 from ..watch import AsyncWatch
@@ -93,8 +93,6 @@ class AsyncMirrorMaker:
         self._open_called = self._is_open = False
         self._last_error: Exception | None = None
         self._watch: AsyncWatch | None = None
-        self._creations = 0
-        """The watch's creation count when the source's history was last checked."""
         self._checkpointed_at = 0.0
         self._position = 0
         """The revision up to which all changes to already compared keys have been applied."""
@@ -346,7 +344,9 @@ class AsyncMirrorMaker:
             self._core.caller, revision, self._route.prefix, prefix=True, notify_resumed=True
         )
         async with AsyncWatch(self._core, options) as watch:
-            self._watch, self._creations = watch, 0
+            with self._condition:
+                self._meter.forget_questions()
+            self._watch = watch
             try:
                 await self._check_history()  # first, because applying changes moves the witness
                 await self._compare_keys(watch)
@@ -364,7 +364,7 @@ class AsyncMirrorMaker:
             batches, batch = await self._merge_batches(watch, batch)
             await self._apply(batches)
         if batch is not None:
-            await self._apply_progress(watch, batch.revision)
+            await self._apply_progress(batch)
 
     async def _merge_batches(
         self, watch: AsyncWatch, batch: WatchBatch
@@ -399,10 +399,10 @@ class AsyncMirrorMaker:
             self._checkpointed_at = monotonic()
         self._reached(then.revision)
 
-    async def _apply_progress(self, watch: AsyncWatch, revision: int) -> None:
+    async def _apply_progress(self, batch: WatchBatch) -> None:
         """Record a progress notification."""
-        if watch._watcher.attempts != self._creations:  # resumed, possibly on a restored store
-            self._creations = watch._watcher.attempts
+        revision = batch.revision
+        if isinstance(batch, Resumption):
             await self._check_history()
             with self._condition:
                 self._meter.forget_questions()

@@ -60,7 +60,8 @@ class AsyncPresence:
         self._lease: AsyncLease | None = None
         self._written: Entries = {}
         self._is_lost = False
-        self._resumptions = self._verified_resumptions = 0
+        self._history = core.caller.channel.history
+        self._verified_epoch = 0
         self.last_error: Exception | None = None
         """The error of the last attempt to write the keys, or None if it succeeded."""
         self.is_settled = False
@@ -109,7 +110,8 @@ class AsyncPresence:
 
     async def _resync(self, seconds: float) -> None:
         if self._lease is not None:  # otherwise, the first write may not be due yet
-            self._on_resume()
+            self._history.suspect()
+            self._watch_loop.wake()
             await self._watch_loop.catch_up(seconds)
 
     # Background work
@@ -150,11 +152,11 @@ class AsyncPresence:
             lease = self._kv.lease(self._ttl)
             await lease.open()
             lease.lost.add_callback(lambda _: self._on_lost())
-            lease._on_resume(self._on_resume)
+            lease._follow_history(lambda _: self._watch_loop.wake())
             self._lease = lease
-        if (resumptions := self._resumptions) != self._verified_resumptions:
+        if (epoch := self._history.epoch) != self._verified_epoch:
             await self._verify()
-            self._verified_resumptions = resumptions
+            self._verified_epoch = epoch
         wanted = self._entries(self._lease.id)
         if wanted != self._written:
             try:
@@ -189,10 +191,6 @@ class AsyncPresence:
         watch = KeyDeletion(self._core, own, on_deleted)
         watch.start(revision)
         self._watch_loop.watches.append(watch)
-
-    def _on_resume(self) -> None:
-        self._resumptions += 1
-        self._watch_loop.wake()
 
     def _on_lost(self) -> None:
         self._is_lost = True

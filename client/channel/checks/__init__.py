@@ -16,6 +16,7 @@ from ...runtime import events
 from ...runtime.dispatcher import Dispatcher
 from ...runtime.flow import AttemptFailed, Flow, Metadata, T, with_metadata
 from ..failure_reason import cause
+from ..history import History
 from ..subchannel import Subchannel
 from .requests import ReadableKey, Requests
 
@@ -36,13 +37,18 @@ class Checks:
     """The background execution of checks. Call the methods without the lock."""
 
     def __init__(
-        self, login: Login, dispatcher: Dispatcher, metadata: Metadata, has_certificate: bool
+        self,
+        login: Login,
+        dispatcher: Dispatcher,
+        history: History,
+        metadata: Metadata,
+        has_certificate: bool,
     ) -> None:
         self._dispatcher = dispatcher
         self._shared = login, dispatcher, ReadableKey(login, dispatcher), has_certificate
         self.metadata = metadata
         """The client's ``metadata`` setting, which every check carries."""
-        self.tokens = TokenChecks(login, dispatcher, metadata)
+        self.tokens = TokenChecks(login, dispatcher, metadata, history.suspect)
         self._asked_if_proxy: set[str] = set()
         self.on_response: Callable[[float, float], None] = lambda _seconds, _now: None
         """Gets the duration and end time of each probe or check that a member responded to."""

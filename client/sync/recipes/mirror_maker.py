@@ -37,7 +37,7 @@ from ...recipes.mirroring.takeover import is_same_history
 from ...runtime import events
 from ...runtime.clock import monotonic
 from ...runtime.waiting import shielded, sleep, undone_by
-from ...streams.watch import WatchBatch, watch_after
+from ...streams.watch import Resumption, WatchBatch, watch_after
 from ..drivers.core import SyncCore
 from ..kv import KV
 from ..watch import Watch
@@ -94,8 +94,6 @@ class MirrorMaker:
         self._open_called = self._is_open = False
         self._last_error: Exception | None = None
         self._watch: Watch | None = None
-        self._creations = 0
-        """The watch's creation count when the source's history was last checked."""
         self._checkpointed_at = 0.0
         self._position = 0
         """The revision up to which all changes to already compared keys have been applied."""
@@ -347,7 +345,9 @@ class MirrorMaker:
             self._core.caller, revision, self._route.prefix, prefix=True, notify_resumed=True
         )
         with Watch(self._core, options) as watch:
-            self._watch, self._creations = watch, 0
+            with self._condition:
+                self._meter.forget_questions()
+            self._watch = watch
             try:
                 self._check_history()  # first, because applying changes moves the witness
                 self._compare_keys(watch)
@@ -363,7 +363,7 @@ class MirrorMaker:
             batches, batch = self._merge_batches(watch, batch)
             self._apply(batches)
         if batch is not None:
-            self._apply_progress(watch, batch.revision)
+            self._apply_progress(batch)
 
     def _merge_batches(
         self, watch: Watch, batch: WatchBatch
@@ -398,10 +398,10 @@ class MirrorMaker:
             self._checkpointed_at = monotonic()
         self._reached(then.revision)
 
-    def _apply_progress(self, watch: Watch, revision: int) -> None:
+    def _apply_progress(self, batch: WatchBatch) -> None:
         """Record a progress notification."""
-        if watch._watcher.attempts != self._creations:  # resumed, possibly on a restored store
-            self._creations = watch._watcher.attempts
+        revision = batch.revision
+        if isinstance(batch, Resumption):
             self._check_history()
             with self._condition:
                 self._meter.forget_questions()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Generator
 from contextvars import Context
 from dataclasses import dataclass, field
@@ -11,10 +12,12 @@ from typing import Any
 from google.protobuf.message import Message
 
 from etcd_pinwheel.client.channel.cluster_guard import ClusterGuard
+from etcd_pinwheel.client.channel.history import History
 from etcd_pinwheel.client.error_handler.classification import AttemptError
 from etcd_pinwheel.client.error_handler.decision import Idempotency
 from etcd_pinwheel.client.errors import LeaseNotFound
 from etcd_pinwheel.client.interceptors import CallOptions
+from etcd_pinwheel.client.runtime.dispatcher import Dispatcher
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import (
@@ -179,7 +182,8 @@ class StoreCall:
     def __init__(self) -> None:
         self.channel = self
         self.closed = None
-        self.guard = ClusterGuard(False, None, lambda report: None, lambda task: None)
+        self.history = History(Dispatcher(None, float, lambda _: math.inf, None))
+        self.guard = ClusterGuard(False, self.history, print)
         self.kinds: list[Idempotency | None] = []
         self.ambiguous_failures: list[AttemptError] | None = None
         """The list in which the latest call collects attempts that may have been applied."""

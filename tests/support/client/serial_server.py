@@ -9,10 +9,9 @@ from random import Random
 from typing import Any
 
 from etcd_pinwheel.client.errors import PermissionDenied
-from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal, Resumed
+from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
-    Notify,
     OnExtraStream,
     OpenStream,
     SendMessage,
@@ -50,7 +49,6 @@ class Simulation:
         self.denied: set[int] = set()
         self.renewals: list[Renewal] = []
         self.sent: list[int] = []
-        self.resumed: set[Renewal] = set()
         self.opened = self.peak_streams = self.abandoned = 0
         self._ttls: dict[int, int] = {}
         self._expiries: dict[int, float] = {}
@@ -119,8 +117,6 @@ class Simulation:
                 case CancelStream(unanswered):
                     self.abandoned += unanswered
                     self.streams.pop(number, None)
-                case Notify(Resumed(renewal)):
-                    self.resumed.add(renewal)
                 case _:
                     pass
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 import pytest
 
 from etcd_pinwheel import Client
+from etcd_pinwheel.client.runtime.clock import clock_that_counts_sleep
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.waiting import eventually
@@ -33,11 +33,9 @@ def test_leases_behind_a_distant_follower_survive_a_broken_connection(
             client = connect([proxy.endpoint], timeout=TTL)
             leases = [client.lease(TTL).open() for _ in range(LEASES)]
             cluster.delay(leader, follower, ROUND_TRIP_SECONDS / 2)
-            resumed: set[int] = set()
-            for lease in leases:
-                lease._on_resume(partial(resumed.add, lease.id))
             proxy.cut()
-            eventually(lambda: len(resumed) == LEASES, TTL)
+            cut_at = clock_that_counts_sleep()
+            eventually(lambda: all(each._renewal.renewed_at > cut_at for each in leases), TTL)
             assert sum(view.streams for view in client.endpoints.values()) > 1
             assert not any(lease.lost.is_set() for lease in leases)
             assert len(direct.leases.list()) == LEASES

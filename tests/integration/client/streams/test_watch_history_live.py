@@ -118,7 +118,7 @@ def test_a_quiet_watch_survives_thread_exhaustion(direct, positions, monkeypatch
 def test_a_restore_is_confirmed_for_a_user_with_limited_permissions(make):
     with secured(make=make) as etcd, Client(etcd.endpoints, timeout=SOON, **ALICE) as alice:
         latest = alice.put("a", "1").revision
-        alice._caller.channel.guard.revision = latest + 10  # as if seen before a restore
+        alice._caller.channel.history.revision = latest + 10  # as if seen before a restore
         with alice.watch("a", start_revision=latest + 11) as watch, pytest.raises(HistoryLost):
             watch.next_event(SOON)
 

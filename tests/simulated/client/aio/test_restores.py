@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from etcd_pinwheel import LossReason
+from etcd_pinwheel import HistoryLost, LossReason
+from etcd_pinwheel.client.channel.history import Change
 from tests.support.faults.simulated import PROMPT, RECONNECT, outage, simulated
 
 pytestmark = simulated(size=1)
@@ -86,3 +87,33 @@ async def test_a_reconnection_does_not_rewrite_a_registration(cluster, etcd, dir
         await cluster[0].restart()
         await asyncio.sleep(15)
         assert [kv.version for kv in await direct.get_prefix("services/")] == [1]
+
+
+@pytest.mark.parametrize(
+    ("restore", "change"), [("plain", Change.REWOUND), ("new_cluster_id", Change.REPLACED)]
+)
+async def test_a_call_reports_a_restore_to_the_subscribers_once(cluster, etcd, restore, change):
+    snapshot, history, changes = await cluster.snapshot(), etcd._caller.channel.history, []
+    await etcd.put("k", "v")
+    history.subscribe(changes.append)
+    await cluster.restore(snapshot, **RESTORES[restore])
+    await asyncio.gather(etcd.get("k"), etcd.get("k"))
+    assert (changes, history.epoch, history.revision) == ([change], 1, 1)
+
+
+async def test_a_read_that_proves_a_restore_ends_a_watch_that_is_still_open(etcd):
+    async with etcd.watch("k") as watch, etcd.watch("other") as unaffected:
+        # As behind a proxy, which keeps the stream open across the restore
+        watch._watcher.known_revision = etcd._caller.channel.history.revision = 100
+        await etcd.get("k")
+        with pytest.raises(HistoryLost):
+            await watch.next_event(PROMPT)
+        assert unaffected.established
+
+
+async def test_a_lease_that_has_ended_leaves_no_subscriber(etcd):
+    subscribers = etcd._caller.channel.history._subscribers
+    before = list(subscribers)
+    async with etcd.lease(TTL) as lease, etcd.lock("door", lease=lease):
+        assert list(subscribers) != before
+    assert list(subscribers) == before

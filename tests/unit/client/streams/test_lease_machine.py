@@ -11,8 +11,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel.client.errors import ClientClosed, PermissionDenied
-from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal, Resumed
+from etcd_pinwheel.client.streams.keep_alive import KeepAliveMachine, LossReason, Renewal
 from etcd_pinwheel.client.streams.stream import (
+    SUSPECT_RESTORE,
     CancelStream,
     Notify,
     OnExtraStream,
@@ -313,21 +314,22 @@ def test_reopening_renews_everything_at_once(script: Script) -> None:
 
 
 def test_the_first_response_after_a_reconnection_is_reported(script: Script) -> None:
-    resumed = Notify(Resumed(script.keep(1, 9)))
+    script.keep(1, 9)
     script.respond(1, 9)
     script.seen.clear()
     script.do(script.machine.broke(None, script.now))
     script.until(101.0)
-    assert resumed not in script.seen
+    assert SUSPECT_RESTORE not in script.seen
     script.respond(1, 9)
-    assert script.seen.count(resumed) == 1
+    assert script.seen.count(SUSPECT_RESTORE) == 1
     script.until(104.0)
     script.respond(1, 9)
-    assert script.seen.count(resumed) == 1
+    assert script.seen.count(SUSPECT_RESTORE) == 1
 
 
-def test_a_revision_that_goes_backward_is_reported_for_every_lease(script: Script) -> None:
-    renewals = [script.keep(lease_id, 9) for lease_id in (1, 2)]
+def test_a_revision_that_goes_backward_is_reported_once(script: Script) -> None:
+    script.keep(1, 9)
+    script.keep(2, 9)
     script.respond(1, 9, revision=50)
     script.until(103.0)
     script.respond(1, 9, revision=50)
@@ -336,7 +338,7 @@ def test_a_revision_that_goes_backward_is_reported_for_every_lease(script: Scrip
     script.until(106.0)
     script.respond(1, 9, revision=40)
     script.respond(2, 9, revision=41)
-    assert [script.seen.count(Notify(Resumed(each))) for each in renewals] == [1, 1]
+    assert script.seen.count(SUSPECT_RESTORE) == 1
 
 
 def test_removed_and_closed_leases_have_their_reason(script: Script) -> None:

@@ -29,11 +29,11 @@ def test_2000_leases_behind_a_follower_survive_a_broken_connection() -> None:
     simulation.run(3.7)
     simulation.cut()
     simulation.run(0.01)
-    simulation.resumed.clear()
+    simulation.sent.clear()
     simulation.run(10.5)
     assert not simulation.losses
     assert simulation.abandoned == 0
-    assert simulation.resumed == set(renewals)
+    assert len(set(simulation.sent)) == len(renewals)
 
 
 def test_few_leases_keep_one_stream() -> None:
