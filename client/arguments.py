@@ -146,7 +146,7 @@ def required_seconds(field: str, value: Any, *, or_zero: bool = False) -> float:
     return checked
 
 
-def patience(field: str, value: Any) -> float:
+def wait_seconds(field: str, value: Any) -> float:
     """Validate a wait timeout. Negative values become 0, and None becomes ``math.inf``."""
     number = in_seconds(value)
     if isinstance(number, Real) and not isinstance(number, bool) and number <= 0:

@@ -77,7 +77,7 @@ class EndpointStates:
 
     def sample(self) -> None:
         for url, view in self._etcd.endpoints.items():
-            standing = view.standing
+            standing = view.status
             reason = standing.reason if not standing.eligible or standing.ejected_until else ""
             seen = standing.pinned, standing.eligible, reason
             if self._last.get(url) != seen:

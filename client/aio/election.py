@@ -8,7 +8,7 @@ from types import TracebackType
 from typing import Final, Self, TypeVar, cast
 
 from ... import environment
-from ..arguments import Duration, Ttl, patience
+from ..arguments import Duration, Ttl, wait_seconds
 from ..error_handler.backoff import BackoffSequence
 from ..error_handler.retry_modes import is_temporary
 from ..errors import (
@@ -268,7 +268,7 @@ class AsyncLeaderWatch:
         if not self._begun:
             fix = "open it first: with client.election(...).observe() as leaders"
             raise InvalidArgument(f"the leader watch is not open; {fix}")
-        deadline = monotonic() + patience("timeout", timeout)
+        deadline = monotonic() + wait_seconds("timeout", timeout)
         while not self._closed:
             if self._has_update:
                 self._has_update = False

@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 
-from ..arguments import Duration, patience, plain_function
+from ..arguments import Duration, plain_function, wait_seconds
 from ..runtime.async_waiting import Event, shielded
 from ..runtime.callbacks import call_all
 from ..streams.keep_alive import LossReason
@@ -50,7 +50,7 @@ class AsyncLossSignal:
         Raises:
             InvalidArgument: ``timeout`` is not a number or None.
         """
-        seconds = patience("timeout", timeout)
+        seconds = wait_seconds("timeout", timeout)
         return self.is_set() or await self._event.wait(seconds)
 
     def add_callback(self, callback: Callable[[LossReason], object]) -> None:

@@ -16,7 +16,7 @@ from typing import Self
 
 from ...protos.etcdserverpb import WatchRequest
 from ...protos.rpcs import WATCH_WATCH
-from ..arguments import Duration, patience
+from ..arguments import Duration, wait_seconds
 from ..errors import InvalidArgument, WatchInterrupted
 from ..runtime.async_waiting import undone_by
 from ..runtime.clock import monotonic
@@ -274,7 +274,7 @@ class AsyncWatch:
 
 
 def _deadline(timeout: Duration | None) -> float:
-    return monotonic() + patience("timeout", timeout)
+    return monotonic() + wait_seconds("timeout", timeout)
 
 
 class AsyncBatches:

@@ -38,7 +38,9 @@ class Detachable:
                     outcome = yield own
                 except Exception as error:
                     outcome = error
-                must_wait = type(outcome) is InFlight and getattr(step, "patience", None) is None
+                must_wait = (
+                    type(outcome) is InFlight and getattr(step, "overdue_after", None) is None
+                )
                 step = outcome if must_wait else self._resume(outcome)
         except GeneratorExit:  # a finalizer must not start work
             step = None
@@ -84,8 +86,10 @@ def _shortened(step: Step | InFlight, seconds: float) -> Step | None:
     """Return a step that waits at most this long in place of the given one, if there is one."""
     if isinstance(step, InFlight) or seconds <= (step.seconds if isinstance(step, Sleep) else 0):
         return None
-    if isinstance(step, Send) and seconds < (inf if step.patience is None else step.patience):
-        return step._replace(patience=seconds)
+    if isinstance(step, Send) and seconds < (
+        inf if step.overdue_after is None else step.overdue_after
+    ):
+        return step._replace(overdue_after=seconds)
     if isinstance(step, AwaitChange) and seconds < (inf if step.seconds is None else step.seconds):
         return step._replace(seconds=seconds)
     return step

@@ -95,7 +95,7 @@ class TokenChecks:
             if token.metadata[0] not in (step.metadata or ()):
                 return (yield step)
             seconds = min(RESPONSE_SECONDS, (step.timeout_seconds or inf) / 2)
-            outcome = yield step._replace(patience=seconds)
+            outcome = yield step._replace(overdue_after=seconds)
             if type(outcome) is InFlight:
                 self.unanswered(step.subchannel)
                 give_up = partial(reject_if_known, step.subchannel, token)
@@ -126,7 +126,7 @@ class TokenChecks:
         """Send an empty transaction, which a member serves locally after it has checked a token."""
         empty = Send(connection, KV_TXN, TxnRequest(), CHECK_SECONDS, token.metadata)
         try:
-            outcome = yield empty._replace(patience=RESPONSE_SECONDS)
+            outcome = yield empty._replace(overdue_after=RESPONSE_SECONDS)
         except AttemptFailed as failed:
             outcome = failed.with_traceback(None)
         if type(request := outcome) is InFlight:

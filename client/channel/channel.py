@@ -421,7 +421,7 @@ class Channel:
     @property
     def is_forked(self) -> bool:
         """Whether this is a forked child, whose parent uses the client."""
-        forks.notice()
+        forks.check_fork()
         return isinstance(self.dispatcher.closed_by, ClientForked)
 
     def close(self, reason: ClientClosed | None = None) -> list[Subchannel]:

@@ -54,7 +54,7 @@ class Connection(Protocol):
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         """Return the callable for a unary RPC: ``call(request, timeout_seconds, metadata)``.
 
-        An optional fourth argument is :attr:`.Send.patience`.
+        An optional fourth argument is :attr:`.Send.overdue_after`.
         """
         ...
 

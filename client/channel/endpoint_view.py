@@ -45,7 +45,7 @@ class EndpointView:
     streams: int
     """The number of open streams, including those on a draining connection (after GOAWAY)."""
     standing: EndpointStatus
-    """The endpoint's status in the balancer."""
+    """Former name of :attr:`status`, which the constructor still takes."""
     health: Health | None = None
     """The result of the last probe, or None if there was none. ``health_aware`` sends probes."""
     transport: str = ""
@@ -57,6 +57,11 @@ class EndpointView:
     DNS name. The counters are then totals, and the other fields describe the best address."""
 
     @property
+    def status(self) -> EndpointStatus:
+        """The endpoint's status in the balancer."""
+        return self.standing
+
+    @property
     def last_error(self) -> str:
         """Why the endpoint currently receives no calls that need a quorum.
 
@@ -65,8 +70,8 @@ class EndpointView:
         """
         if self.state is not ConnectivityState.READY:
             return self.reason or f"{self.state.value}, {NO_REASON}"
-        if not self.standing.eligible:
-            return f"connected, but {self.standing.reason or 'not in use'}"
+        if not self.status.eligible:
+            return f"connected, but {self.status.reason or 'not in use'}"
         return ""
 
     @property
@@ -80,7 +85,7 @@ class EndpointView:
 
 def usability(view: EndpointView) -> tuple[bool, ...]:
     """Return a sort key that is highest for the address that is most likely to serve a call."""
-    is_ready, status = view.state is ConnectivityState.READY, view.standing
+    is_ready, status = view.state is ConnectivityState.READY, view.status
     return is_ready, status.eligible, not status.reason, view.state is ConnectivityState.CONNECTING
 
 
@@ -89,7 +94,7 @@ def combine_views(
 ) -> EndpointView:
     """Return the view of a DNS name, given all views and the counters of its former addresses."""
     views = [view for each, view in members.items() if each.startswith(f"{url}#")]
-    best = max(views, key=lambda view: (usability(view), view.standing.leader))
+    best = max(views, key=lambda view: (usability(view), view.status.leader))
     addresses = {view.url.partition("#")[2]: view for view in views}
     reasons = (
         f"{address}: {view.reason.removeprefix(f'{address}: ')}"
@@ -103,7 +108,7 @@ def combine_views(
         calls=removed["calls"] + sum(view.calls for view in views),
         failures=removed["failures"] + sum(view.failures for view in views),
         streams=sum(view.streams for view in views),
-        standing=replace(best.standing, ejections=sum(view.standing.ejections for view in views)),
+        standing=replace(best.status, ejections=sum(view.status.ejections for view in views)),
         addresses=addresses,
     )
 

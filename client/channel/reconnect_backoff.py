@@ -48,7 +48,7 @@ class ReconnectBackoff:
         self._backoff = Backoff(
             random or environment.new_random(),
             first_seconds=FIRST_BACKOFF_SECONDS,
-            most_seconds=max_seconds,
+            max_seconds=max_seconds,
             jitter=JITTER,
             only_shorter=True,
         )

@@ -73,7 +73,7 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     backoff = Backoff(
         environment.new_random(),
         first_seconds=config.retry_backoff_first,
-        most_seconds=config.retry_backoff_max,
+        max_seconds=config.retry_backoff_max,
     )
     telemetry = None
     if metrics or tracing:

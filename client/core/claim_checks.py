@@ -131,9 +131,9 @@ class ClaimChecks:
     def _wake_at(self, moment: float) -> None:
         if moment != self._wakes_at:
             self._wakes_at = moment
-            self._set_timer(self._woken, None if moment == inf else moment)
+            self._set_timer(self._on_timer, None if moment == inf else moment)
 
-    def _woken(self) -> None:
+    def _on_timer(self) -> None:
         """Read the keys that are due. Those that soon will be join them, to save requests."""
         now = clock_that_counts_sleep()
         expired: list[HeldKey] = []

@@ -29,12 +29,12 @@ class ServiceBase(Generic[AnyCore]):
 
     @property
     def _core(self) -> AnyCore:
-        forks.notice()
+        forks.check_fork()
         return self._bound_core
 
     @property
     def _caller(self) -> Caller:
-        forks.notice()
+        forks.check_fork()
         return self._bound_core.caller
 
     @property

@@ -24,9 +24,10 @@ class Backoff:
     Args:
         random: The source of the jitter.
         first_seconds: The delay of the first round.
-        most_seconds: The maximum delay before jitter.
+        max_seconds: The maximum delay before jitter, by default one second.
         jitter: The fraction by which a delay varies.
         only_shorter: Let jitter shorten a delay but never lengthen it.
+        most_seconds: Former name of ``max_seconds``.
     """
 
     def __init__(
@@ -34,15 +35,16 @@ class Backoff:
         random: Random,
         *,
         first_seconds: float = 0.025,
-        most_seconds: float = 1.0,
+        max_seconds: float | None = None,
         jitter: float = 0.1,
         only_shorter: bool = False,
+        most_seconds: float = 1.0,
     ) -> None:
         self._random = random
         self._jitter = jitter
         self._max_jitter = 0.0 if only_shorter else jitter
         self._first_seconds = first_seconds
-        self._max_seconds = most_seconds
+        self._max_seconds = most_seconds if max_seconds is None else max_seconds
 
     def seconds(self, round_: int) -> float:
         """Return the delay of a round.
@@ -62,12 +64,12 @@ class BackoffSequence:
     """The growing delays of a background task that retries."""
 
     def __init__(
-        self, random: Random, first_seconds: float = 0.02, most_seconds: float = 2.0
+        self, random: Random, first_seconds: float = 0.02, max_seconds: float = 2.0
     ) -> None:
         self._backoff = Backoff(
             random,
             first_seconds=first_seconds,
-            most_seconds=most_seconds,
+            max_seconds=max_seconds,
             jitter=0.5,
             only_shorter=True,
         )

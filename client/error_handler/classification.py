@@ -310,7 +310,7 @@ _NOT_WRITTEN: Final = "Internal error from Core"
 """The error text of grpc.aio for a write to a stream that has ended. It hides the real reason."""
 
 
-def nothing_came_of(error: object, requests: int) -> bool:
+def was_not_processed(error: object, requests: int) -> bool:
     """Return whether a stream ended without applying any request that it has not responded to.
 
     ``requests`` is the number of requests written to it. If one write failed, the earlier ones may

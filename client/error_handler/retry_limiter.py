@@ -26,7 +26,7 @@ class RetryLimiter:
         self._backoff = Backoff(
             random,
             first_seconds=FIRST_POLL_SECONDS,
-            most_seconds=MAX_POLL_SECONDS,
+            max_seconds=MAX_POLL_SECONDS,
             jitter=0.5,
             only_shorter=True,
         )

@@ -338,7 +338,7 @@ class Caller:
         call = self._new_call(rpc, None, timeout)
         return (yield from self._auth.wait_for_token(call, awaits_rotation=awaits_rotation))
 
-    def place(
+    def pick_for_stream(
         self, rpc: Rpc[Any, Any], timeout: Duration | None = None, *, tried: Sequence[str] = ()
     ) -> Flow[Subchannel]:
         """Pick the endpoint of a stream, waiting until one is available.

@@ -69,9 +69,9 @@ class Racer:
                 if step.rpc is self.call.rpc:
                     self.sent_at = now
                 else:  # a login, which handles its own overdue attempts
-                    is_nested_race = step.patience is not None
+                    is_nested_race = step.overdue_after is not None
                 if not is_alone:
-                    step = step._replace(patience=AT_ONCE)
+                    step = step._replace(overdue_after=AT_ONCE)
             elif not is_alone and isinstance(step, Sleep | AwaitChange):
                 self.wake_at = inf if step.seconds is None else now + step.seconds
                 self._change = step if isinstance(step, AwaitChange) else None

@@ -103,7 +103,7 @@ class Discovery:
         self._caller = caller
         self._random = random
         self._backoff = Backoff(
-            random, first_seconds=FIRST_BACKOFF_SECONDS, most_seconds=config.reconnect_backoff_max
+            random, first_seconds=FIRST_BACKOFF_SECONDS, max_seconds=config.reconnect_backoff_max
         )
         self._clock = clock
         self._resolver: SrvResolver | None = None

@@ -66,7 +66,7 @@ class Send(NamedTuple):
     request: Message
     timeout_seconds: float | None
     metadata: Metadata | None
-    patience: float | None = None
+    overdue_after: float | None = None
     """The seconds after which the step returns an :class:`.InFlight` instead of waiting."""
 
 

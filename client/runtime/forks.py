@@ -57,7 +57,7 @@ def finish_at_exit(finish: Callable[[T], None]) -> WeakSet[T]:
 
     @atexit.register
     def finish_all() -> None:
-        notice()
+        check_fork()
         _for_each(objects, finish)
 
     return objects
@@ -68,7 +68,7 @@ def _for_each(objects: WeakSet[T], function: Callable[[T], None]) -> None:
         function(each)
 
 
-def notice() -> None:
+def check_fork() -> None:
     """Run the fork hooks if this process is a child that has not run them yet.
 
     Call this before using any client state that may have been inherited from the parent.

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 AT_ONCE: Final = 0.0
-"""The patience of an attempt that runs next to another."""
+"""The ``overdue_after`` of an attempt that runs next to another."""
 
 
 class InFlight:

@@ -156,7 +156,7 @@ def run_shielded(
     In a re-entrant call, ``work`` is passed to ``if_busy`` instead. Do not call this function with
     ``*args``: Python runs signal handlers when such a call returns, which could lose the result.
     """
-    forks.notice()
+    forks.check_fork()
     me = get_ident()
     # A finalizer may still close something on a simulation's event loop
     if environment.simulations and if_busy is _reject and me not in reentrancy.threads:

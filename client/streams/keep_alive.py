@@ -42,7 +42,7 @@ from typing import Final, NamedTuple, TypeAlias
 from ...protos.etcdserverpb import LeaseKeepAliveRequest, LeaseKeepAliveResponse
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..auth.session import READ_INTERVAL_SECONDS
-from ..error_handler.classification import is_about_token, nothing_came_of
+from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import PermissionDenied, Unauthenticated
 from .renewal_streams import RenewalStream, Request, StreamDemand
 from .stream import (
@@ -286,11 +286,11 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     # Events, reported by the pump
 
-    def broke(self, error: Exception | None, now: float) -> _Actions:
+    def on_stream_end(self, error: Exception | None, now: float) -> _Actions:
         """Handle a stream that ended. A denied renewal is no stream failure, so reset backoff."""
         if isinstance(error, PermissionDenied):
             self._backoff.reset()
-        return super().broke(error, now)
+        return super().on_stream_end(error, now)
 
     def extra_opened(self, number: int, now: float) -> _Actions:
         if stream := self._streams.get(number):
@@ -303,7 +303,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             self._on_response(stream, message, now)
         return self._settle(now)
 
-    def extra_broke(self, number: int, error: Exception | None, now: float) -> _Actions:
+    def on_extra_stream_end(self, number: int, error: Exception | None, now: float) -> _Actions:
         if stream := self._streams.pop(number, None):
             self._on_failure(stream, error, now)
         return self._settle(now)
@@ -554,7 +554,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 other.is_responsive = False
         elif stream.number:
             self._demand.back_off(now)
-        maybe_applied = not nothing_came_of(error, stream.requests)
+        maybe_applied = not was_not_processed(error, stream.requests)
         for request in stream.in_flight:
             for renewal in request.renewals:
                 if not maybe_applied:

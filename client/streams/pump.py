@@ -158,10 +158,10 @@ class Pump(Generic[Q, R]):
             return [partial(report, failure)]
         return []
 
-    def _woken(self) -> None:
+    def _on_timer(self) -> None:
         """Tell the machine that its timer fired."""
         try:
-            self.update(self.machine.woken)
+            self.update(self.machine.on_timer)
         except Exception as bug:  # fail the stream's users instead of letting them hang
             self.close(bug)
             raise
@@ -176,12 +176,12 @@ class Pump(Generic[Q, R]):
             return self.machine.extra_received(number, message, now)
         return self.machine.received(message, now)
 
-    def _broke(self, number: int, error: Exception | None, now: float) -> Actions[Q]:
+    def _on_stream_end(self, number: int, error: Exception | None, now: float) -> Actions[Q]:
         """Tell the machine that a stream has ended."""
         self._attempts.pop(number, None)
         if number:
-            return self.machine.extra_broke(number, error, now)
-        return self.machine.broke(error, now)
+            return self.machine.on_extra_stream_end(number, error, now)
+        return self.machine.on_stream_end(error, now)
 
     def _place(self, attempt: StreamAttempt, number: int) -> Flow[Subchannel]:
         """Pick a stream's endpoint. The main stream avoids the one that it had to leave."""
@@ -189,7 +189,9 @@ class Pump(Generic[Q, R]):
         login = self.caller.stream_token(self._rpc, awaits_rotation=False)
         attempt.token = yield from self._guarded("interceptor", login)
         tried = [self._last_endpoint] if self._last_endpoint and not number else []
-        subchannel = yield from self._guarded("balancer", self.caller.place(self._rpc, tried=tried))
+        subchannel = yield from self._guarded(
+            "balancer", self.caller.pick_for_stream(self._rpc, tried=tried)
+        )
         if attempt.token is not None and attempt.token.metadata:
             self.caller.channel.checks.warn_if_grpc_proxy(subchannel, attempt.token)
             self.machine.diagnose = partial(diagnose_stream, subchannel, self._rpc)

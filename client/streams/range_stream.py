@@ -27,7 +27,9 @@ class RangeStream:
         """Send the request, if possible to an endpoint that is not in ``tried``, and add that."""
         caller, attempt = self._caller, self._attempt
         attempt.token = yield from caller.stream_token(KV_RANGE_STREAM, caller.left(deadline))
-        subchannel = yield from caller.place(KV_RANGE_STREAM, caller.left(deadline), tried=tried)
+        subchannel = yield from caller.pick_for_stream(
+            KV_RANGE_STREAM, caller.left(deadline), tried=tried
+        )
         tried.append(subchannel.url)
         attempt.attach(subchannel, attempt.move, can_move=True)
         if caller.key_prefix is not None:

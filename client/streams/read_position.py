@@ -53,7 +53,7 @@ class ReadPosition:
 
     def next_event(self) -> WatchEvent | None:
         """Return the next converted event, if there is one."""
-        forks.notice()
+        forks.check_fork()
         # Python may run a signal handler after a call such as popleft(), and the event would be
         # lost if it raised. It runs none between an iterator's step and the return.
         try:

@@ -85,7 +85,7 @@ class ServerStreamSource:
         self._caller = caller
         self._endpoint = endpoint
         self._backoff = BackoffSequence(
-            environment.new_random(), first_seconds=0.05, most_seconds=1.0
+            environment.new_random(), first_seconds=0.05, max_seconds=1.0
         )
         self._tried: list[str] = []
         self._token_rejections = TokenRejections()
@@ -129,7 +129,7 @@ class ServerStreamSource:
             ):
                 yield Sleep(MIN_POLL_SECONDS)
             return subchannel
-        subchannel = yield from self._caller.place(
+        subchannel = yield from self._caller.pick_for_stream(
             self._rpc, self._left_to_begin, tried=self._tried
         )
         self._tried.append(subchannel.url)

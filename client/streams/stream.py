@@ -3,25 +3,25 @@
 Rule 1: A machine never blocks and never sends. A pump (pump.py, and drivers/core.py in aio and
 sync) reports one event at a time, and executes the returned actions in order::
 
-    pump -> machine     opened, received, broke, woken, and requests from watches and leases
+    pump -> machine     opened, received, on_stream_end, on_timer, and the users' requests
     machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, ReadRevision,
                         CheckPermission, SummarizeRange, ReadVersion, OnExtraStream
 
-Rule 2: OpenStream is followed by ``opened`` and later ``broke``, or by ``broke`` alone. After
-CancelStream, the pump reports no further events for that stream.
+Rule 2: OpenStream is followed by ``opened`` and later ``on_stream_end``, or by the latter alone.
+After CancelStream, the pump reports no further events for that stream.
 
 Rule 3: ``now`` is in seconds on a single monotonic clock that includes system sleep (see
 runtime/clock.py).
 
 Rule 4: A machine may use numbered extra streams besides its main stream. Rule 2 applies to each of
-them, with the events ``extra_opened``, ``extra_received`` and ``extra_broke``. They are never
-reopened, and their numbers are never reused.
+them, with the events ``extra_opened``, ``extra_received`` and ``on_extra_stream_end``. They are
+never reopened, and their numbers are never reused.
 
 The phases of the main stream::
 
               wanted               opened
       IDLE ------------> OPENING ---------> OPEN
-       ^                  ^    | broke        | broke, or canceled by the machine
+       ^                  ^    | ended        | ended, or canceled by the machine
        |            later |    v              v
        +-----------------  WAITING <----------+
         no longer wanted
@@ -97,7 +97,7 @@ class OnExtraStream(Generic[Q]):
 
 @dataclass(frozen=True, slots=True)
 class SetTimer:
-    """Call ``woken`` at this time, replacing the previous timer. None cancels the timer."""
+    """Call ``on_timer`` at this time, replacing the previous timer. None cancels the timer."""
 
     time: float | None
 
@@ -219,13 +219,13 @@ class StreamMachine(Generic[Q, R]):
             self._on_message(message, now)
         return self._settle(now)
 
-    def broke(self, error: Exception | None, now: float) -> Actions[Q]:
+    def on_stream_end(self, error: Exception | None, now: float) -> Actions[Q]:
         """Handle a stream that ended or failed to open. ``error`` is None after a clean end."""
         if self.phase in (Phase.OPENING, Phase.OPEN):
             self._lose(error, now)
         return self._settle(now)
 
-    def woken(self, now: float) -> Actions[Q]:
+    def on_timer(self, now: float) -> Actions[Q]:
         """Handle the expiry of the timer set by the last SetTimer."""
         self._wake_at = None
         if self.phase is not Phase.CLOSED:
@@ -240,7 +240,7 @@ class StreamMachine(Generic[Q, R]):
         """Handle a message on an extra stream."""
         raise NotImplementedError
 
-    def extra_broke(self, number: int, error: Exception | None, now: float) -> Actions[Q]:
+    def on_extra_stream_end(self, number: int, error: Exception | None, now: float) -> Actions[Q]:
         """Handle an extra stream that ended or failed to open."""
         raise NotImplementedError
 

@@ -35,7 +35,7 @@ from ...protos.etcdserverpb import (
 )
 from ...protos.rpcs import WATCH_WATCH
 from ..auth.token import TokenRejections
-from ..error_handler.classification import is_about_token, nothing_came_of
+from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import (
     CallError,
     HistoryLost,
@@ -244,7 +244,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
         orphans = self._creations.stream_lost()
-        if nothing_came_of(error, self._requests):
+        if was_not_processed(error, self._requests):
             for watcher in orphans:
                 watcher.attempts -= 1
         orphans += self._live.values()

@@ -132,7 +132,7 @@ class Lease:
     def _refresh(self) -> None:
         """Mark the lease as lost if its deadline has passed."""
         machine, pump = self._core.for_leases()
-        pump.update(machine.woken)
+        pump.update(machine.on_timer)
 
     def _on_end(self) -> None:
         """Notify the observer and any waiters that renewal has stopped."""

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 
-from ..arguments import Duration, patience, plain_function
+from ..arguments import Duration, plain_function, wait_seconds
 from ..runtime.callbacks import call_all
 from ..runtime.waiting import Event, shielded
 from ..streams.keep_alive import LossReason
@@ -51,7 +51,7 @@ class LossSignal:
         Raises:
             InvalidArgument: ``timeout`` is not a number or None.
         """
-        seconds = patience("timeout", timeout)
+        seconds = wait_seconds("timeout", timeout)
         return self.is_set() or self._event.wait(seconds)
 
     def add_callback(self, callback: Callable[[LossReason], object]) -> None:

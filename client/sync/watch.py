@@ -17,7 +17,7 @@ from typing import Self
 
 from ...protos.etcdserverpb import WatchRequest
 from ...protos.rpcs import WATCH_WATCH
-from ..arguments import Duration, patience
+from ..arguments import Duration, wait_seconds
 from ..errors import InvalidArgument, WatchInterrupted
 from ..runtime.clock import monotonic
 from ..runtime.waiting import undone_by
@@ -275,7 +275,7 @@ class Watch:
 
 
 def _deadline(timeout: Duration | None) -> float:
-    return monotonic() + patience("timeout", timeout)
+    return monotonic() + wait_seconds("timeout", timeout)
 
 
 class Batches:

@@ -256,7 +256,7 @@ class ClientMetrics(Observer):
 
 def _state(endpoint: EndpointView) -> str:
     """Return an endpoint's ``state`` label. A connected endpoint may still be ejected."""
-    status = endpoint.standing
+    status = endpoint.status
     is_ejected = bool(status.reason) or status.ejected_until is not None
     return (
         "ejected"

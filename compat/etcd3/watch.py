@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any, Final, Self, TypeAlias
 
 from ... import environment
-from ...client.arguments import patience, plain_function
+from ...client.arguments import plain_function, wait_seconds
 from ...client.errors import ClientClosed, Compacted, EtcdError, TimedOut, WaitTimedOut
 from ...client.runtime.clock import monotonic
 from ...client.runtime.daemon import Daemon
@@ -115,7 +115,7 @@ class ResponseWatch(watch.Watch):
         Raises the same exceptions as :meth:`create`.
         """
         try:
-            batches = self._next_batches(monotonic() + patience("timeout", timeout))
+            batches = self._next_batches(monotonic() + wait_seconds("timeout", timeout))
         except ClientClosed:
             if self._core.is_forked:
                 raise

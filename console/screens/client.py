@@ -130,7 +130,7 @@ def _route(route: Route, members: MemberDirectory) -> View:
 
 
 def _row(view: EndpointView, periods: Sequence[Period], members: MemberDirectory) -> View:
-    latency, member_id = view.standing.latency_seconds, members.ids.get(view.url)
+    latency, member_id = view.status.latency_seconds, members.ids.get(view.url)
     return {
         "member": members.endpoint_label(view.url),
         "id": f"{member_id:x}" if member_id else "",
@@ -144,7 +144,7 @@ def _row(view: EndpointView, periods: Sequence[Period], members: MemberDirectory
         "calls": view.calls,
         "failures": view.failures,
         "streams": view.streams,
-        "ejections": view.standing.ejections,
+        "ejections": view.status.ejections,
         "milliseconds": None if latency is None else float(f"{latency * 1000:.1g}"),
     }
 
@@ -154,7 +154,7 @@ def cause(view: EndpointView) -> Sentence:
     state = state_of(view)
     if state in ("failing", "connecting") and view.reason:
         return say("client.because", view.reason.removeprefix(f"{address_of(view.url)}: "))
-    if state == "pinned" or not (reason := view.standing.reason or view.reason):
+    if state == "pinned" or not (reason := view.status.reason or view.reason):
         return []
     for pattern, name in REASONS:
         if found := pattern.fullmatch(reason):
@@ -164,8 +164,8 @@ def cause(view: EndpointView) -> Sentence:
 
 def _excluded_since(view: EndpointView, periods: Sequence[Period]) -> Mapping[str, object] | None:
     """Return when an endpoint left the rotation, if the balancer or the console saw it happen."""
-    if is_ejected(view) and view.standing.ejected_at is not None:
-        return when(round(time.time() - (monotonic() - view.standing.ejected_at)))
+    if is_ejected(view) and view.status.ejected_at is not None:
+        return when(round(time.time() - (monotonic() - view.status.ejected_at)))
     if len(periods) > 1 and periods[-1].state in ("ejected", "failing"):
         return when(periods[-1].start_seconds)
     return None
@@ -173,7 +173,7 @@ def _excluded_since(view: EndpointView, periods: Sequence[Period]) -> Mapping[st
 
 def recovery(view: EndpointView, now: float) -> Sentence:
     """Say when an excluded endpoint is tried again. ``now`` is on the balancer's clock."""
-    status = view.standing
+    status = view.status
     if state_of(view) == "failing":
         return say("client.reconnects")
     if not is_ejected(view):

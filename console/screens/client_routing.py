@@ -46,16 +46,16 @@ class Routing:
 
     def reads(self) -> Route:
         """Return the route of linearizable reads."""
-        eligible = [each for each in self.views if each.standing.eligible]
+        eligible = [each for each in self.views if each.status.eligible]
         if not eligible:
             return Route([], say("client.route-none"))
         if self.policy != "health_aware":
-            is_pinned = any(each.standing.pinned for each in eligible)
+            is_pinned = any(each.status.pinned for each in eligible)
             rule = "pinned" if is_pinned else "turns" if self.policy == "round_robin" else "custom"
             return Route([each.url for each in eligible], say(f"client.route-{rule}"))
         zone = self.config.zone
         local = [each for each in eligible if zone and each.zone == zone]
-        if all(each.standing.reason for each in eligible):
+        if all(each.status.reason for each in eligible):
             why = say("client.route-fallback")
         elif zone:
             why = say("client.route-zone" if local else "client.route-other-zones", zone)
@@ -72,10 +72,10 @@ class Routing:
             return reads
         if not self.is_leader_aware or len(self.views) == 1:
             return Route(reads.urls, say("client.route-like-reads"))
-        leader = next((each for each in self.views if each.standing.leader), None)
+        leader = next((each for each in self.views if each.status.leader), None)
         if leader is None:
             return Route(reads.urls, say("client.route-leader-unknown"))
-        if leader.standing.reason:
+        if leader.status.reason:
             return Route(reads.urls, say("client.route-leader-ejected"))
         return Route([leader.url], say("client.route-leader"))
 

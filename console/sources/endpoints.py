@@ -34,17 +34,17 @@ class Period:
 
 def is_ejected(view: EndpointView) -> bool:
     """Return whether the balancer has ejected an endpoint. A custom one may give no reason."""
-    return bool(view.standing.reason) or view.standing.ejected_until is not None
+    return bool(view.status.reason) or view.status.ejected_until is not None
 
 
 def state_of(view: EndpointView) -> State:
     """Combine an endpoint's connectivity and its status in the balancer."""
-    if view.standing.pinned:
+    if view.status.pinned:
         return "pinned"
-    if view.state is ConnectivityState.READY and view.standing.eligible:
+    if view.state is ConnectivityState.READY and view.status.eligible:
         return "serves"
     is_unused = view.state in (ConnectivityState.READY, ConnectivityState.CLOSED)
-    if is_unused or (view.standing.connected and not view.reason):
+    if is_unused or (view.status.connected and not view.reason):
         return "ejected" if is_ejected(view) else "reserve"
     return "failing" if view.state is ConnectivityState.FAILING else "connecting"
 

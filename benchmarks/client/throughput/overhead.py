@@ -68,7 +68,9 @@ class InstantConnection:
         parse = rpc.reply.FromString
         reply = RESPONSES.get(rpc.path, b"")  # balancer probes get an empty response
 
-        def call(request: Any, timeout: float | None, metadata: Any, patience: Any = None) -> Any:
+        def call(
+            request: Any, timeout: float | None, metadata: Any, overdue_after: Any = None
+        ) -> Any:
             request.SerializeToString()
             return parse(reply)
 

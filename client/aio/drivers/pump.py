@@ -70,7 +70,7 @@ class AsyncPump(Pump[Q, R]):
 
     def _wake_machine(self) -> None:
         self._timer = None
-        self._woken()
+        self._on_timer()
 
     def _open(self, number: int = 0) -> None:
         attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
@@ -96,7 +96,7 @@ class AsyncPump(Pump[Q, R]):
         except Exception as bug:  # a bug: report it to all users instead of hanging
             self.close(bug)
             raise
-        self._pass_on(attempt, partial(self._broke, number, error))
+        self._pass_on(attempt, partial(self._on_stream_end, number, error))
 
     async def _open_and_read(self, attempt: StreamAttempt, number: int) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""

@@ -116,9 +116,9 @@ class AsyncRuntime:
             while True:
                 try:
                     if type(step) is Send:
-                        subchannel, rpc, request, timeout, metadata, patience = step
+                        subchannel, rpc, request, timeout, metadata, overdue_after = step
                         outcome = await subchannel.callables[rpc](
-                            request, timeout, metadata, patience
+                            request, timeout, metadata, overdue_after
                         )
                     elif type(step) is AwaitLatch:
                         outcome = await self._latch_future(step.latch, step.seconds)

@@ -7,7 +7,7 @@ from contextlib import suppress
 from types import TracebackType
 from typing import Self
 
-from ...arguments import Duration, in_seconds, patience
+from ...arguments import Duration, in_seconds, wait_seconds
 from ...errors import (
     ClaimLost,
     ClientClosed,
@@ -157,7 +157,7 @@ class AsyncDoubleBarrier:
     ) -> None:
         self._kv = AsyncKV(core)
         self._count = count
-        self._wait_seconds = patience("timeout", timeout)
+        self._wait_seconds = wait_seconds("timeout", timeout)
         self._arrivals = text_of(prefix) + "arrived/"
         self._list = text_of(prefix) + "entered"
         self._own_key = ""

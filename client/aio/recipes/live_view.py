@@ -11,7 +11,7 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakKeyDictionary
 
-from ...arguments import Duration, in_seconds, patience
+from ...arguments import Duration, in_seconds, wait_seconds
 from ...errors import InvalidArgument, WaitTimedOut
 from ...keys import text_of
 from ...recipes.mirroring.changes import Change, PendingChanges
@@ -166,7 +166,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
 
     async def _resync(self, seconds: float) -> None:
         await self.sync(timeout=seconds)
-        self._update(lambda _: self._contents.woken(math.inf, synced=True))  # ends grace periods
+        self._update(lambda _: self._contents.on_timer(math.inf, synced=True))  # ends grace periods
 
     async def _discard_load(self, load: int) -> None:
         """Make the background worker load the keys again, unless it already has."""
@@ -222,7 +222,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
             WaitTimedOut: The condition is still false after ``timeout``.
             InvalidArgument: The cache has not been opened, or was closed during the wait.
         """
-        deadline = monotonic() + patience("timeout", timeout)
+        deadline = monotonic() + wait_seconds("timeout", timeout)
         self._opened()
         while True:
             version = self._version
@@ -382,7 +382,7 @@ class AsyncLiveView(Mapping[TextKey, V]):
         try:
             batch = await watch.next_batch(contents.wake_at - monotonic())
         except WaitTimedOut:
-            self._update(lambda now: contents.woken(now, synced=watch.established))
+            self._update(lambda now: contents.on_timer(now, synced=watch.established))
             return True
         if batch is None:
             return False
@@ -457,7 +457,7 @@ class AsyncChanges(Generic[V]):
         Raises:
             WaitTimedOut: No change arrived within ``timeout``.
         """
-        deadline = monotonic() + patience("timeout", timeout)
+        deadline = monotonic() + wait_seconds("timeout", timeout)
         loop = self._view._watch_loop
         change = await loop.until(self._pending.take, deadline)
         if change is None and not loop.is_over:

@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Final, NamedTuple, Self
 
 from .... import environment
-from ...arguments import Duration, patience
+from ...arguments import Duration, wait_seconds
 from ...errors import (
     ClientClosed,
     Compacted,
@@ -145,7 +145,7 @@ class AsyncMirrorMaker:
             MirrorConflict: A conflict has ended the mirror.
             InvalidArgument: The mirror is not open.
         """
-        seconds = patience("timeout", timeout)
+        seconds = wait_seconds("timeout", timeout)
         deadline = monotonic() + seconds
         self._check_open()
         target = await self._target(min(seconds, self._core.caller.timeout_seconds))
@@ -169,7 +169,7 @@ class AsyncMirrorMaker:
             MirrorConflict: A conflict has ended the mirror.
             InvalidArgument: The mirror has not been opened.
         """
-        deadline = monotonic() + patience("timeout", timeout)
+        deadline = monotonic() + wait_seconds("timeout", timeout)
         loop = self._watch_loop
         if not loop.is_over:
             self._check_open()

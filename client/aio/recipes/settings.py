@@ -10,7 +10,7 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
 
 from .... import environment
-from ...arguments import Duration, in_seconds, patience
+from ...arguments import Duration, in_seconds, wait_seconds
 from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike, active_isolation
 from ...error_handler.retry_modes import is_temporary
@@ -307,7 +307,7 @@ class AsyncLiveSettings(Generic[M]):
             WaitTimedOut: The condition is still false after ``timeout``.
             InvalidArgument: The settings have not been opened, or were closed during the wait.
         """
-        deadline = monotonic() + patience("timeout", timeout)
+        deadline = monotonic() + wait_seconds("timeout", timeout)
         while True:
             result: T = await call(condition, current := self.current)
             if result:

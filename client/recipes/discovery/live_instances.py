@@ -100,7 +100,7 @@ class LiveInstances:
         first = min((since for _, since in self._missing.values()), default=math.inf)
         return first + self._grace_seconds
 
-    def woken(self, now: float, *, synced: bool) -> list[Change[Instance]]:
+    def on_timer(self, now: float, *, synced: bool) -> list[Change[Instance]]:
         """Drop the missing instances whose grace period has ended."""
         if not synced:
             self._restart_grace(now)

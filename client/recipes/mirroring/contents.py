@@ -42,10 +42,10 @@ class Contents(Protocol[V]):
 
     @property
     def wake_at(self) -> float:
-        """The time at which :meth:`woken` is next due, or ``math.inf`` for never."""
+        """The time at which :meth:`on_timer` is next due, or ``math.inf`` for never."""
         ...
 
-    def woken(self, now: float, *, synced: bool) -> Sequence[Change[V]]:
+    def on_timer(self, now: float, *, synced: bool) -> Sequence[Change[V]]:
         """Apply time-based changes. ``synced`` is whether the watch is receiving events."""
         ...
 
@@ -93,7 +93,7 @@ class MirroredKeys(Generic[V]):
         self.revision = max(self.revision, batch.revision)
         return _without_none(changes)
 
-    def woken(self, now: float, *, synced: bool) -> list[Change[V]]:
+    def on_timer(self, now: float, *, synced: bool) -> list[Change[V]]:
         return []
 
     def _differs(self, name: str, kv: KeyValue) -> bool:

@@ -61,7 +61,7 @@ class SyncPump(Pump[Q, R]):
         for callback in callbacks:
             call_back(callback)
         for attempt, number, error in unstarted:
-            self._pass_on(attempt, partial(self._broke, number, error))
+            self._pass_on(attempt, partial(self._on_stream_end, number, error))
 
     def condition(self) -> Condition:
         """Return a condition for waiting on the machine's state, with the machine's lock."""
@@ -79,7 +79,7 @@ class SyncPump(Pump[Q, R]):
 
     def _wake_at(self, moment: float | None) -> None:
         with suppress(RuntimeError, MemoryError):  # a stream's thread then serves the timers
-            self._timers.set(self._woken, moment)
+            self._timers.set(self._on_timer, moment)
 
     def _open(self, number: int = 0) -> None:
         uwsgi.check_threads()
@@ -111,7 +111,7 @@ class SyncPump(Pump[Q, R]):
         except Exception as bug:  # a bug: report it to all users instead of hanging
             self.close(bug)
             raise
-        self._pass_on(attempt, partial(self._broke, number, error))
+        self._pass_on(attempt, partial(self._on_stream_end, number, error))
         self._timers.stand_in()
 
     def _open_and_read(self, attempt: StreamAttempt, number: int) -> EtcdError | None:

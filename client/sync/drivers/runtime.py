@@ -167,8 +167,8 @@ class SyncRuntime:
 
     def _execute(self, step: Step | Resume) -> Any:
         if type(step) is Send:
-            subchannel, rpc, request, timeout, metadata, patience = step
-            return subchannel.callables[rpc](request, timeout, metadata, patience)
+            subchannel, rpc, request, timeout, metadata, overdue_after = step
+            return subchannel.callables[rpc](request, timeout, metadata, overdue_after)
         match step:
             case AwaitLatch():
                 return await_latch(step.latch, step.seconds)

@@ -8,7 +8,7 @@ from types import TracebackType
 from typing import Any, Self
 
 from .... import environment
-from ...arguments import Duration, Ttl, patience
+from ...arguments import Duration, Ttl, wait_seconds
 from ...errors import InvalidArgument, PermissionDenied
 from ...keys import KeyLike, text_of, to_bytes
 from ...operations.compare import Compare, still_held
@@ -229,7 +229,7 @@ class Job:
     ) -> None:
         self._keys, self._rules = queue._keys, queue._rules
         self._claim = JobClaim(queue._core, self._keys, self._rules, worker, ttl, lease)
-        self._wait_seconds = patience("timeout", timeout)
+        self._wait_seconds = wait_seconds("timeout", timeout)
         self._open_called = False
         self._is_settled = False
         """Whether the application has decided the job's outcome."""

@@ -12,7 +12,7 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Self, TypeVar
 from weakref import WeakKeyDictionary
 
-from ...arguments import Duration, in_seconds, patience
+from ...arguments import Duration, in_seconds, wait_seconds
 from ...errors import InvalidArgument, WaitTimedOut
 from ...keys import text_of
 from ...recipes.mirroring.changes import Change, PendingChanges
@@ -167,7 +167,7 @@ class LiveView(Mapping[TextKey, V]):
 
     def _resync(self, seconds: float) -> None:
         self.sync(timeout=seconds)
-        self._update(lambda _: self._contents.woken(math.inf, synced=True))  # ends grace periods
+        self._update(lambda _: self._contents.on_timer(math.inf, synced=True))  # ends grace periods
 
     def _discard_load(self, load: int) -> None:
         """Make the background worker load the keys again, unless it already has."""
@@ -223,7 +223,7 @@ class LiveView(Mapping[TextKey, V]):
             WaitTimedOut: The condition is still false after ``timeout``.
             InvalidArgument: The cache has not been opened, or was closed during the wait.
         """
-        deadline = monotonic() + patience("timeout", timeout)
+        deadline = monotonic() + wait_seconds("timeout", timeout)
         self._opened()
         while True:
             version = self._version
@@ -383,7 +383,7 @@ class LiveView(Mapping[TextKey, V]):
         try:
             batch = watch.next_batch(contents.wake_at - monotonic())
         except WaitTimedOut:
-            self._update(lambda now: contents.woken(now, synced=watch.established))
+            self._update(lambda now: contents.on_timer(now, synced=watch.established))
             return True
         if batch is None:
             return False
@@ -458,7 +458,7 @@ class Changes(Generic[V]):
         Raises:
             WaitTimedOut: No change arrived within ``timeout``.
         """
-        deadline = monotonic() + patience("timeout", timeout)
+        deadline = monotonic() + wait_seconds("timeout", timeout)
         loop = self._view._watch_loop
         change = loop.until(self._pending.take, deadline)
         if change is None and not loop.is_over:

@@ -11,7 +11,7 @@ from types import MappingProxyType, TracebackType
 from typing import Any, Final, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar
 
 from .... import environment
-from ...arguments import Duration, in_seconds, patience
+from ...arguments import Duration, in_seconds, wait_seconds
 from ...core.key_watch import KeyWatch
 from ...endpoints import PathLike, active_isolation
 from ...error_handler.retry_modes import is_temporary
@@ -308,7 +308,7 @@ class LiveSettings(Generic[M]):
             WaitTimedOut: The condition is still false after ``timeout``.
             InvalidArgument: The settings have not been opened, or were closed during the wait.
         """
-        deadline = monotonic() + patience("timeout", timeout)
+        deadline = monotonic() + wait_seconds("timeout", timeout)
         while True:
             result: T = call(condition, current := self.current)
             if result:

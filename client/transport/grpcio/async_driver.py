@@ -130,14 +130,14 @@ class GrpcioConnection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            patience: float | None = None,
+            overdue_after: float | None = None,
         ) -> Any:
             if self._is_lost:
                 await asyncio.sleep(0)  # lets the watcher run before the retry
                 raise not_connected()
             try:
                 pending = call(request, timeout=timeout, metadata=metadata)
-                if patience is not None and not await _ends_within(pending, patience):
+                if overdue_after is not None and not await _ends_within(pending, overdue_after):
                     return self._detach(pending)
                 reply = await pending
             except BaseException as error:

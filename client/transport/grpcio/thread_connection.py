@@ -79,20 +79,20 @@ class GrpcioConnection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            patience: float | None = None,
+            overdue_after: float | None = None,
         ) -> Any:
-            if patience == AT_ONCE and _can_start_thread():
+            if overdue_after == AT_ONCE and _can_start_thread():
                 # A hedge or a raced retry is rare and often loses, so it is worth a future
                 return _in_flight(self._invoke(call.future, request, timeout, metadata))
             invoke = partial(self._invoke, call, request, timeout, metadata)
-            if patience is None and here.job is None and current_shield() is None:
+            if overdue_after is None and here.job is None and current_shield() is None:
                 return invoke()
-            if patience is None and timeout is None and _can_start_thread():
+            if overdue_after is None and timeout is None and _can_start_thread():
                 # Without a cancellation, an interrupted write could be applied at any time
                 write = _in_flight(self._invoke(call.future, request, None, metadata))
                 write.when_ended((ended := Latch()).set)
                 return _Pending(write, ended).result(math.inf)
-            until = math.inf if patience is None else monotonic() + patience
+            until = math.inf if overdue_after is None else monotonic() + overdue_after
             return _on_worker(self._workers, invoke).result(until)
 
         return send

@@ -29,7 +29,7 @@ from .async_dialer import connect
 from .async_socket import Wire
 from .awaited_call import AwaitedCall
 from .calls import StreamCall, parsed
-from .patience_timer import PatienceTimer
+from .overdue_timer import OverdueTimer
 from .setup import ConnectionSetup
 from .subchannels import Http2Subchannels, SubchannelReport
 
@@ -47,12 +47,12 @@ class Http2Transport(Http2Subchannels):
         """``in_background`` runs a coroutine in a separate task."""
         super().__init__(endpoint_set)
         self._in_background = in_background
-        self._patience_timer = PatienceTimer()
+        self._overdue_timer = OverdueTimer()
 
     def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
         """Connect a subchannel; see :meth:`.Runtime.open`."""
         setup, report = self.prepare(subchannel, changed)
-        connection = Http2Connection(setup, report, self._patience_timer)
+        connection = Http2Connection(setup, report, self._overdue_timer)
         subchannel.attach(connection)
         self._open.add(connection)
         connection.dialing = self._in_background(connection.connect())
@@ -69,7 +69,7 @@ class Http2Transport(Http2Subchannels):
         """Close these subchannels. The caller waits for the tasks."""
         for subchannel in subchannels:
             self.close(subchannel)
-        self._patience_timer.cancel()
+        self._overdue_timer.cancel()
         await asyncio.sleep(0)  # lets asyncio close the sockets
 
     async def close_orphans(self, subchannels: list[Subchannel]) -> None:
@@ -87,9 +87,9 @@ class Http2Connection:
         self,
         setup: ConnectionSetup,
         report: SubchannelReport,
-        patience_timer: PatienceTimer,
+        overdue_timer: OverdueTimer,
     ) -> None:
-        self._patience_timer = patience_timer
+        self._overdue_timer = overdue_timer
         self._setup: Final = setup
         self._report = report
         self.dialing: asyncio.Task[None] | None = None
@@ -118,7 +118,7 @@ class Http2Connection:
             self._report(ConnectivityState.FAILING, LOST_AT_ONCE)
             return
         self._wire = wire
-        self._patience_timer.wires[wire] = None
+        self._overdue_timer.wires[wire] = None
         wire.on_lost, wire.on_goaway = self._on_lost, self._on_goaway
         self._settle(None)
         self._report.connected(wire.session, partial(_await_early_call, wire))
@@ -168,14 +168,14 @@ class Http2Connection:
 
     def unary(self, rpc: Rpc[Any, Any]) -> Callable[..., Any]:
         heads, parse = self._setup.heads(rpc), rpc.reply.FromString
-        max_bytes, patience_timer = self._setup.max_receive_bytes, self._patience_timer
+        max_bytes, overdue_timer = self._setup.max_receive_bytes, self._overdue_timer
         clock = request_clock()
 
         def send(
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            patience: float | None = None,
+            overdue_after: float | None = None,
         ) -> Awaitable[Any]:
             wire = self._wire
             if wire is None:
@@ -183,12 +183,12 @@ class Http2Connection:
             block = heads.block(timeout, metadata)
             call = AwaitedCall(wire, block, max_bytes, request.SerializeToString(), parse)
             now = clock()
-            if patience is not None:
-                call.detach_at = detach_at = now + patience
+            if overdue_after is not None:
+                call.detach_at = detach_at = now + overdue_after
                 if detach_at <= now:
                     call.detach()
-                elif detach_at < patience_timer.fires_at:
-                    patience_timer.fire_at(detach_at)
+                elif detach_at < overdue_timer.fires_at:
+                    overdue_timer.fire_at(detach_at)
             if timeout is not None:
                 call.deadline = deadline = now + timeout
                 if deadline < wire.expires_at:

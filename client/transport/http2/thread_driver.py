@@ -227,7 +227,7 @@ class Http2Connection:
             request: Any,
             timeout: float | None,
             metadata: Metadata | None,
-            patience: float | None = None,
+            overdue_after: float | None = None,
         ) -> Any:
             deadline = math.inf if timeout is None else clock() + timeout
             shared = self._socket
@@ -235,13 +235,15 @@ class Http2Connection:
                 try:
                     shared = self._connected(timeout)
                 except Handover as handover:
-                    handover.resume = partial(send, request, _left(deadline), metadata, patience)
+                    handover.resume = partial(
+                        send, request, _left(deadline), metadata, overdue_after
+                    )
                     raise
                 timeout = _left(deadline)
             block = heads.block(timeout, metadata)
             call = _Unary(shared.http2, block, max_bytes, request.SerializeToString())
             shared.start(call)
-            until = math.inf if patience is None else clock() + patience
+            until = math.inf if overdue_after is None else clock() + overdue_after
             return receive(shared, call, until, deadline)
 
         def receive(shared: SharedSocket, call: _Unary, until: float, deadline: float) -> Any:

@@ -205,6 +205,6 @@ def test_complaint_105_whether_it_is_connected_can_be_told(
     etcd.get("k")
     eventually(lambda: etcd.endpoints[f"http://{NOWHERE}"].reason)
     up, down = etcd.endpoints.values()
-    assert (up.state.value, up.standing.eligible, up.reason) == ("ready", True, "")
-    assert (down.state.value, down.standing.eligible) == ("failing", False)
+    assert (up.state.value, up.status.eligible, up.reason) == ("ready", True, "")
+    assert (down.state.value, down.status.eligible) == ("failing", False)
     assert "refused" in down.reason.lower()

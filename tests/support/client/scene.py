@@ -178,12 +178,12 @@ class Scene:
 
     def time_out(self, send: Send, failure: AttemptFailed) -> Any:
         """Return the outcome of a Send that fails only when its timeout expires."""
-        if send.patience is None or send.patience >= send.timeout_seconds:
+        if send.overdue_after is None or send.overdue_after >= send.timeout_seconds:
             self.now += send.timeout_seconds
             return failure
         request = InFlight(lambda: None)
         request.ends_at, request.result = self.now + send.timeout_seconds, lambda: copy(failure)
-        self.now += send.patience
+        self.now += send.overdue_after
         return request
 
     def _await_requests(self, requests: Sequence[InFlight], seconds: float | None) -> None:

@@ -122,7 +122,7 @@ class Simulation:
 
     def _wake(self, timer: object) -> None:
         if timer is self._timer:
-            self.do(self.machine.woken(self.now))
+            self.do(self.machine.on_timer(self.now))
 
     def _is_live(self, stream: Stream) -> bool:
         return self.streams.get(stream.number) is stream

@@ -214,7 +214,7 @@ class WatchScript:
 
     def disconnect(self, error=None):
         self.member.open_stream()
-        self.do(self.machine.broke(error, self.now))
+        self.do(self.machine.on_stream_end(error, self.now))
 
     def reconnect(self):
         """Advance the time until a new stream opens. No response is delivered."""
@@ -226,7 +226,7 @@ class WatchScript:
     def wake(self):
         assert self.alarm >= self.now, "a timer in the past is a busy loop"
         self.now, self.alarm = self.alarm, None
-        self.do(self.machine.woken(self.now))
+        self.do(self.machine.on_timer(self.now))
 
     def pass_time(self, seconds):
         end = self.now + seconds

@@ -116,10 +116,10 @@ class World(Scene, StubRuntime):
             return self._respond(url, member, step)
 
         ends_at = self.now + min(seconds, step.timeout_seconds)
-        if step.patience is None or ends_at <= self.now + step.patience:
+        if step.overdue_after is None or ends_at <= self.now + step.overdue_after:
             self.now = ends_at
             return result()
-        self.now += step.patience
+        self.now += step.overdue_after
         request = InFlight(lambda: None)
         request.ends_at, request.result = ends_at, result
         return request

@@ -70,7 +70,7 @@ def view_of(client, member):
 
 def pinned(cluster, client):
     """Return the member that a client has pinned, or None."""
-    members = [each for each in cluster if view_of(client, each).standing.pinned]
+    members = [each for each in cluster if view_of(client, each).status.pinned]
     assert len(members) <= 1
     return members[0] if members else None
 

@@ -139,7 +139,7 @@ async def _recover(world):
     await asyncio.sleep(record.finished_at - world.now + HEALTHY_CALL_SECONDS)
     for app, client in world.clients.items():
         views = _member_views(world, client).items()
-        ejected = [host.name for host, view in views if not (view and view.standing.eligible)]
+        ejected = [host.name for host, view in views if not (view and view.status.eligible)]
         record.apps[app].ejected = ejected
         if app.sync_interval_seconds:
             urls = {member.client_url for member in world.members}

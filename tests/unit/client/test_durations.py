@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from etcd_pinwheel import Config, ConfigError, InvalidArgument
-from etcd_pinwheel.client.arguments import patience, required_seconds, seconds
+from etcd_pinwheel.client.arguments import required_seconds, seconds, wait_seconds
 from etcd_pinwheel.client.config_sources.schema import DURATIONS
 from etcd_pinwheel.client.interceptors.call import Call
 from etcd_pinwheel.client.interceptors.options import CallOptions, updated
@@ -15,14 +15,14 @@ from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.protos.rpcs import KV_RANGE
 
 
-@pytest.mark.parametrize("validate", [seconds, required_seconds, patience])
+@pytest.mark.parametrize("validate", [seconds, required_seconds, wait_seconds])
 def test_a_timedelta_becomes_seconds(validate):
     assert validate("timeout", timedelta(days=1, milliseconds=500)) == 86_400.5
 
 
 def test_a_timedelta_has_the_bounds_of_a_number():
     assert seconds("drain", timedelta(0), or_zero=True) == 0
-    assert patience("timeout", timedelta(seconds=-3)) == 0
+    assert wait_seconds("timeout", timedelta(seconds=-3)) == 0
     for wrong in (timedelta(0), timedelta(seconds=-1)):
         with pytest.raises(InvalidArgument, match=r"timeout must be a positive .*timedelta"):
             seconds("timeout", wrong)

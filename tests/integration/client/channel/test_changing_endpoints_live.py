@@ -151,7 +151,7 @@ def test_moves_are_reported(
     assert changed["why"] == "set"
 
     client.set_endpoints([second.endpoint, first.endpoint])
-    eventually(lambda: all(each.standing.connected for each in client.endpoints.values()))
+    eventually(lambda: all(each.status.connected for each in client.endpoints.values()))
     second.stall()
     (url,) = urls(second)
     link = getattr(client, "_inner", client)._caller.channel.pool.current[url]

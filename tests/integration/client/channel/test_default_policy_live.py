@@ -32,7 +32,7 @@ def connected(connect: Connect, cluster: LocalCluster, **settings: Any) -> Any:
     client = connect(cluster.endpoints, timeout=SETTLED_SECONDS, **settings)
     client.put("k", "v")
     eventually(
-        lambda: all(view.standing.eligible for view in client.endpoints.values()), message="serve"
+        lambda: all(view.status.eligible for view in client.endpoints.values()), message="serve"
     )
     return client
 
@@ -56,9 +56,9 @@ def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect)
         for member, kind in ((other, NOSPACE), (struck, CORRUPT)):
             alarm(AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=ids[member], alarm=kind))
     eventually(
-        lambda: client.endpoints[url].standing.reason == "corrupt", message="the corrupt one is out"
+        lambda: client.endpoints[url].status.reason == "corrupt", message="the corrupt one is out"
     )
     for view in client.endpoints.values():
-        assert view.standing.eligible is (view.url != url)
+        assert view.status.eligible is (view.url != url)
     assert len(client.maintenance.disarm()) == 2
-    eventually(lambda: client.endpoints[url].standing.eligible, message="back")
+    eventually(lambda: client.endpoints[url].status.eligible, message="back")

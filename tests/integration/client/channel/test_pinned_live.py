@@ -53,7 +53,7 @@ def cluster(clusters: LocalCluster) -> LocalCluster:
 
 def pin_of(client: Any) -> str:
     """The one endpoint that is pinned."""
-    (pin,) = [url for url, view in client.endpoints.items() if view.standing.pinned]
+    (pin,) = [url for url, view in client.endpoints.items() if view.status.pinned]
     return str(pin)
 
 

@@ -41,14 +41,14 @@ def connected(connect, endpoints, **settings):
     client = connect(endpoints, **settings)
     client.get("k")
     eventually(
-        lambda: all(v.standing.connected for v in client.endpoints.values()), message="connected"
+        lambda: all(v.status.connected for v in client.endpoints.values()), message="connected"
     )
     return client
 
 
 def known_leader(client):
     client.put("k", "v")
-    return next((url for url, view in client.endpoints.items() if view.standing.leader), None)
+    return next((url for url, view in client.endpoints.items() if view.status.leader), None)
 
 
 @pytest.mark.parametrize("user", [None, "app"])
@@ -71,9 +71,7 @@ def test_no_write_fails_after_the_leader_is_killed(connect, user):
         leader = cluster.wait_for_leader()
         version = client.get("k").version
         leader.kill()
-        eventually(
-            lambda: not client.endpoints[url_of(leader)].standing.connected, message="noticed"
-        )
+        eventually(lambda: not client.endpoints[url_of(leader)].status.connected, message="noticed")
         client.put("k", "v")
         assert client.get("k").version == version + 1
 
@@ -85,9 +83,7 @@ def test_writes_go_to_the_leader_or_around_it(stable, connect):
         proxy = proxies[stable.wait_for_leader()]
         eventually(lambda: known_leader(client) == url_of(proxy), message="the leader is known")
         proxy.refuse()
-        eventually(
-            lambda: not client.endpoints[url_of(proxy)].standing.connected, message="noticed"
-        )
+        eventually(lambda: not client.endpoints[url_of(proxy)].status.connected, message="noticed")
         assert known_leader(client) is None
 
 
@@ -149,7 +145,7 @@ def test_a_write_does_not_reach_a_stranger_before_the_loss_is_reported(stable, s
     async def write(proxy):
         endpoints = [proxy.endpoint, *(each.endpoint for each in followers(stable))]
         async with AsyncClient(endpoints, timeout=SOON, retry="at_least_once") as client:
-            while not client.endpoints or not client.endpoints[url_of(proxy)].standing.leader:
+            while not client.endpoints or not client.endpoints[url_of(proxy)].status.leader:
                 await client.put("k", "v")
             proxy._proxy.target_port = int(server.endpoint.rpartition(":")[2])
             proxy.cut()

@@ -51,7 +51,7 @@ def stage(cluster, fault):
 
 def wait_until_all_eligible(client):
     eventually(
-        lambda: client.get("k") and all(v.standing.eligible for v in client.endpoints.values()),
+        lambda: client.get("k") and all(v.status.eligible for v in client.endpoints.values()),
         message=lambda: client.endpoints,
     )
 
@@ -113,7 +113,7 @@ def test_calls_and_streams_leave_a_faulted_member_until_it_recovers(fault, stage
         lease = client.lease(TTL).open()
         fault.inject(stage, member)
         settle(stage.cluster, without=member)
-        eventually(lambda: not client.endpoints[url].standing.eligible)
+        eventually(lambda: not client.endpoints[url].status.eligible)
         for number in range(6):
             client.put("leased", str(number), lease=lease)
         assert client.leases.keep_alive_once(lease.id) == TTL

@@ -37,7 +37,7 @@ def test_either_attempt_of_a_race_can_win(server, connect, winner, method):
         client = connect(list(proxies), balancer=IMPATIENT, timeout=30, interceptors=[StallLoser()])
         client.get("k")
         eventually(
-            lambda: all(each.standing.connected for each in client.endpoints.values()),
+            lambda: all(each.status.connected for each in client.endpoints.values()),
             message="connected",
         )
         getattr(client, method)("raced")

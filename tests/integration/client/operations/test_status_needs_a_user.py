@@ -49,8 +49,8 @@ def fronts(etcd: Secured, for_root_alone: bool) -> Iterator[dict[str, GuardedSta
 
 def assert_none_ejected(client: Any) -> None:
     for view in client.endpoints.values():
-        assert view.standing.eligible, view
-        assert view.standing.ejections == 0, view
+        assert view.status.eligible, view
+        assert view.status.ejections == 0, view
         assert view.health is None or view.health.serving
 
 

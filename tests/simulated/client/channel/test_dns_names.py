@@ -98,7 +98,7 @@ async def test_requests_and_watches_leave_a_silent_member(cluster, etcd, direct,
     async with Load(etcd) as load:
         await load.progress(10)
     assert not load.errors
-    assert etcd.endpoints[URL].standing.eligible
+    assert etcd.endpoints[URL].status.eligible
 
 
 async def test_the_other_addresses_outvote_a_stray_member(cluster, connect, dns, direct):

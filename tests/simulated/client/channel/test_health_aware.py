@@ -43,11 +43,11 @@ async def test_a_faulted_follower_is_ejected_and_readmitted_under_load(cluster, 
     member = followers(cluster)[0]
     async with Load(await warm(etcd)) as load:
         await fault.inject(cluster, member)
-        await until(lambda: not view_of(etcd, member).standing.eligible, 4)
+        await until(lambda: not view_of(etcd, member).status.eligible, 4)
         ejected_at = load.started
         await load.progress(40)
         await recover(cluster)
-        await until(lambda: view_of(etcd, member).standing.eligible, RECONNECT)
+        await until(lambda: view_of(etcd, member).status.eligible, RECONNECT)
         await load.progress()
     assert [number for number in load.errors if number >= ejected_at] == []
 
@@ -59,7 +59,7 @@ async def test_sequential_reads_survive_a_paused_follower(cluster, etcd):
     assert await reads_served(etcd, member, 12) <= HealthAwareOptions().eject_after
     member.resume()
     await until(lambda: reads_served(etcd, member, 1), 5)
-    assert view_of(etcd, member).standing.eligible
+    assert view_of(etcd, member).status.eligible
 
 
 async def test_a_restarted_member_regains_its_share_of_reads(cluster, etcd):
@@ -77,7 +77,7 @@ async def test_a_learner_serves_only_serializable_reads_until_it_is_promoted(clu
     learner = await cluster.add_learner()
     client = await warm(connect())
     async with Load(client) as load:
-        await until(lambda: view_of(client, learner).standing.reason == "a learner", 2)
+        await until(lambda: view_of(client, learner).status.reason == "a learner", 2)
         calls = view_of(client, learner).calls
         await load.progress(30)
         assert view_of(client, learner).calls == calls
@@ -85,14 +85,14 @@ async def test_a_learner_serves_only_serializable_reads_until_it_is_promoted(clu
     assert await reads_served(client, learner, 60, serializable=True) > 0
     await cluster.promote(learner)
     await until(lambda: reads_served(client, learner, 1), 5)
-    assert view_of(client, learner).standing.eligible
+    assert view_of(client, learner).status.eligible
 
 
 async def test_a_write_after_the_leader_is_killed_waits_for_the_election(cluster, etcd):
     await warm(etcd)
     leader = cluster.leader()
     leader.kill()
-    await until(lambda: not view_of(etcd, leader).standing.connected, PROMPT)
+    await until(lambda: not view_of(etcd, leader).status.connected, PROMPT)
     await etcd.put("k", "v", timeout=30)
     assert (await etcd.get("k")).version == 2
 

@@ -64,7 +64,7 @@ async def test_the_cluster_id_check_works_with_a_gateways_header(cluster, connec
     for member in cluster:
         cluster.reset_connections(cluster.app, member)
     await asyncio.sleep(1)
-    assert all(each.standing.eligible for each in etcd.endpoints.values())
+    assert all(each.status.eligible for each in etcd.endpoints.values())
 
 
 async def test_the_login_of_the_cluster_id_check_serves_the_first_call(cluster, connect):

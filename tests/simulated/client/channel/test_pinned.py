@@ -60,7 +60,7 @@ async def test_multi_switches_after_a_timeout_if_configured(cluster, connect, ti
 async def test_single_switches_after_a_timeout(cluster, connect, time_out):
     client = await warm(connect(balancer="pinned_single", balancer_options=LONG_HOLD))
     member = await time_out(client)
-    assert view_of(client, member).standing.reason == "unhealthy"
+    assert view_of(client, member).status.reason == "unhealthy"
     await settle(cluster, without=member)
     assert (await client.get("k", timeout=PROMPT)).text == "v"
     assert pinned(cluster, client) in others(cluster, member)
@@ -72,7 +72,7 @@ async def test_single_avoids_a_recovered_member_during_the_hold_time(cluster, co
     await recover(cluster)
     assert (await client.get("k", timeout=PROMPT)).text == "v"
     assert pinned(cluster, client) in others(cluster, member)
-    assert view_of(client, member).standing.reason == "unhealthy"
+    assert view_of(client, member).status.reason == "unhealthy"
 
 
 async def test_single_leaves_a_watch_on_the_old_connection_after_a_switch(
@@ -102,6 +102,6 @@ async def test_calls_and_watches_leave_a_killed_pin(cluster, connect, policy):
         assert pinned(cluster, client) in others(cluster, member)
         await client.put("k", "new", timeout=PROMPT)
         assert (await watch.next_event(PROMPT)).value == b"new"
-    standing = view_of(client, member).standing
+    standing = view_of(client, member).status
     assert not standing.connected
     assert (standing.ejected_until is not None) == (policy == "pinned_single")

@@ -65,7 +65,7 @@ async def test_an_invalid_token_reaches_each_member_once(cluster, connect, failu
         await connect(**ROOT, balancer="round_robin").auth.set_password("alice", password)
         await asyncio.sleep(10)
         assert 1 <= failures[INVALID_AUTH_TOKEN.text] <= len(cluster)
-        assert all(each.standing.ejections == 0 for each in etcd.endpoints.values())
+        assert all(each.status.ejections == 0 for each in etcd.endpoints.values())
         failures.clear()
         await asyncio.sleep(5)
         assert bool(failures) is (password == "another")
@@ -141,7 +141,7 @@ async def test_a_learner_gets_only_status_until_it_is_promoted(cluster, connect,
     await asyncio.sleep(20)
     assert not failures
     await cluster.promote(learner)
-    await until(lambda: view_of(etcd, learner).standing.eligible, 20)
+    await until(lambda: view_of(etcd, learner).status.eligible, 20)
 
 
 @simulated
@@ -166,7 +166,7 @@ async def test_a_rejected_token_only_postpones_the_leader_lookup(cluster, connec
     for _ in range(10):
         await etcd.put("k", "v")
         await asyncio.sleep(1)
-    assert view_of(etcd, cluster.leader()).standing.leader
+    assert view_of(etcd, cluster.leader()).status.leader
 
 
 @simulated

@@ -88,7 +88,7 @@ class TestSilentMember:
         probing = partial(connect, balancer_options={"probe_interval": 1})
         client, member = await inject(fault, cluster, probing, "health_aware")
         assert len(await failed_writes(client, member)) <= HealthAwareOptions().eject_after
-        await until(lambda: not view_of(client, member).standing.eligible, 4)
+        await until(lambda: not view_of(client, member).status.eligible, 4)
         assert await failed_writes(client, member) == []
         assert pinned(cluster, client) is None
         await check_recovery(cluster, client)

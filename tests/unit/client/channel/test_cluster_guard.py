@@ -220,7 +220,7 @@ def test_a_learner_gets_no_first_request():
     world = World({A: Member(is_learner=True), B: Member(), C: Member()})
     clusters(world)
     assert A not in dict(world.served)
-    assert world.channel.view()[A].standing.reason == "a learner"
+    assert world.channel.view()[A].status.reason == "a learner"
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ def test_a_balancer_sees_the_kind_of_request_and_the_header(operation, kind, is_
 
 def test_a_stream_is_described_as_one():
     world = world_with(Recording)
-    world.run(lambda caller: caller.place(WATCH_WATCH))
+    world.run(lambda caller: caller.pick_for_stream(WATCH_WATCH))
     assert world.balancer.request.kind is RequestKind.STREAM
 
 
@@ -84,7 +84,7 @@ def test_a_wrapper_keeps_its_own_pick_and_gets_only_the_original_events():
     world = world_with(Wrapper)
     world.restart(A, Member(is_up=False))
     world.run(kv.put, "k", "v")
-    subchannel = world.run(lambda caller: caller.place(WATCH_WATCH))
+    subchannel = world.run(lambda caller: caller.pick_for_stream(WATCH_WATCH))
     world.channel.pool.register(subchannel, lambda: None, can_move=True).leave()
     assert world.balancer.picks == 2
     assert world.balancer.events == {EndpointsChanged, Connected, Disconnected}

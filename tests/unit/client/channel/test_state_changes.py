@@ -210,10 +210,10 @@ def test_a_pin_that_is_left_and_is_unhealthy_then(logged: list[dict[str, Any]]) 
         {"event": "pin_changed", "from": A, "to": None, "why": why},
         {"event": "endpoint_ejected", "endpoint": A, "why": f"unhealthy: {why}"},
     ]
-    assert channel.view()[A].standing.ejections == 1
+    assert channel.view()[A].status.ejections == 1
     channel.set_endpoints([Endpoint("a"), Endpoint("c")])
     assert {"endpoint_came_back"} & {each["event"] for each in news(logged)}
-    assert channel.view()[A].standing.ejections == 1
+    assert channel.view()[A].status.ejections == 1
 
 
 def test_calls_that_fail_eject(logged: list[dict[str, Any]]) -> None:
@@ -228,7 +228,7 @@ def test_calls_that_fail_eject(logged: list[dict[str, Any]]) -> None:
     assert told["why"].endswith(f": a call on {A} ended: unavailable")
     assert "in a row failed" in told["why"]
     view = channel.view()
-    assert (view[A].standing.ejections, view[B].standing.ejections) == (1, 0)
+    assert (view[A].status.ejections, view[B].status.ejections) == (1, 0)
 
 
 def test_health_that_a_probe_finds_is_kept_and_told(logged: list[dict[str, Any]]) -> None:

@@ -230,7 +230,7 @@ def test_a_directed_call_goes_once_and_only_there() -> None:
 
 def test_a_place_for_a_stream_is_waited_for() -> None:
     stage = Stage(A, ready=[])
-    flow = stage.call.place(KV_RANGE)
+    flow = stage.call.pick_for_stream(KV_RANGE)
     assert isinstance(next(flow), AwaitChange)
     stage.say(A, ConnectivityState.READY)
     with pytest.raises(StopIteration) as stop:

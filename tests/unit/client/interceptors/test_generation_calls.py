@@ -53,7 +53,7 @@ class Stage(Scene):
     @property
     def pin(self) -> str | None:
         view = self.channel.view()
-        return next((url for url, each in view.items() if each.standing.pinned), None)
+        return next((url for url, each in view.items() if each.status.pinned), None)
 
 
 def pinned(policy: str, *urls: str) -> Stage:
@@ -141,7 +141,7 @@ def test_single_a_read_whose_own_deadline_passes_switches_all_the_same() -> None
     with pytest.raises(TimedOut):
         stage.script(stage.get(timeout=0.1), LATE)
     assert stage.pin is None
-    assert stage.channel.view()[A].standing.reason == "unhealthy"
+    assert stage.channel.view()[A].status.reason == "unhealthy"
 
 
 @pytest.mark.parametrize("kind", ["get", "put"])

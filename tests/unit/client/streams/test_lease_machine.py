@@ -67,11 +67,11 @@ class Script:
         while self.alarm is not None and self.alarm <= end:
             assert self.alarm >= self.now, "a timer in the past is a busy loop"
             self.now, self.alarm = self.alarm, None
-            if OpenStream() in self.do(self.machine.woken(self.now)):
+            if OpenStream() in self.do(self.machine.on_timer(self.now)):
                 if opens:
                     self.do(self.machine.opened(self.now))
                 else:
-                    self.do(self.machine.broke(ConnectionError("refused"), self.now))
+                    self.do(self.machine.on_stream_end(ConnectionError("refused"), self.now))
         self.now = end
 
 
@@ -164,7 +164,7 @@ def test_a_lease_is_lost_exactly_at_its_deadline(script: Script) -> None:
     script.until(104.0)
     script.now = 105.0
     script.respond(1, 12)
-    script.do(script.machine.broke(ConnectionError("reset"), script.now))
+    script.do(script.machine.on_stream_end(ConnectionError("reset"), script.now))
     script.until(115.99, opens=False)
     assert renewal.loss is None
     script.until(116.0, opens=False)
@@ -195,7 +195,7 @@ def test_a_response_belongs_to_the_oldest_request(script: Script) -> None:
 
 def test_requests_on_a_lost_stream_do_not_count_on_the_next(script: Script) -> None:
     renewal = script.keep(1, 10)
-    script.do(script.machine.broke(None, script.now))
+    script.do(script.machine.on_stream_end(None, script.now))
     script.until(101.0)
     renewed_at = script.sent[-1][0]
     script.respond(1, 10)
@@ -239,7 +239,7 @@ def test_a_renewal_counts_as_sent_after_its_stream_broke(script: Script) -> None
     script.do(script.machine.add(once, script.now))
     assert once.attempts == 0
     script.do(script.machine.opened(script.now))
-    script.do(script.machine.broke(ConnectionError("reset"), script.now))
+    script.do(script.machine.on_stream_end(ConnectionError("reset"), script.now))
     assert script.machine.phase is Phase.WAITING
     assert once.attempts == 1
     script.until(101.0)
@@ -254,11 +254,11 @@ def deny(script: Script, *denied: int, seconds: float) -> None:
     end = script.now + seconds
     while script.alarm is not None and script.alarm <= end:
         script.now, script.alarm = script.alarm, None
-        if OpenStream() in script.do(script.machine.woken(script.now)):
+        if OpenStream() in script.do(script.machine.on_timer(script.now)):
             script.do(script.machine.opened(script.now))
         for _, lease_id in script.sent:
             if lease_id in denied:
-                script.do(script.machine.broke(DENIED, script.now))
+                script.do(script.machine.on_stream_end(DENIED, script.now))
                 break
             script.respond(lease_id, 9)
         script.sent.clear()
@@ -298,7 +298,7 @@ def test_a_permission_that_comes_back_in_time_saves_the_lease(script: Script) ->
     script.respond(2, 9)
     script.until(script.now + 3)
     script.respond(2, 9)
-    script.do(script.machine.broke(ConnectionError("reset"), script.now))
+    script.do(script.machine.on_stream_end(ConnectionError("reset"), script.now))
     script.until(script.now + 10, opens=False)
     assert renewal.loss is LossReason.UNANSWERED, "the old denial is forgotten"
 
@@ -308,7 +308,7 @@ def test_reopening_renews_everything_at_once(script: Script) -> None:
         script.keep(lease_id, 10)
         script.respond(lease_id, 10)
     script.sent.clear()
-    script.do(script.machine.broke(ConnectionError("reset"), script.now))
+    script.do(script.machine.on_stream_end(ConnectionError("reset"), script.now))
     script.until(100.5)
     assert [lease_id for _, lease_id in script.sent] == [1, 2, 3]
 
@@ -317,7 +317,7 @@ def test_the_first_response_after_a_reconnection_is_reported(script: Script) -> 
     script.keep(1, 9)
     script.respond(1, 9)
     script.seen.clear()
-    script.do(script.machine.broke(None, script.now))
+    script.do(script.machine.on_stream_end(None, script.now))
     script.until(101.0)
     assert SUSPECT_RESTORE not in script.seen
     script.respond(1, 9)
@@ -358,7 +358,7 @@ def test_deadlines_are_checked_every_second(script: Script) -> None:
     assert script.alarm is not None
     assert script.alarm <= script.now + 1.0
     script.now += 4000  # the computer sleeps
-    script.do(script.machine.woken(script.now))
+    script.do(script.machine.on_timer(script.now))
     assert renewal.loss is LossReason.UNANSWERED
 
 
@@ -379,7 +379,7 @@ def test_an_idle_stream_is_cancelled_after_a_while(script: Script) -> None:
 def test_a_response_that_waited_while_the_process_stalled_saves_its_stream(script: Script) -> None:
     script.keep(1, 12)
     script.now += 3
-    script.do(script.machine.woken(script.now))
+    script.do(script.machine.on_timer(script.now))
     script.respond(1, 12)
     script.until(104.0)
     assert CancelStream(unanswered=True) not in script.seen

@@ -58,7 +58,7 @@ QUESTIONS: Sequence[Any] = [renewal, creation]
 @pytest.mark.parametrize("ask", QUESTIONS)
 def test_without_a_stream_nothing_was_sent(ask: Any) -> None:
     machine, asked = ask()
-    machine.broke(RESET, 0.0)
+    machine.on_stream_end(RESET, 0.0)
     error = error_of(machine, asked)
     assert isinstance(error, NotSent)
     assert error.attempts == 0
@@ -70,7 +70,7 @@ def test_a_sent_request_stays_sent_after_its_stream_broke(ask: Any) -> None:
     machine, asked = ask()
     machine.opened(0.0)
     assert isinstance(error_of(machine, asked), TimedOut)
-    machine.broke(RESET, 0.0)
+    machine.on_stream_end(RESET, 0.0)
     error = error_of(machine, asked)
     assert isinstance(error, TimedOut)
     assert error.attempts == 1
@@ -90,7 +90,7 @@ def test_a_rejected_stream_applied_nothing(ask: Any, refusal: Exception) -> None
     """grpc.aio reports the last error if the rejection arrives just before the first message."""
     machine, asked = ask()
     machine.opened(0.0)
-    machine.broke(refusal, 0.0)
+    machine.on_stream_end(refusal, 0.0)
     assert isinstance(error_of(machine, asked), NotSent)
 
 
@@ -105,7 +105,7 @@ def test_a_rejected_stream_applied_nothing(ask: Any, refusal: Exception) -> None
 def test_a_stream_that_ended_otherwise_may_have_done_something(ask: Any, end: CallError) -> None:
     machine, asked = ask()
     machine.opened(0.0)
-    machine.broke(end, 0.0)
+    machine.on_stream_end(end, 0.0)
     error = error_of(machine, asked)
     assert isinstance(error, TimedOut)
     assert error.text == f"no response within 2.5 s; last error: {end.text}"
@@ -115,20 +115,20 @@ def test_a_failed_write_does_not_make_earlier_renewals_unsent() -> None:
     machine, first = renewal()
     machine.opened(0.0)
     machine.add(Renewal(6, None, once=True), 0.1)
-    machine.broke(NOT_WRITTEN, 0.2)
+    machine.on_stream_end(NOT_WRITTEN, 0.2)
     assert isinstance(error_of(machine, first), TimedOut)
 
 
 def test_renewals_of_an_earlier_stream_do_not_count_for_a_later_one() -> None:
     machine, first = renewal()
     machine.opened(0.0)
-    machine.broke(RESET, 0.0)
+    machine.on_stream_end(RESET, 0.0)
     machine.remove(first, LossReason.CLOSED, 0.0)
     later = Renewal(6, None, once=True)
     machine.add(later, 0.0)
-    machine.woken(10.0)
+    machine.on_timer(10.0)
     machine.opened(10.0)
-    machine.broke(NOT_WRITTEN, 10.0)
+    machine.on_stream_end(NOT_WRITTEN, 10.0)
     assert isinstance(error_of(machine, later), NotSent)
 
 
@@ -138,7 +138,7 @@ def test_a_failed_write_does_not_make_earlier_creations_unsent() -> None:
     machine.received(WatchResponse(header={"revision": 1}, created=True, watch_id=0), 0.1)
     second = Watcher(WatchCreateRequest(key=b"l"), buffer_events=1)
     machine.add(second, 0.2)
-    machine.broke(NOT_WRITTEN, 0.3)
+    machine.on_stream_end(NOT_WRITTEN, 0.3)
     assert first.attempts == 1
     assert isinstance(error_of(machine, second), TimedOut)
 
@@ -147,10 +147,10 @@ def test_a_failed_write_does_not_make_earlier_creations_unsent() -> None:
 def test_requests_of_an_earlier_stream_may_have_been_applied(ask: Any) -> None:
     machine, asked = ask()
     machine.opened(0.0)
-    machine.broke(RESET, 0.0)
-    machine.woken(10.0)
+    machine.on_stream_end(RESET, 0.0)
+    machine.on_timer(10.0)
     machine.opened(10.0)
-    machine.broke(NotSent("closed", code=Code.UNAVAILABLE), 10.0)
+    machine.on_stream_end(NotSent("closed", code=Code.UNAVAILABLE), 10.0)
     error = error_of(machine, asked)
     assert isinstance(error, TimedOut)
     assert error.attempts == 1

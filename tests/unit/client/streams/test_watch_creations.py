@@ -118,7 +118,7 @@ def test_the_timeout_counts_from_the_latest_response(script):
     while len(script.member.responses) != 1 or len(script.member.watches) < 10:
         script.now += CREATE_TIMEOUT_SECONDS - 1
         script.do(script.machine.received(script.member.responses.popleft(), script.now))
-        script.do(script.machine.woken(script.now))
+        script.do(script.machine.on_timer(script.now))
     assert script.streams == 1
     last_response_at = script.now
     script.reconnect()

@@ -54,14 +54,14 @@ class Script:
 
     def fail_over(self, *revisions: int) -> None:
         """Lose the stream; members at these revisions create the watches again."""
-        self.do(self.machine.broke(None, self.now))
+        self.do(self.machine.on_stream_end(None, self.now))
         self.pass_time(10.0)
         for revision in revisions:
             self.created(revision)
 
     def pass_time(self, seconds: float) -> None:
         self.now += seconds
-        self.do(self.machine.woken(self.now))
+        self.do(self.machine.on_timer(self.now))
 
     def read(self, revision: int | None) -> None:
         header = None if revision is None else ResponseHeader(revision=revision)

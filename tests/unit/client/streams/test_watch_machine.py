@@ -99,13 +99,13 @@ class Script:
         return self.do(self.machine.received(message, self.now))
 
     def lose(self, error: Exception | None = None) -> None:
-        self.do(self.machine.broke(error, self.now))
+        self.do(self.machine.on_stream_end(error, self.now))
 
     def reopen(self) -> None:
         """Advance the time to the next attempt, and open the stream."""
         assert self.alarm is not None
         self.now = self.alarm
-        actions = self.do(self.machine.woken(self.now))
+        actions = self.do(self.machine.on_timer(self.now))
         assert OpenStream() in actions
         self.do(self.machine.opened(self.now))
 
@@ -208,7 +208,7 @@ def test_an_unanswered_creation_gives_up_on_the_stream(script: Script) -> None:
     watcher = script.watch()
     assert script.alarm == script.now + CREATE_TIMEOUT_SECONDS
     script.now = script.alarm
-    assert CancelStream(unanswered=True) in script.do(script.machine.woken(script.now))
+    assert CancelStream(unanswered=True) in script.do(script.machine.on_timer(script.now))
     script.creations()
     script.reopen()
     assert script.creations() == [0]
@@ -360,7 +360,7 @@ def test_a_lagging_member_is_not_mistaken_for_a_wiped_one(script: Script) -> Non
     assert script.alarm is not None
     script.now = script.alarm
     script.seen.clear()
-    script.do(script.machine.woken(script.now))
+    script.do(script.machine.on_timer(script.now))
     assert ReadRevision(b"k") in script.seen, "the failed read is retried"
     script.do(script.machine.revision_read(ResponseHeader(revision=50), script.now))
     assert watcher.state is WatcherState.LIVE
@@ -390,7 +390,7 @@ def test_a_server_that_is_not_etcd_ends_the_watches(script: Script) -> None:
     assert watcher.error is error
     assert script.machine.phase is Phase.IDLE
     script.now += 10
-    assert OpenStream() not in script.do(script.machine.woken(script.now))
+    assert OpenStream() not in script.do(script.machine.on_timer(script.now))
 
 
 def test_a_response_that_etcd_failed_to_fragment_is_requested_again(script: Script) -> None:
@@ -520,7 +520,7 @@ def test_an_outage_can_be_limited(script: Script) -> None:
         assert script.alarm is not None
         assert script.alarm <= began + 3.0
         script.now = script.alarm
-        script.do(script.machine.woken(script.now))
+        script.do(script.machine.on_timer(script.now))
         script.lose(ConnectionError("refused"))
     assert script.now == began + 3.0
     assert isinstance(hasty.error, WatchInterrupted)
@@ -606,7 +606,7 @@ def test_an_unused_stream_is_cancelled_after_a_while(script: Script) -> None:
     assert script.cancellations() == [0]
     assert script.alarm == script.now + 5.0
     script.now = script.alarm
-    assert CancelStream() in script.do(script.machine.woken(script.now))
+    assert CancelStream() in script.do(script.machine.on_timer(script.now))
     assert script.machine.phase is Phase.IDLE
     assert OpenStream() in script.do(
         script.machine.add(Watcher(WatchCreateRequest(), buffer_events=1), 0)

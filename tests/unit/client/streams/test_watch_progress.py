@@ -89,7 +89,7 @@ class Script:
         while self.alarm is not None and self.alarm <= end:
             assert self.alarm >= self.now, "a timer in the past is a busy loop"
             self.now, self.alarm = self.alarm, None
-            self.do(self.machine.woken(self.now))
+            self.do(self.machine.on_timer(self.now))
         self.now = end
 
     def count(self) -> int:
@@ -169,7 +169,7 @@ def test_nothing_is_requested_without_a_stream(script: Script) -> None:
     script.ask(watcher)
     assert script.count() == 1
     script.serves = False
-    script.do(script.machine.broke(None, script.now))
+    script.do(script.machine.on_stream_end(None, script.now))
     script.pass_time(60)
     assert script.machine.phase is Phase.OPENING
     assert (script.count(), script.alarm) == (0, None)
@@ -185,7 +185,7 @@ def test_nothing_is_requested_without_a_stream(script: Script) -> None:
 def test_progress_is_requested_at_once_on_a_new_stream(script: Script) -> None:
     watcher = script.watch()
     script.ask(watcher)
-    script.do(script.machine.broke(None, script.now))
+    script.do(script.machine.on_stream_end(None, script.now))
     script.pass_time(PROGRESS_RETRY_SECONDS / 2)
     assert watcher.state is WatcherState.LIVE
     assert script.count() == 2

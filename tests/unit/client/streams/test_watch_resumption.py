@@ -203,7 +203,7 @@ class Resumption(RuleBasedStateMachine):
     def cut(self, error: Exception | None) -> None:
         if self.etcd.watchers is not None:
             self.etcd.cut()
-            self.perform(self.machine.broke(error, self.now))
+            self.perform(self.machine.on_stream_end(error, self.now))
 
     @rule(works=st.booleans())
     def connect(self, works: bool, lag: int = 0) -> None:
@@ -214,7 +214,7 @@ class Resumption(RuleBasedStateMachine):
             self.etcd.open(lag)
             self.perform(self.machine.opened(self.now))
         else:
-            self.perform(self.machine.broke(ConnectionError("refused"), self.now))
+            self.perform(self.machine.on_stream_end(ConnectionError("refused"), self.now))
 
     @rule(lag=st.integers(0, 3))
     def fail_over(self, lag: int) -> None:
@@ -242,7 +242,7 @@ class Resumption(RuleBasedStateMachine):
         self.now += seconds
         if self.alarm is not None and self.alarm <= self.now:
             self.alarm = None
-            self.perform(self.machine.woken(self.now))
+            self.perform(self.machine.on_timer(self.now))
 
     @rule(share=st.floats(0, 1))
     def compact(self, share: float) -> None:

@@ -93,7 +93,7 @@ class Script:
         return self.hear(watch_id, created=True, canceled=True, cancel_reason=reason)
 
     def lose(self, why: Exception | None) -> None:
-        self.do(self.machine.broke(why, self.now))
+        self.do(self.machine.on_stream_end(why, self.now))
 
     def reopen(self) -> None:
         """Advance the time until the next stream is opened."""
@@ -101,7 +101,7 @@ class Script:
         assert self.alarm is not None
         assert self.alarm <= self.now + 2.0
         self.now = self.alarm
-        self.do(self.machine.woken(self.now))
+        self.do(self.machine.on_timer(self.now))
 
     def report(self, tried: CheckPermission, why: EtcdError | None) -> list[Any]:
         return self.do(self.machine.permission_checked(tried.subject, why, self.now))
@@ -410,7 +410,7 @@ def test_an_outage_ends_a_watch_during_the_read(script: Script) -> None:
     script.refuse(DENIED)
     assert script.alarm == script.now + 3.0
     script.now = script.alarm
-    script.do(script.machine.woken(script.now))
+    script.do(script.machine.on_timer(script.now))
     assert isinstance(watcher.error, WatchInterrupted)
 
 

@@ -82,17 +82,17 @@ def test_mass_expiry_keeps_instances_for_the_grace_period() -> None:
     assert service.view.wake_at == 100.0 + GRACE
     service.register("b", lease=2, now=101.0)
     assert service.shown == "(a) b (c)"
-    service.view.woken(100.0 + GRACE, synced=True)
+    service.view.on_timer(100.0 + GRACE, synced=True)
     assert service.shown == "b", "the others had time to come back"
 
 
 def test_grace_period_runs_only_while_etcd_responds() -> None:
     service = registry("a")
     service.expire("a", now=100.0)
-    service.view.woken(100.0 + GRACE, synced=False)
+    service.view.on_timer(100.0 + GRACE, synced=False)
     assert service.shown == "(a)"
     assert service.view.wake_at == 100.0 + 2 * GRACE
-    changes = service.view.woken(100.0 + 2 * GRACE, synced=True)
+    changes = service.view.on_timer(100.0 + 2 * GRACE, synced=True)
     assert [change.kind for change in changes] == ["deleted"]
     assert service.shown == ""
 
@@ -128,7 +128,7 @@ def test_the_grace_starts_again_after_an_outage() -> None:
     service = registry("a")
     service.expire("a", now=100.0)
     service.view.apply(WatchBatch(service.revision, ()), 100.0 + GRACE - 1)  # it has resumed
-    service.view.woken(100.0 + GRACE, synced=True)
+    service.view.on_timer(100.0 + GRACE, synced=True)
     assert service.shown == "(a)"
 
 

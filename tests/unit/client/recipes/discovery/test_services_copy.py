@@ -129,6 +129,6 @@ def test_instances_in_etcd_replace_all_cached_ones(share: float) -> None:
 def test_empty_store_keeps_cached_instances_for_the_grace_period() -> None:
     view, changes = back()
     assert (shown(view.values), changes, view.wake_at) == ("(a) (b)", {}, 1000 + GRACE)
-    view.woken(view.wake_at, synced=True)
+    view.on_timer(view.wake_at, synced=True)
     assert view.values == {}
     assert back(share=1)[0].values == {}

@@ -12,7 +12,7 @@ from ...runtime.clock import monotonic
 from .async_socket import Wire
 
 
-class PatienceTimer:
+class OverdueTimer:
     """One timer for all connections. A timer per call or per connection costs too much CPU time.
 
     It fires when the earliest call is late, even if it has finished by then.
