@@ -14,6 +14,7 @@ from .api import (
     PickInfo,
     RequestAwareBalancer,
     RequestAwareEvent,
+    RequestKind,
     Safeguards,
 )
 
@@ -30,6 +31,25 @@ def balances_addresses(balancer: Balancer) -> bool:
     """
     name = "balances_addresses"
     return hasattr(type(balancer), name) and bool(getattr(balancer, name))
+
+
+def holds_request(balancer: Balancer, request: PickInfo, now: float) -> bool:
+    """Ask a balancer whether it holds a request back on purpose.
+
+    A request-aware balancer without ``holds_request`` holds a write if an endpoint is eligible.
+    """
+    if ask := getattr(type(balancer), "holds_request", None):
+        return bool(ask(balancer, request, now))
+    may_hold = is_request_aware(balancer) and request.kind is RequestKind.WRITE
+    return may_hold and any(each.eligible for each in balancer.standings(now).values())
+
+
+def has_ejected(balancer: Balancer, endpoint: Endpoint, now: float) -> bool:
+    """Ask a balancer whether it has ejected an endpoint, or else infer that from its status."""
+    if ask := getattr(type(balancer), "avoids_endpoint", None):
+        return bool(ask(balancer, endpoint, now))
+    status = balancer.standings(now).get(endpoint)
+    return status is not None and status.ejected_until is not None
 
 
 def as_request_aware(balancer: Balancer) -> RequestAwareBalancer:

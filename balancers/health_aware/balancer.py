@@ -42,6 +42,8 @@ class HealthAware:
         self.__bridge = LegacyBridge(self, policy)
         self.__route: Policy | LegacyBridge = policy
         """The receiver of requests: the bridge only if ``pick`` or ``done`` is overridden."""
+        self._cluster_latency = policy.members.latency
+        """The driver paces its retries with the same estimate."""
 
     @property
     def safeguards(self) -> Safeguards:
@@ -105,6 +107,31 @@ class HealthAware:
             The actions for the driver to execute, in order.
         """
         return self.__route.done_for(endpoint, outcome, now)
+
+    def holds_request(self, request: PickInfo, now: float) -> bool:
+        """Report whether a request is held back on purpose, as opposed to lacking a connection.
+
+        Args:
+            request: The description of the request.
+            now: Monotonic time in seconds.
+
+        Returns:
+            True for a write while the leader is in doubt.
+        """
+        return self.__policy.holds_request(request, now)
+
+    def avoids_endpoint(self, endpoint: Endpoint, now: float) -> bool:
+        """Report whether a member is to blame for its late responses, so that retries start early.
+
+        Args:
+            endpoint: The endpoint of an attempt in flight.
+            now: Monotonic time in seconds.
+
+        Returns:
+            True if the member has left the rotation.
+        """
+        member = self.__policy.members.by_endpoint.get(endpoint)
+        return member is not None and member.health.is_out
 
     def standings(self, now: float) -> Mapping[Endpoint, EndpointStatus]:
         """Report the status of every endpoint.

@@ -18,9 +18,12 @@ from math import inf
 from random import Random
 
 from ..api import Action, Drain, Failure, Health, Identity
+from ..timing import (
+    overdue_after,
+)
 from .health import Trigger
 from .members import Member, Members
-from .options import LATENCY_MULTIPLE, REVIEW_SECONDS, HealthAwareOptions
+from .options import REVIEW_SECONDS, HealthAwareOptions
 from .probes import Prober
 
 
@@ -112,7 +115,7 @@ class FailureDetector:
             seconds = now - member.waiting_since
             if seconds > member.silence_limit(silence, now):
                 actions += self.suspect(member, Trigger.SILENT, f"silent for {seconds:.2f} s", now)
-        if len(members.rotation) < len(members) and not members.are_slow(now):
+        if len(members.rotation) < len(members) and not members.latency.is_overloaded(now):
             actions += self._prober.probe_instead_of_calls(now)
         return actions
 
@@ -155,7 +158,7 @@ class FailureDetector:
             return self._found_unhealthy(member, report, self._problem(report, now), now)
         if report.has_leader:
             member.on_quorum_response(sent_at, now)
-            self._members.latest.set(self._members.quorum_latency(sent_at, now), now)
+            self._members.latency.set(self._members.quorum_latency(sent_at, now), now)
             member.health.clear_open_failures()
             self.reached_quorum(member, sent_at, now)
         return []
@@ -210,10 +213,10 @@ class FailureDetector:
 
     def _may_restore(self, member: Member, sent_at: float, now: float) -> bool:
         """Return whether a request that has just reached a quorum ends the member's ejection."""
-        if not member.health.ejection_reason or now < member.health.hold_until:
+        if not member.health.is_out or now < member.health.hold_until:
             return False
         usual = self._members.quorum_latency(sent_at, now) if self._members.rotation else inf
-        return now - sent_at <= max(self._options.probe_timeout, LATENCY_MULTIPLE * usual)
+        return now - sent_at <= overdue_after(usual, self._options.probe_timeout)
 
     def _restore(self, member: Member, now: float) -> None:
         member.health.recover(now)

@@ -8,7 +8,10 @@ from random import Random
 from typing import Final
 
 from ..api import Health
-from .options import JITTER, MAX_TIMEOUT_MULTIPLIER, PATIENCE_MEMORY_SECONDS, HealthAwareOptions
+from ..timing import (
+    MEMORY_SECONDS,
+)
+from .options import JITTER, MAX_TIMEOUT_MULTIPLIER, HealthAwareOptions
 
 
 class State(Enum):
@@ -22,6 +25,9 @@ class State(Enum):
     """Calls or a probe have failed."""
     WARMING = auto()
     """Recovered or reconnected, with a share of the requests that ramps up."""
+
+
+OUT: Final = (State.SUSPECT, State.EJECTED)
 
 
 class Trigger(Enum):
@@ -67,7 +73,7 @@ class MemberHealth:
         """Failed calls since the last successful quorum call or probe."""
         self._multiplier, self._multiplied_at = 1.0, -inf
         self.ejection_reason = ""
-        """Why the member has left the rotation, or empty. It outlasts the connection."""
+        """Why the member has left the rotation, for display. It outlasts the connection."""
         self.ejected_at = -inf
         self.ejections = 0
         self._is_drained = False
@@ -82,6 +88,11 @@ class MemberHealth:
     @property
     def is_connected(self) -> bool:
         return self.state is not State.DISCONNECTED
+
+    @property
+    def is_out(self) -> bool:
+        """Whether the member is connected, but has left the rotation."""
+        return self.state in OUT
 
     @property
     def in_rotation(self) -> bool:
@@ -103,7 +114,7 @@ class MemberHealth:
 
     def timeout_multiplier(self, now: float) -> float:
         """Return the factor for the silence limit and probe timeout, which false alarms raise."""
-        return self._multiplier if now - self._multiplied_at < PATIENCE_MEMORY_SECONDS else 1.0
+        return self._multiplier if now - self._multiplied_at < MEMORY_SECONDS else 1.0
 
     # Transitions
 

@@ -32,17 +32,20 @@ from math import inf
 from random import Random
 
 from ..api import Endpoint, FindLeader, LeaderFound, RequestAwareAction, ResponseHeader
-from .latency import Estimate
+from ..timing import (
+    MEMORY_SECONDS,
+    Estimate,
+    overdue_after,
+)
+from .health import OUT
 from .members import Member, Members
 from .options import (
     BASELINE_MEMORY_SECONDS,
     BUSY_GAP_SECONDS,
     ELECTION_SECONDS,
     GRACE_SECONDS,
-    LATENCY_MULTIPLE,
     MAX_USUAL_SECONDS,
     MIN_SLOW_WRITE_SECONDS,
-    PATIENCE_MEMORY_SECONDS,
     ROUNDING_SECONDS,
     SHARE_STEP,
     SLOWDOWN_MULTIPLE,
@@ -88,7 +91,7 @@ class LeaderTracker:
         """When a member last failed that may have been the leader."""
         self._witness: tuple[Member | None, float] = None, -inf
         self._transfer_until = -inf
-        self._last_write = Estimate(PATIENCE_MEMORY_SECONDS)
+        self._last_write = Estimate(MEMORY_SECONDS)
         self._recent_writes = Estimate(options.latency_memory)
         self._fastest_write = Estimate(BASELINE_MEMORY_SECONDS)
         self._spill_until = -inf
@@ -123,10 +126,10 @@ class LeaderTracker:
 
     def await_response(self, member: Member, now: float) -> None:
         """Doubt the leader if the request that was just picked turns out to be late."""
-        patience, write = member.latency.late_after(now), self._last_write
-        if now < write.expires_at and SLOWDOWN_MULTIPLE * write.seconds > patience:
-            patience = SLOWDOWN_MULTIPLE * write.seconds
-        self._awaited_at, self.doubt_at = now, now + patience
+        seconds, write = member.latency.late_after(now), self._last_write
+        if now < write.expires_at and SLOWDOWN_MULTIPLE * write.seconds > seconds:
+            seconds = SLOWDOWN_MULTIPLE * write.seconds
+        self._awaited_at, self.doubt_at = now, now + seconds
 
     def request_ended(self, sent_at: float) -> bool:
         """Stop waiting for a rejected or canceled request. Return whether that ends the doubt."""
@@ -155,7 +158,7 @@ class LeaderTracker:
             )
         if now < self._transfer_until:
             return member
-        if member.health.ejection_reason or member.is_late(now) or member.endpoint in tried:
+        if member.health.state in OUT or member.is_late(now) or member.endpoint in tried:
             return None
         if now < self._spill_until:
             is_due, self._credit = divmod(self._credit + self._share(now), 1.0)
@@ -210,7 +213,7 @@ class LeaderTracker:
 
     def measure_write(self, member: Member, seconds: float, now: float) -> None:
         """Adjust the leader's share to the latency of a write."""
-        slow = max(MIN_SLOW_WRITE_SECONDS, LATENCY_MULTIPLE * self._fastest_write.get(now, inf))
+        slow = overdue_after(self._fastest_write.get(now, inf), MIN_SLOW_WRITE_SECONDS)
         if len(self._members.fallback) > 1:  # a lone member, as after a restore, may not replicate
             self._fastest_write.lower(seconds, now)
         gap = now - self._last_write.measured_at

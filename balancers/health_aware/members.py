@@ -6,15 +6,13 @@ from collections.abc import Iterator
 from math import inf
 
 from ..api import Endpoint, EndpointsChanged, RequestKind
-from .health import MemberHealth
-from .latency import Estimate, Latencies
-from .options import (
-    LATENCY_MULTIPLE,
-    MIN_LATE_SECONDS,
-    NARROW_SECONDS,
-    PATIENCE_MEMORY_SECONDS,
-    HealthAwareOptions,
+from ..timing import (
+    ClusterLatency,
+    overdue_after,
 )
+from .health import MemberHealth
+from .latency import Latencies
+from .options import LOW_BANDWIDTH_SECONDS, MIN_LATE_SECONDS, HealthAwareOptions
 
 
 class Member:
@@ -39,7 +37,7 @@ class Member:
         """When the latest request was sent whose response proved contact with a quorum."""
         self.quorum_response_at = -inf
         """When that response arrived."""
-        self.narrow_until = -inf
+        self.low_bandwidth_until = -inf
         """Until when bulky writes avoid the member. Probes are too small to measure its link."""
         self.revision = 0
         """The revision of the last write or serializable read."""
@@ -62,7 +60,7 @@ class Member:
     def silence_limit(self, silence: float, now: float) -> float:
         """Return how many seconds the member may stay silent."""
         usual = self.latency.overall.get(now)
-        return self.health.timeout_multiplier(now) * max(silence, LATENCY_MULTIPLE * usual)
+        return self.health.timeout_multiplier(now) * overdue_after(usual, silence)
 
     @property
     def has_responded(self) -> bool:
@@ -143,7 +141,7 @@ class Member:
             self.waiting_since = inf
 
     def on_bulky_timeout(self, now: float) -> None:
-        self.narrow_until = now + NARROW_SECONDS
+        self.low_bandwidth_until = now + LOW_BANDWIDTH_SECONDS
 
     def on_broken(self) -> None:
         """Record a call that failed with its connection."""
@@ -184,8 +182,7 @@ class Members:
         """The pool of last resort. Invariant: all of its members are connected."""
         self.version = 0
         """The number of times that the pools were rebuilt."""
-        self.latest = Estimate(PATIENCE_MEMORY_SECONDS)
-        """The latency of the latest small request to any member."""
+        self.latency = ClusterLatency(options.silence)
 
     def __iter__(self) -> Iterator[Member]:
         return iter(self.by_endpoint.values())
@@ -224,18 +221,10 @@ class Members:
         """Return the lowest current write latency of any member, or ``inf``."""
         return min(each.latency.by_kind[RequestKind.WRITE].get(now, inf) for each in self)
 
-    def stretched(self, seconds: float, now: float) -> float:
-        """Return a time limit that grows while all members are slow."""
-        return max(seconds, LATENCY_MULTIPLE * self.latest.get(now))
-
     def silence(self, now: float) -> float:
         """Return the base silence limit in seconds."""
-        return self.stretched(self._options.silence, now)
+        return self.latency.overdue_after(self._options.silence, now)
 
-    def patience(self, now: float) -> float:
+    def search_interval(self, now: float) -> float:
         """Return the silence limit for a search, which has to leave time for the waiting calls."""
         return max(self._options.silence, min(self.silence(now), self._options.probe_timeout))
-
-    def are_slow(self, now: float) -> bool:
-        """Return whether the latest response suggests an overload."""
-        return self.latest.get(now) > self._options.silence

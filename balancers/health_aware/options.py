@@ -11,23 +11,13 @@ from ..api import MonotonicReads
 
 # Latency
 
-LATENCY_MULTIPLE: Final = 4
-"""A response is unusually slow after this multiple of the typical latency."""
 SLOWDOWN_MULTIPLE: Final = 2
-"""The same for a latency that already reflects a slowdown. More would delay failover."""
+"""The tolerance for a latency that already reflects a slowdown. More would delay failover."""
 MIN_LATE_SECONDS: Final = 0.03
 """A member counts as late after this long without a response, or longer if it is usually slow.
 Lateness only diverts the next requests, so a false alarm costs little."""
-RISE_WEIGHT: Final = 0.1
-FALL_WEIGHT: Final = 0.3
-"""An average rises slowly and falls quickly, so that one slow response does not send the following
-requests to a distant member."""
-PATIENCE_MEMORY_SECONDS: Final = 8.0
-"""The time for which a slow response extends time limits. It exceeds the default timeout."""
 BASELINE_MEMORY_SECONDS: Final = 120.0
 """The lifetime of a fastest response as evidence. It spans several routine probes."""
-SAMPLE_SECONDS: Final = 0.01
-"""The minimum interval between latency samples of a member, which saves a busy client CPU time."""
 TRUSTED_SAMPLES: Final = 10
 """The number of responses after which a member's fastest one counts as its distance."""
 FAR_SECONDS: Final = 0.015
@@ -42,7 +32,7 @@ WINDOW_RATIO: Final = 1.1
 """The window extends to this multiple of the fastest latency, plus ``latency_window``."""
 FAR_TRIAL_FACTOR: Final = 4
 """Trials are this many times less frequent for a member that is both slower and farther away."""
-NARROW_SECONDS: Final = 30.0
+LOW_BANDWIDTH_SECONDS: Final = 30.0
 """The time for which bulky writes and candidates avoid a member whose link may be congested."""
 REVIEW_SECONDS: Final = 0.05
 """The minimum interval between passes over all members, which saves a busy client CPU time."""

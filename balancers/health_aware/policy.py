@@ -37,17 +37,20 @@ from ..api import (
     StreamsChanged,
     TimerFired,
 )
+from ..timing import (
+    SAMPLE_SECONDS,
+)
 from .detector import FailureDetector
-from .health import Trigger
+from .health import OUT, Trigger
 from .leader import LeaderTracker
 from .members import Member, Members
-from .options import MAX_USUAL_SECONDS, SAMPLE_SECONDS, HealthAwareOptions
+from .options import MAX_USUAL_SECONDS, HealthAwareOptions
 from .probes import Prober
 from .quorum import QuorumSearch
-from .redial import Redialer
+from .redial import Redialer, RedialState
 from .selection import Selector
 from .startup import Startup
-from .stream_checks import StreamChecks
+from .stream_checks import StreamChecks, StreamState
 
 # Cached because looking up an Enum member takes ten times as long on Python 3.11
 _WRITE: Final = RequestKind.WRITE
@@ -117,13 +120,13 @@ class Policy:
         is_held = False
         match event:
             case CallWaiting(request):
-                is_held = request.kind is _WRITE and self._leader.holds_writes(now)
+                is_held = self.holds_request(request, now)
                 if not is_held:  # a new or replacement connection may hang in its handshake
                     actions = self._redialer.step(now)
             case CallOverdue(endpoint, is_bulky) if member := known.get(endpoint):
                 actions += self._startup.request_stalled(now)
-                if is_bulky and not self.members.are_slow(now):
-                    self._redialer.escape(member, now)
+                if is_bulky and not self.members.latency.is_overloaded(now):
+                    self._redialer.replace(member, now)
                 actions += self._redialer.stalled(member, now)
             case Connected(endpoint) if endpoint in known:
                 actions = self._redialer.confirm(now)
@@ -142,12 +145,12 @@ class Policy:
             case LeaderFound():
                 self._leader.leader_found(event)
         actions += self._stream_checks.advance(now)
-        if is_held or self._stream_checks.needs_witness(now):
-            # A fleet's witnesses must not all be the leader
+        if is_held or self._stream_checks.state is StreamState.SEARCHING:
+            # A fleet's stream checks must not all go to the leader
             actions += self._search.step(self._leader.member if is_held else None, now)
             actions += self._redialer.step(now)
             actions += self._startup.request_stalled(now)
-        elif self._redialer.is_escaping:
+        elif self._redialer.state is RedialState.REPLACING:
             actions += self._redialer.step(now)
         return [*self._startup.pace(event, [*earlier, *actions], now), *self._timer(now)]
 
@@ -182,6 +185,9 @@ class Policy:
 
     # Picks
 
+    def holds_request(self, request: PickInfo, now: float) -> bool:
+        return request.kind is _WRITE and self._leader.holds_writes(now)
+
     def pick_for(self, request: PickInfo, now: float, tried: Sequence[Endpoint]) -> Endpoint | None:
         kind, leader = request.kind, self._leader
         member = None
@@ -189,7 +195,7 @@ class Policy:
             if now >= leader.doubt_at and leader.holds_writes(now):
                 return None
             if request.is_bulky:
-                tried = [*(e.endpoint for e in self.members if now < e.narrow_until), *tried]
+                tried = [*(e.endpoint for e in self.members if now < e.low_bandwidth_until), *tried]
             member = leader.choose(now, tried)
         if member is None:
             if not (tried or request.is_extra or kind is _STREAM):
@@ -243,7 +249,7 @@ class Policy:
         actions: list[RequestAwareAction] = []
         if kind is not _SERIALIZABLE:
             health = member.health
-            if (health.failures or health.ejection_reason) and kind is not _STREAM:
+            if (health.failures or health.state in OUT) and kind is not _STREAM:
                 health.clear_failures()
                 self._detector.reached_quorum(member, now - seconds, now)
             if request.is_small:
@@ -271,7 +277,7 @@ class Policy:
         if member.latency.measure(request, seconds, now):
             self._selector.reconsider(request.kind)
         if request.is_small:
-            self.members.latest.set(seconds, now)
+            self.members.latency.set(seconds, now)
             if request.kind is _WRITE:
                 self._leader.measure_write(member, seconds, now)
 

@@ -17,12 +17,7 @@ from random import Random
 from ..api import Action, Connect, Disconnect, Drain, Health, Probe
 from ..budget import Budget
 from .members import Member, Members
-from .options import (
-    MAX_SKIPPED_INTERVALS,
-    PROBE_JITTER,
-    REPROBE_TIMEOUT_FACTOR,
-    HealthAwareOptions,
-)
+from .options import MAX_SKIPPED_INTERVALS, PROBE_JITTER, REPROBE_TIMEOUT_FACTOR, HealthAwareOptions
 
 
 @dataclass(slots=True)
@@ -65,7 +60,7 @@ class Prober:
 
     def recovery_probe_at(self, member: Member) -> float | None:
         """Return when an ejected member's pending probe was sent, or when its next one is due."""
-        if not (member.health.ejection_reason and member.health.is_connected):
+        if not member.health.is_out:
             return None
         schedule = self.schedules[member]
         return schedule.probe_at if schedule.pending is None else schedule.sent_at
@@ -79,7 +74,7 @@ class Prober:
         """Schedule the first probe late, because a fleet's new connections are load enough."""
         schedule, health = self.schedules[member], member.health
         first = now + self._options.probe_interval * (1.0 + self._random.random())
-        schedule.probe_at = health.hold_until if health.ejection_reason else first
+        schedule.probe_at = health.hold_until if health.is_out else first
         schedule.full_probe_at = now
 
     def disconnected(self, member: Member) -> None:
@@ -102,13 +97,13 @@ class Prober:
         if not charged and self.budget.exhausted and not self._claim_free_probe(member, now):
             return []
         timeout = health.timeout_multiplier(now) * self._options.probe_timeout
-        timeout = self._members.stretched(timeout, now)
+        timeout = self._members.latency.overdue_after(timeout, now)
         is_silent = now - member.waiting_since > member.silence_limit(
             self._members.silence(now), now
         )
-        linearizable = bool(health.ejection_reason) or is_silent or health.open_failures > 0
+        linearizable = health.is_out or is_silent or health.open_failures > 0
         brief = linearizable and health.read_proves_recovery
-        if health.ejection_reason and schedule.failed_probes:
+        if health.is_out and schedule.failed_probes:
             timeout *= REPROBE_TIMEOUT_FACTOR
         schedule.pending = Probe(member.endpoint, timeout, fresh, linearizable, brief)
         schedule.sent_at, schedule.lost_at = now, now + 4 * timeout
@@ -129,7 +124,7 @@ class Prober:
         # Randomized, because the first member that is due claims the probe
         turn = self._no_probes_until + self._options.reprobe_first * self._random.random()
         schedule.probe_at = max(schedule.probe_at, turn)
-        if member.health.ejection_reason:
+        if member.health.is_out:
             schedule.probe_from = min(schedule.probe_from, now)
         return False
 
@@ -142,11 +137,11 @@ class Prober:
                 continue
             health, next_at = member.health, member.quorum_response_at + interval
             skipped_until = min(next_at, schedule.full_probe_at + MAX_SKIPPED_INTERVALS * interval)
-            if not health.ejection_reason and not health.open_failures and now < skipped_until:
+            if not health.is_out and not health.open_failures and now < skipped_until:
                 schedule.probe_at = next_at  # a recent call proved more than a probe would
-            elif not schedule.is_postponed and self._members.are_slow(now):
+            elif not schedule.is_postponed and self._members.latency.is_overloaded(now):
                 schedule.is_postponed = True  # only once, in case the members are always this slow
-                delay = self._options.reprobe_max if health.ejection_reason else interval
+                delay = self._options.reprobe_max if health.is_out else interval
                 schedule.probe_at = now + self._jittered(delay)
             else:
                 actions += self._probe_again(member, now)
@@ -200,7 +195,7 @@ class Prober:
         """Schedule the next probe. A member that is still ejected needs a linearizable one."""
         schedule, health = self.schedules[member], member.health
         schedule.failed_probes, schedule.new_connection_works = 0, False
-        if not health.ejection_reason:
+        if not health.is_out:
             schedule.probe_at = now + self._jittered(self._options.probe_interval)
         elif now < health.hold_until:
             schedule.probe_at = health.hold_until

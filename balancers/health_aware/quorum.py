@@ -24,13 +24,15 @@ from math import inf
 from random import Random
 
 from ..api import CheckQuorum, Health, RequestAwareAction, WakeCalls
-from .latency import Estimate
+from ..timing import (
+    MEMORY_SECONDS,
+    Estimate,
+)
 from .members import Member, Members
 from .options import (
     CHECK_SECONDS,
     JITTER,
     LOOKUP_TIMEOUT_FACTOR,
-    PATIENCE_MEMORY_SECONDS,
     RECHECK_SECONDS,
     SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
@@ -58,7 +60,7 @@ class QuorumSearch:
         """When the next step is allowed, or ``inf`` if no search is in progress."""
         self._started_at = inf
         self._steps = 0
-        self._latency = Estimate(PATIENCE_MEMORY_SECONDS)
+        self._latency = Estimate(MEMORY_SECONDS)
 
     def members_changed(self) -> None:
         self._checks = {each: self._checks.get(each) or _Check() for each in self._members}
@@ -72,7 +74,9 @@ class QuorumSearch:
 
     def timeout(self, now: float) -> float:
         """Return the seconds that a leader lookup or a candidate connection may take."""
-        return self._members.stretched(LOOKUP_TIMEOUT_FACTOR * self._options.probe_timeout, now)
+        return self._members.latency.overdue_after(
+            LOOKUP_TIMEOUT_FACTOR * self._options.probe_timeout, now
+        )
 
     def are_checks_fast(self, now: float) -> bool:
         """Return whether a recent check shows that the members are not overloaded."""
@@ -113,9 +117,11 @@ class QuorumSearch:
             return []
         self._started_at = min(self._started_at, now)
         self._steps += 1
-        slowdown = SLOWDOWN_MULTIPLE * min(self._latency.get(now), self._members.latest.get(now))
+        slowdown = SLOWDOWN_MULTIPLE * min(self._latency.get(now), self._members.latency.get(now))
         interval = (4 if self._steps == 2 else 2) * self._options.silence
-        self.due_at = now + self._jittered(max(interval, self._members.patience(now), slowdown))
+        self.due_at = now + self._jittered(
+            max(interval, self._members.search_interval(now), slowdown)
+        )
         idle = [each for each in self._members.fallback if self._checks[each].lost_at <= now]
         if not idle:
             return []

@@ -12,13 +12,14 @@ not cause a reconnect storm.
 Rule 3: memory. A member behind a congested link passes a check on every new connection. If the
 client has to move again soon, its first few candidates therefore count only at a third member.
 
-Rule 4: escape. A check needs neither bandwidth nor a disk, so it cannot clear a member on which
+Rule 4: replacing. A check needs neither bandwidth nor a disk, so it cannot clear a member on which
 writes are stuck. The first few candidates then look for another member anyway. The whole cluster
 may be that slow, so the client tries this at most every few seconds.
 """
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from math import inf
 from random import Random
 
@@ -27,7 +28,7 @@ from .members import Member, Members
 from .options import (
     ELECTION_SECONDS,
     JITTER,
-    NARROW_SECONDS,
+    LOW_BANDWIDTH_SECONDS,
     QUICK_CANDIDATES,
     REDIAL_GROWTH,
     ROUNDING_SECONDS,
@@ -35,6 +36,16 @@ from .options import (
     HealthAwareOptions,
 )
 from .quorum import QuorumSearch
+
+
+class RedialState(Enum):
+    """The state of the search for another connection."""
+
+    IDLE = auto()
+    SEARCHING = auto()
+    """Candidates open until a connection reaches a quorum, including the existing one."""
+    REPLACING = auto()
+    """Only another member counts (rule 4). The steps follow the timer, as no call may wait."""
 
 
 class Redialer:
@@ -47,16 +58,18 @@ class Redialer:
         self._options = options
         self._members = members
         self._search = search
+        self.state = RedialState.IDLE
         self.due_at = inf
-        """When the next candidate is allowed, or ``inf`` if the member is not under suspicion."""
+        """When the next candidate is allowed."""
         self._started_at = inf
         self._opened = self._accepted = 0
         self._reached: set[int] = set()
         """The IDs of the members that the candidates have reached."""
         self._left_id, self._left_at = 0, -inf
-        self.is_escaping = False
-        """Whether rule 4 applies. Its steps follow the timer, since no call may be waiting."""
-        self._escape_allowed_at = -inf
+        self._replace_allowed_at = -inf
+
+    def __repr__(self) -> str:
+        return f"<Redialer {self.state.name}, {self._opened} candidates>"
 
     @property
     def is_needed(self) -> bool:
@@ -74,40 +87,51 @@ class Redialer:
     ) -> None:
         """Apply rule 4, unless the client has moved since or the cluster may be overloaded."""
         if sent_at > self._left_at and (is_bulky or self._search.are_checks_fast(now)):
-            self.escape(member, now)
+            self.replace(member, now)
 
-    def escape(self, member: Member, now: float) -> None:
+    def replace(self, member: Member, now: float) -> None:
         """Start looking for another member, whatever the checks say."""
-        if self.is_needed and member.member_id and now >= self._escape_allowed_at:
+        if self.is_needed and member.member_id and now >= self._replace_allowed_at:
             self._begin(now, now)
-            self.is_escaping, self._escape_allowed_at = True, now + self._search.timeout(now)
+            self.state, self._replace_allowed_at = (
+                RedialState.REPLACING,
+                now + self._search.timeout(now),
+            )
 
     def _begin(self, started_at: float, due_at: float) -> None:
-        self._started_at, self.due_at = started_at, due_at
+        self.state, self._started_at, self.due_at = RedialState.SEARCHING, started_at, due_at
         self._opened = self._accepted = 0
         self._reached.clear()
+
+    def _stop_replacing(self) -> None:
+        if self.state is RedialState.REPLACING:
+            self.state = RedialState.SEARCHING
 
     def step(self, now: float) -> list[RequestAwareAction]:
         """Open a candidate if one is due. Call this while a request or stream is not served."""
         members = self._members
         if not self.is_needed:
-            self.is_escaping = False
+            self._stop_replacing()
             return []
         pool, timeout = members.fallback or list(members), self._search.timeout(now)
-        if self.due_at == inf or now > self.due_at + timeout:  # the last suspicion has lapsed
+        if (
+            self.state is RedialState.IDLE or now > self.due_at + timeout
+        ):  # or the search has lapsed
             started_at = min(now, *(self._search.pending_since(each, now) for each in pool))
-            self._begin(started_at, started_at + members.patience(now))
+            self._begin(started_at, started_at + members.search_interval(now))
         if now < self.due_at:
             return []
-        if self.is_escaping and self._opened >= QUICK_CANDIDATES:
-            self.is_escaping = False
+        if self.state is RedialState.REPLACING and self._opened >= QUICK_CANDIDATES:
+            self._stop_replacing()
             return self.confirm(max(each.confirmed_at for each in pool))
         self._opened += 1
         member = pool[self._opened % len(pool)]
         # A handshake does not wait for Raft or a disk, so only an overload makes it slow
-        round_trip = inf if members.are_slow(now) else member.latency.round_trip.get(now, inf)
+        round_trip = (
+            inf if members.latency.is_overloaded(now) else member.latency.round_trip.get(now, inf)
+        )
         delay = max(
-            min(members.patience(now), SLOWDOWN_MULTIPLE * round_trip),
+            min(members.search_interval(now), SLOWDOWN_MULTIPLE * round_trip),
             self._backoff(self._opened, self._options.probe_timeout),
             self._backoff(self._accepted, self._options.probe_interval),
         )
@@ -133,9 +157,9 @@ class Redialer:
 
     def _avoided(self, member: Member, now: float) -> tuple[int, ...]:
         """Return the IDs of the members at which a candidate does not count, by rules 3 and 4."""
-        if self.is_escaping:
+        if self.state is RedialState.REPLACING:
             return (member.member_id,)
-        is_repeated = now < self._left_at + NARROW_SECONDS
+        is_repeated = now < self._left_at + LOW_BANDWIDTH_SECONDS
         # On a slow link, a search may end before it has opened that many
         is_early = (
             self._opened <= QUICK_CANDIDATES // 2 and now < self._started_at + ELECTION_SECONDS
@@ -144,13 +168,13 @@ class Redialer:
 
     def disconnected(self, member: Member, now: float) -> None:
         """Remember a member whose connection has ended in favor of a candidate."""
-        self.is_escaping = False
-        if self.due_at < inf and self._reached and member.member_id:
+        self._stop_replacing()
+        if self.state is not RedialState.IDLE and self._reached and member.member_id:
             self._left_id, self._left_at = member.member_id, now
 
     def confirm(self, sent_at: float) -> list[RequestAwareAction]:
         """End the suspicion, if a request that was sent since its start has reached a quorum."""
-        if self.is_escaping or sent_at + ROUNDING_SECONDS < self._started_at:
+        if self.state is RedialState.REPLACING or sent_at + ROUNDING_SECONDS < self._started_at:
             return []
-        self.due_at = self._started_at = inf
+        self.state, self.due_at, self._started_at = RedialState.IDLE, inf, inf
         return [CloseCandidates(each.endpoint) for each in self._members if self._opened]

@@ -6,40 +6,55 @@ tells them apart.
 Rule 1: cost. A client checks one member (the *host*) per interval. A successful request that needs
 a quorum replaces the check.
 
-Rule 2: moving. While the host is silent, the client searches for another member that passes a check
-(a *witness*). The streams move only if there is one and the host still does not respond. During an
-election or an overload, all members are slow, and nothing moves.
+Rule 2: moving. While the host is silent, the client searches for another member that passes a check.
+The streams move only if there is such a healthy peer and the host still does not respond. During
+an election or an overload, all members are slow, and nothing moves.
 
-Rule 3: backoff. The interval and the patience follow from the faster of the last two checks. One
+Rule 3: backoff. The interval and the timeout follow from the faster of the last two checks. One
 slow check therefore changes little, and one fast check ends most of the backoff. So do fast writes
 to any member. The interval then eases from twice its usual length.
 
-Rule 4: gathering. Several hosts take turns, which delays the detection. So after a fast check, the
-streams on the other members move to that host.
+Rule 4: consolidation. Several hosts take turns, which delays the detection. So after a fast check,
+the streams on the other members move to that host.
 """
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from math import inf
 from random import Random
 
 from ..api import Drain, RequestAwareAction
+from ..timing import (
+    LATENCY_MULTIPLE,
+    MEMORY_SECONDS,
+    Estimate,
+    overdue_after,
+)
 from .detector import FailureDetector
-from .latency import Estimate
 from .members import Member, Members
 from .options import (
     EASING_SECONDS,
     GRACE_SECONDS,
     JITTER,
-    LATENCY_MULTIPLE,
     MAX_MILD_BACKOFF,
     MIN_MOVE_SECONDS,
-    PATIENCE_MEMORY_SECONDS,
     SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
 from .probes import Prober
 from .quorum import QuorumSearch
+
+
+class StreamState(Enum):
+    """The progress of one check."""
+
+    IDLE = auto()
+    CHECKING = auto()
+    SEARCHING = auto()
+    """The host is overdue, and no other member has passed a check yet."""
+    MOVING = auto()
+    """Another member has passed, and the host gets a last moment."""
 
 
 class StreamChecks:
@@ -64,15 +79,19 @@ class StreamChecks:
         """When :meth:`advance` must run next, unless an event comes first."""
         self._check_at = self._slow_at = -inf
         self._last_goaway = "", -inf
-        self._gathered: set[Member] = set()
-        """The hosts that the client has tried to gather since it last had only one."""
-        self._gathered_streams = 0
+        self._consolidated: set[Member] = set()
+        """The hosts that the client has tried to consolidate since it last had only one."""
+        self._consolidated_streams = 0
         """The number of streams at the last try, which has succeeded once a host has that many."""
         self._host: Member | None = None
         """The member that is being checked."""
-        self._started_at = self._suspect_at = self._move_at = inf
-        self._last_check = Estimate(PATIENCE_MEMORY_SECONDS)
+        self.state = StreamState.IDLE
+        self._started_at = self._suspect_at = inf
+        self._last_check = Estimate(MEMORY_SECONDS)
         self._latency = Estimate(2 * options.probe_interval)  # outlasts the longest interval
+
+    def __repr__(self) -> str:
+        return f"<StreamChecks {self.state.name}>"
 
     def going_away(self, member: Member, now: float) -> list[RequestAwareAction]:
         """Move the streams off a draining connection, since a member waits for them to stop."""
@@ -83,22 +102,18 @@ class StreamChecks:
         self._last_goaway = member.endpoint, now
         return [Drain(member.endpoint)]
 
-    def needs_witness(self, now: float) -> bool:
-        """Return whether the host is silent, and no other member has passed a check yet."""
-        return self._host is not None and now >= self._suspect_at and self._move_at == inf
-
     def advance(self, now: float) -> list[RequestAwareAction]:
         """Take the next step after a timer or any other event."""
         actions: list[RequestAwareAction] = []
-        if any(each.streams >= self._gathered_streams for each in self._gathered):
-            self._gathered.clear()
+        if any(each.streams >= self._consolidated_streams for each in self._consolidated):
+            self._consolidated.clear()
         if (host := self._host) is not None:
             if host.confirmed_at >= self._started_at:
                 self._confirmed(host, now)
-                actions = self._gather(host, now)
+                actions = self._consolidate(host, now)
             elif host.streams and host in self._members.fallback:
                 return self._await_host(host, now)
-            self._host = None
+            self._host, self.state = None, StreamState.IDLE
         return [*actions, *self._start_when_due(now)]
 
     def _confirmed(self, host: Member, now: float) -> None:
@@ -110,17 +125,17 @@ class StreamChecks:
             self._slow_at = now
         self._check_at = max(host.confirmed_at + self._interval(now), now)
 
-    def _gather(self, host: Member, now: float) -> list[RequestAwareAction]:
+    def _consolidate(self, host: Member, now: float) -> list[RequestAwareAction]:
         """Move the other streams to a host. A subclass may spread them, so try each host once."""
         others = [each for each in self._members if each.streams and each is not host]
         is_fast = self._last_check.get(now) <= self._options.silence
         is_usable = host.streams and host.health.in_rotation and is_fast
-        is_new = not self._gathered.issuperset((host, *others))
+        is_new = not self._consolidated.issuperset((host, *others))
         if not others:
-            self._gathered.clear()
+            self._consolidated.clear()
         elif is_new and is_usable and all(host.is_local >= e.is_local for e in others):
-            self._gathered.update((host, *others))
-            self._gathered_streams = sum(each.streams for each in self._members)
+            self._consolidated.update((host, *others))
+            self._consolidated_streams = sum(each.streams for each in self._members)
             return [Drain(each.endpoint) for each in others]
         return []
 
@@ -140,35 +155,38 @@ class StreamChecks:
             self.due_at = self._check_at
             return []
         if now >= self._latency.expires_at:  # the first check must not count alone
-            self._latency.sustain(self._members.latest.get(now), now)
+            self._latency.sustain(self._members.latency.get(now), now)
         actions = self._search.check(host, now)
         self._host, self._started_at = host, self._search.pending_since(host, now)
-        self._suspect_at, self._move_at = self._started_at + self._patience(now), inf
+        self.due_at = self._suspect_at = self._started_at + self._overdue_after(now)
+        self.state = StreamState.CHECKING
         return [*actions, *self._await_host(host, now)]
 
     def _await_host(self, host: Member, now: float) -> list[RequestAwareAction]:
-        """Wait for the host's response, and move the streams soon after a witness has responded."""
+        """Wait for the host's response, and move the streams soon after a peer has responded."""
         self._check_at = now
-        if any(each.confirmed_at >= self._suspect_at for each in self._members.fallback):
-            self._move_at = min(self._move_at, now + GRACE_SECONDS)
-        self.due_at = self._suspect_at if now < self._suspect_at else self._move_at
-        if now < self._move_at:
+        if self.state is StreamState.CHECKING and now >= self._suspect_at:
+            self.state, self.due_at = StreamState.SEARCHING, inf
+        has_peer = any(each.confirmed_at >= self._suspect_at for each in self._members.fallback)
+        if self.state is StreamState.SEARCHING and has_peer:
+            self.state, self.due_at = StreamState.MOVING, now + GRACE_SECONDS
+        if now < self.due_at:
             return []
-        self._host = None
+        self._host, self.state = None, StreamState.IDLE
         self.due_at = self._check_at = now + self._interval(now)
         actions = self._detector.eject(host, "no response to a stream check", now)
         return [*(actions or [Drain(host.endpoint)]), *self._prober.probe(host, now)]
 
-    def _patience(self, now: float) -> float:
+    def _overdue_after(self, now: float) -> float:
         """Return the seconds after which the host counts as silent."""
-        rising = min(LATENCY_MULTIPLE * self._last_check.get(now), self._options.probe_timeout)
+        rising = min(overdue_after(self._last_check.get(now), 0.0), self._options.probe_timeout)
         return max(self._options.silence, rising, SLOWDOWN_MULTIPLE * self._latency.get(now))
 
     def _interval(self, now: float) -> float:
         base, latency = self._options.stream_check_interval, self._latency.get(now)
         mild = min(base + LATENCY_MULTIPLE * latency, MAX_MILD_BACKOFF * base)
         severe = min(SLOWDOWN_MULTIPLE * latency, self._options.probe_interval)
-        # The patience of a slow host already adds that much to the detection time
-        extra_patience = self._patience(now) - self._options.silence
+        # The timeout of a slow host already adds that much to the detection time
+        extra_patience = self._overdue_after(now) - self._options.silence
         easing = base * (2 - (now - self._slow_at) / EASING_SECONDS) - extra_patience
         return max(mild, severe, easing) * self._random.uniform(1.0, 1.0 + JITTER)

@@ -13,11 +13,13 @@ from math import inf
 from typing import Final
 
 from ...balancers import api
-from ...balancers.adapter import as_request_aware, is_request_aware
-from ...balancers.api import DoneInfo, Failure, PickInfo, RequestKind
+from ...balancers.adapter import as_request_aware, has_ejected, holds_request, is_request_aware
+from ...balancers.api import DoneInfo, Failure, PickInfo
+from ...balancers.timing import OVERLOAD_SECONDS, ClusterLatency
 from ..auth.login import Login
 from ..auth.sources import Password, Source
 from ..endpoints import Endpoint, configured_url
+from ..error_handler.hedge_policy import HedgePolicy
 from ..errors import ClientClosed, ClientForked
 from ..runtime import events, forks
 from ..runtime.clock import monotonic
@@ -60,10 +62,13 @@ class Channel:
         self._balancer = balancer
         self._aware = as_request_aware(balancer)
         """The balancer, behind an adapter if it is not request-aware."""
-        self._is_aware = is_request_aware(balancer)
         self.safeguards: api.Safeguards = getattr(self._aware, "safeguards", api.Safeguards())
-        self.reads_headers = self._is_aware or cluster_id is not None
+        self.reads_headers = is_request_aware(balancer) or cluster_id is not None
         """Whether anything needs the headers of responses."""
+        shared = getattr(balancer, "_cluster_latency", None)
+        self.latency: ClusterLatency = shared or ClusterLatency()
+        self._measures_latency = shared is None
+        self.hedges = HedgePolicy(self.safeguards.hedge_ratio)
         self._zone = zone
         self._clock = clock
         self._idle_clock = idle_clock or clock
@@ -156,9 +161,16 @@ class Channel:
             subchannel.in_flight -= 1
             if not subchannel.in_flight:
                 subchannel.touch(self._idle_clock())
+            if failure is None and outcome.request.is_small:
+                if self._measures_latency:
+                    self.latency.set(outcome.seconds, now)
+                if self.hedges.ratio:
+                    self.hedges.succeeded(outcome.request.kind, outcome.seconds, now)
             actions = self._aware.done_for(subchannel.url, outcome, now)
             if failure is None and not actions and subchannel.state is _READY:
                 return  # the usual case
+            if failure is Failure.UNAVAILABLE and outcome.seconds <= OVERLOAD_SECONDS:
+                self.latency.set(outcome.seconds, now)  # a slow one may have outlasted an election
             is_from_hedge = outcome.lost_to_hedge or outcome.request.is_extra
             if failure is not None and not (is_from_hedge and failure is Failure.CANCELLED):
                 subchannel.record.failures += 1
@@ -182,20 +194,21 @@ class Channel:
         if subchannel.state is _READY and not subchannel.info.is_learner:
             self.checks.tokens.unanswered(subchannel)
 
-    def holds(self, request: PickInfo) -> bool:
-        """Return whether the balancer holds a write back although it has an eligible endpoint."""
-        if not self._is_aware or request.kind is not RequestKind.WRITE:
-            return False
+    def holds(self, request: PickInfo, now: float) -> bool:
+        """Return whether the balancer holds a request back on purpose."""
         with self.dispatcher.lock:
-            statuses = self._balancer.standings(self._clock())
-            usable = (url for url, each in self.pool.current.items() if each.state is _READY)
-            return any(url in statuses and statuses[url].eligible for url in usable)
+            return holds_request(self._balancer, request, now)
+
+    def has_ejected(self, subchannels: Sequence[Subchannel]) -> bool:
+        """Return whether the balancer has ejected the endpoints of all these subchannels."""
+        with self.dispatcher.lock:
+            return all(has_ejected(self._balancer, e.url, self._clock()) for e in subchannels)
 
     def hold_started(self, call: object) -> None:
         """Count a call as a held write until :meth:`hold_ended`."""
         with self.dispatcher.lock:
+            self._total_held += call not in self._held
             self._held.add(call)
-            self._total_held += 1
 
     def hold_ended(self, call: object) -> None:
         """Stop counting a call as a held write, if it was one.
@@ -209,13 +222,6 @@ class Channel:
         """Report to the balancer that the error handler wants a failover."""
         if self.has_endpoint(subchannel.url):
             self.handle(api.FailedOver(subchannel.url, failure))
-
-    def has_ejected(self, subchannels: Sequence[Subchannel]) -> bool:
-        """Return whether the balancer has ejected the endpoints of all these subchannels."""
-        with self.dispatcher.lock:
-            statuses = self._balancer.standings(self._clock())
-        ejected = {url for url, each in statuses.items() if each.ejected_until is not None}
-        return all(each.url in ejected for each in subchannels)
 
     def count_ready(self, besides: Sequence[Subchannel]) -> int:
         """Return the number of other subchannels that can take a call."""

@@ -9,9 +9,11 @@ from typing import Any, Protocol
 from ... import environment
 from ...balancers.adapter import balances_addresses
 from ...balancers.api import Balancer
+from ...balancers.health_aware import HealthAware
 from ..auth.sources import Password, PreissuedToken, Source, read_password_file
 from ..balancing import policy_of
 from ..channel.channel import Channel
+from ..channel.dns_name import has_dns_name
 from ..channel.endpoint_set import EndpointSet
 from ..channel.reconnect_backoff import REPORT_SECONDS, ReconnectBackoff
 from ..channel.runtime import Runtime
@@ -22,6 +24,7 @@ from ..interceptors.caller import Caller
 from ..interceptors.idempotency_keys import IdempotencyKeys
 from ..interceptors.options import CallOptions, updated
 from ..operations.endpoint_discovery import Discovery
+from ..runtime import events
 from ..runtime.clock import request_clock
 from ..telemetry.choice import select_metrics, select_tracing
 from ..telemetry.observer import Observer
@@ -109,9 +112,14 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
 
 
 def _resolves_names(config: Config, balancer: Balancer) -> bool:
-    # A proxy resolves the names, which may be unknown on this side of it
-    has_proxy = config.proxy is not None or config.grpc_options.get("grpc.enable_http_proxy")
-    return balances_addresses(balancer) and not has_proxy
+    if config.proxy is not None or config.grpc_options.get("grpc.enable_http_proxy"):
+        return False  # a proxy resolves the names, which may be unknown on this side of it
+    if balances_addresses(balancer):
+        return True
+    if getattr(type(balancer), "balances_addresses", None) is HealthAware.balances_addresses:
+        for endpoint in filter(has_dns_name, config.endpoints):
+            events.addresses_not_balanced(endpoint.url)
+    return False
 
 
 def _credentials(config: Config) -> Source | None:

@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from math import inf
 from typing import Any, Final, NamedTuple
 
-from ...balancers.health_aware.latency import Estimate
+from ...balancers.timing import MEMORY_SECONDS, ClusterLatency, overdue_after
 from ...protos import rpcs
 from ...protos.rpc import Rpc
 from .request_kinds import is_write, reads_only
@@ -39,11 +39,6 @@ LOGIN_SECONDS: Final = 5.0
 """The limit of that time for a login, because other calls may be waiting for it."""
 MIN_TURN_SHARE: Final = 0.25
 """The share of the usual interval that each untried endpoint gets at least, if time is short."""
-LATENCY_FACTOR: Final = 4.0
-"""A request is overdue only after this multiple of the latest response time."""
-SLOW_SECONDS: Final = EARLY_SECONDS / LATENCY_FACTOR
-MEMORY_SECONDS: Final = 10.0
-"""The lifetime of a slow response as evidence."""
 REFILL_SECONDS: Final = 30.0
 """The time in which the budget regains one futile retry. A prompt response refills it."""
 MAX_OWED_RETRIES: Final = 4
@@ -74,42 +69,21 @@ class RaceInfo(NamedTuple):
 class AttemptTimeouts:
     """The retry schedule and budget of one client. An update lost between threads is harmless."""
 
-    __slots__ = (
-        "_bulky_at",
-        "_latency",
-        "_previous",
-        "_refilled_at",
-        "_spent_at",
-        "_strained_at",
-        "first_share",
-        "is_strained",
-    )
-
-    def __init__(self, first_share: float) -> None:
+    def __init__(self, first_share: float, latency: ClusterLatency) -> None:
         """Make attempts overdue after at most ``first_share`` of the timeout. 1 means never."""
         self.first_share = first_share
-        self._latency = Estimate(MEMORY_SECONDS)
-        self._previous = inf
-        self._spent_at = self._refilled_at = self._strained_at = -inf
+        self._latency = latency
+        self._spent_at = self._refilled_at = -inf
         self._bulky_at = -inf
         """When bulky proposals may be raced again. Prompt responses are too small to tell."""
-        self.is_strained = False
-        """Whether a prompt response would change anything. If not, it need not be recorded."""
 
-    def responded(self, seconds: float, now: float) -> None:
-        """Record a response time. It takes two slow ones in a row to suggest an overload."""
-        self._latency.set(min(seconds, self._previous), now)
-        self._previous, self.is_strained = seconds, seconds > SLOW_SECONDS
-        if not self.is_strained:
+    def is_throttled(self, now: float) -> bool:
+        """Return whether rule 4 may delay a retry."""
+        if self._latency.is_overloaded(now):
+            return True
+        if now < self._refilled_at and self._latency.was_prompt_since(self._spent_at):
             self._refilled_at = -inf
-
-    def checked(self, seconds: float, now: float) -> None:
-        """Record the duration of a probe, a check or a rejection.
-
-        A slow one may have outlasted an election, so it counts only as a client's first evidence.
-        """
-        if seconds <= SLOW_SECONDS or self._previous == inf:
-            self.responded(seconds, now)
+        return now < self._refilled_at
 
     def race_was_futile(
         self, raced_at: float, retries: int, now: float, *, is_bulky: bool = False
@@ -118,10 +92,8 @@ class AttemptTimeouts:
         if is_bulky:
             self._bulky_at = now + MEMORY_SECONDS
         if raced_at >= self._spent_at:
-            if not self.is_strained:
-                self._strained_at = now
-            self._spent_at, self.is_strained = now, True
-            owed = max(self._refilled_at - now, 0.0) + retries * REFILL_SECONDS
+            debt = self._refilled_at - now if self.is_throttled(now) else 0.0
+            self._spent_at, owed = now, max(debt, 0.0) + retries * REFILL_SECONDS
             self._refilled_at = now + min(owed, MAX_OWED_RETRIES * REFILL_SECONDS)
 
     def delay(self, call: RaceInfo, now: float) -> float:
@@ -131,7 +103,7 @@ class AttemptTimeouts:
         late = min(self.first_share * call.timeout, max(LATE_SECONDS, LATE_SHARE * call.timeout))
         usual = late if call.is_expensive else min(late, EARLY_SECONDS)
         latency = self._latency.get(now)
-        delay = max(usual, LATENCY_FACTOR * latency)
+        delay = overdue_after(latency, usual)
         return min(delay, max(late, latency)) if call.is_proposal else delay
 
     def retry_at(
@@ -158,17 +130,15 @@ class AttemptTimeouts:
         if call.is_bulky and (len(sent_at) + left > 1 or now < self._bulky_at):
             return inf
         delay, first, last = self.delay(call, now), sent_at[0], sent_at[-1]
-        budget_at = self._refilled_at - REFILL_SECONDS
         is_sweeping = unused and len(sent_at) < endpoints
-        if not is_sweeping or now < self._refilled_at or self._latency.get(now) > SLOW_SECONDS:
+        if self.is_throttled(now) or not is_sweeping:
             due_at = last + max(delay, last - first)
         else:
             latest = first + call.timeout - (unused + 1) * MIN_TURN_SHARE * delay
             due_at = max(first + delay, min(last + delay, latest))
-        # Without a retry, a dropped proposal fails even on a healthy cluster. So does a read that
-        # was sent before the strain, and therefore waits at a member without a leader.
-        needs_retry = call.is_proposal or first < self._strained_at
-        return due_at if needs_retry and len(sent_at) == 1 else max(due_at, budget_at)
+        if call.is_proposal and len(sent_at) == 1:
+            return due_at  # without a retry, a dropped proposal fails even on a healthy cluster
+        return max(due_at, self._refilled_at - REFILL_SECONDS)
 
 
 def _may_be_large(rpc: Rpc[Any, Any], request: Any) -> bool:

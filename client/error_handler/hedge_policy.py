@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from ...balancers.api import RequestKind
-from ...balancers.health_aware.latency import Estimate
+from ...balancers.timing import SAMPLE_SECONDS, Estimate
 from .attempt_timeouts import STALL_SECONDS
 
 MIN_DELAY_SECONDS: Final = 0.01
@@ -14,8 +14,6 @@ LATENCY_MULTIPLE: Final = 3.0
 """A read is hedged after this multiple of the recent latency of its kind."""
 MEMORY_SECONDS: Final = 30.0
 """The lifetime of that latency. Without a current one, a read is not hedged."""
-SAMPLE_SECONDS: Final = 0.01
-"""The minimum interval between latency samples, which saves a busy client CPU time."""
 MAX_TOKENS: Final = 10.0
 """The number of extra requests that a client can save up."""
 _WRITE: Final = RequestKind.WRITE

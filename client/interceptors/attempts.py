@@ -37,8 +37,6 @@ class CallState:
         self.started = started
         self.deadline = deadline
         self.attempts = 0
-        self.is_held = False
-        """Whether its time ran out while the balancer was holding it back."""
         self.tried: list[str] = []
         self.last: AttemptError | None = None
         self.last_endpoint: str | None = None
@@ -78,7 +76,7 @@ class CallState:
         """Whether a failed attempt may have changed the cluster."""
         return bool(self.ambiguous_failures) and self._is_write
 
-    def error(self, now: float, reasons: dict[str, str]) -> CallError:
+    def error(self, now: float, reasons: dict[str, str], *, is_held: bool = False) -> CallError:
         """Return the error to raise if the call ends now.
 
         The error is NotSent only if no attempt was sent. A write that an earlier attempt may have
@@ -90,7 +88,7 @@ class CallState:
             failure = self.ambiguous_failures[-1] if self.ambiguous_failures else failure
         if failure is None or failure.cause is Cause.NOT_SENT:
             error_type: type[CallError] = NotSent
-            text = _HELD if self.is_held else "nothing was sent: no endpoint could be reached"
+            text = _HELD if is_held else "nothing was sent: no endpoint could be reached"
             code, hint = Code.UNAVAILABLE, ""
         else:
             error_type, text, code = error_class(failure), failure.text, failure.code
@@ -108,7 +106,7 @@ class CallState:
             reasons=reasons,
             advice=hint,
         )
-        if self.is_held and isinstance(error, NotSent):
+        if is_held and isinstance(error, NotSent):
             error.is_held = True
         return error
 

@@ -1,4 +1,4 @@
-"""The authentication interceptor."""
+"""The authentication interceptors."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
 from ..auth.login import Invoke, NoToken
 from ..auth.sources import Password, PreissuedToken
-from ..auth.token import Token
+from ..auth.token import Token, reject_if_known
+from ..auth.token_check import TokenChecks
 from ..error_handler.classification import TOKEN_REJECTIONS, UNKNOWN_TOKEN
 from ..error_handler.decision import RetryDecision
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
@@ -160,3 +161,22 @@ class AuthInterceptor(Interceptor):
             state.tried.clear()  # the member that issued the token knows it, and may be any of them
             rejections.count = 0
         return True
+
+
+class TokenCheckInterceptor(Interceptor):
+    """Keeps a token off a picked connection on which it would hang; see token_check.py."""
+
+    per_attempt = True
+
+    def __init__(self, checks: TokenChecks) -> None:
+        self._checks = checks
+
+    def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
+        if call.token is not None and call.target is None:
+            if call.subchannel in self._checks.awaited:
+                with call.waiting("login"):
+                    yield from self._checks.wait(call.subchannel, call.clock() + call.time_left / 2)
+                call.sent_at = call.clock()
+                call.attempt_timeout = call.attempt_timeout and call.time_left
+            reject_if_known(call.subchannel, call.token)
+        return (yield from proceed(call))

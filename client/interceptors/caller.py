@@ -22,7 +22,6 @@ from ..endpoints import Endpoint, configured_url
 from ..error_handler.attempt_timeouts import AttemptTimeouts
 from ..error_handler.classification import TOKEN_REJECTIONS, AttemptError, classify
 from ..error_handler.decision import ErrorTable, Idempotency, RetryDecision
-from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import STREAM
 from ..error_handler.retry_limiter import RetryLimiter
 from ..error_handler.retry_modes import MAX_CONCURRENT_RETRIES, Retry, check_retry
@@ -35,9 +34,8 @@ from ..telemetry.observer import Observer
 from ..tokens import reject_other_token, reject_second_token
 from .api import Interceptor, Proceed, chain
 from .attempts import CallState
-from .auth import AuthInterceptor
+from .auth import AuthInterceptor, TokenCheckInterceptor
 from .call import Call
-from .delays import report_slow_call
 from .exactly_once import ExactlyOnceInterceptor
 from .idempotency_keys import IdempotencyKeys
 from .monotonic import MonotonicReadInterceptor
@@ -47,6 +45,7 @@ from .pick import PickInterceptor, send
 from .racing import RacingInterceptor
 from .retry import RetryInterceptor
 from .tracker import AttemptTracker
+from .waiting import report_slow_call, wait_for_endpoint
 
 if TYPE_CHECKING:
     from .telemetry import TelemetryInterceptor
@@ -102,19 +101,16 @@ class Caller:
         self._per_attempt = self._user_link(per_attempt=True)
         self.telemetry = telemetry
         self._keys = idempotency_keys or IdempotencyKeys(timeout_seconds=options.timeout)
-        self._tracker = AttemptTracker(channel, table, uses_tokens=credentials is not None)
+        self._tracker = AttemptTracker(channel, table, self.observer)
         limiter = retry_limiter or RetryLimiter(MAX_CONCURRENT_RETRIES, Random(0))
         retry = RetryInterceptor(self._tracker, as_wait_strategy(retry_rule), limiter)
-        timeouts = AttemptTimeouts(first_attempt_share)
-        channel.checks.on_response = timeouts.checked
-        hedges = HedgePolicy(channel.safeguards.hedge_ratio)
         self._retry: Interceptor = retry
-        if first_attempt_share < 1.0 or hedges.ratio:
-            self._retry = RacingInterceptor(self._tracker, retry, timeouts, hedges, self.observer)
+        if first_attempt_share < 1.0 or channel.hedges.ratio:
+            timeouts = AttemptTimeouts(first_attempt_share, channel.latency)
+            self._retry = RacingInterceptor(self._tracker, retry, timeouts)
         self._auth = AuthInterceptor(self._tracker, self.invoke) if credentials else None
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
-        self._pick = PickInterceptor(self._tracker, timeouts, hedges, self.observer)
         self._batching: Interceptor | None = None
         if batch_reads:
             from .read_batching import ReadBatchingInterceptor
@@ -153,7 +149,8 @@ class Caller:
             self._retry,
             self._auth,
             monotonic_reads,
-            self._pick,  # above the application's interceptors, so that they see the endpoint
+            PickInterceptor(self._tracker),  # above the application's, which see the endpoint
+            TokenCheckInterceptor(self.channel.checks.tokens) if self._auth else None,
             self._per_attempt,
         ]
         return chain([each for each in interceptors if each is not None], send)
@@ -347,7 +344,7 @@ class Caller:
         """
         call = self._new_call(rpc, None, timeout)
         self._tracker.state_of(call).tried.extend(tried)
-        subchannel = yield from self._pick.wait_for_endpoint(call, STREAM)
+        subchannel = yield from wait_for_endpoint(self._tracker, call, STREAM)
         try:
             yield from self.channel.checks.tokens.wait(subchannel)
         except BaseException:

@@ -12,9 +12,10 @@ from dataclasses import replace
 from typing import Any, Final
 
 from ...balancers.api import Consistency, PickInfo, RequestKind
+from ...balancers.timing import overdue_after
 from ...protos.errors import FUTURE_REVISION, Code
 from ...protos.rpcs import KV_RANGE, KV_TXN
-from ..error_handler.attempt_timeouts import EARLY_SECONDS, LATENCY_FACTOR
+from ..error_handler.attempt_timeouts import EARLY_SECONDS
 from ..error_handler.request_kinds import STREAM, consistency_of, is_unsafe_to_cancel, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import StaleRead
@@ -95,7 +96,7 @@ class NewerData:
         self._proceed = proceed
         self._request = request
         took = call.clock() - (call.sent_at or call.started)
-        self._attempt_seconds = max(EARLY_SECONDS, LATENCY_FACTOR * took)
+        self._attempt_seconds = overdue_after(took, EARLY_SECONDS)
 
     def instead_of(self, stale: Any) -> Flow[Any]:
         """Return a current response, or else the newest one. Raises StaleRead in strict mode."""

@@ -18,21 +18,19 @@ from typing import Any, Final, NamedTuple
 
 from google.protobuf.message import Message
 
-from ...balancers.api import PickInfo
+from ...balancers.api import PickInfo, RequestKind
 from ...protos.errors import Code
 from ...protos.rpcs import LEASE_LEASE_GRANT
 from ..channel.subchannel import State, Subchannel
 from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts, RaceInfo
 from ..error_handler.classification import Cause
-from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import BULKY_BYTES, is_unsafe_to_cancel, is_write
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import CallError
-from ..metadata import Metadata
+from ..metadata import Metadata, override
 from ..runtime import events
 from ..runtime.contexts import with_variables
-from ..runtime.flow import AttemptCancelled, AttemptFailed, AwaitChange, Flow, Sleep
-from ..telemetry.observer import Observer
+from ..runtime.flow import REQUIRE_LEADER, AttemptCancelled, AttemptFailed, AwaitChange, Flow, Sleep
 from .api import Proceed
 from .call import Call
 from .pick import NoOtherEndpoint
@@ -51,8 +49,13 @@ class RaceParts(NamedTuple):
     tracker: AttemptTracker
     retry: RetryInterceptor
     timeouts: AttemptTimeouts
-    hedges: HedgePolicy
-    observer: Observer
+
+    def require_leader_if_throttled(self, attempt: Call, now: float) -> None:
+        """Keep a read from waiting at a member without a leader while no retry may race it."""
+        if self.timeouts.is_throttled(now) and self.tracker.table.requires_leader:
+            request = attempt.pick_info
+            if request and request.kind is RequestKind.LINEARIZABLE_READ:
+                attempt.headers = override(REQUIRE_LEADER, attempt.headers)
 
 
 class Race:
@@ -62,8 +65,9 @@ class Race:
         self, parts: RaceParts, first: Racer, proceed: Proceed, headers: Metadata, request: PickInfo
     ) -> None:
         """``headers`` and ``request`` are the call's, before the later links changed them."""
-        self._tracker, self._retry, self._timeouts, self._hedges, self._observer = parts
+        self._tracker, self._retry, self._timeouts = self._parts = parts
         self._channel = self._tracker.channel
+        self._hedges = self._channel.hedges
         self._proceed = proceed
         self._call = call = first.call
         self._state = self._tracker.state_of(call)
@@ -138,7 +142,7 @@ class Race:
         if not was_unsent or racer.sent_at == inf or racer is self._racers[0]:
             return
         if racer.is_hedge:
-            self._observer.hedged(self._racers[0].call.subchannel.url)
+            self._tracker.observer.hedged(self._racers[0].call.subchannel.url)
         else:
             self._raced_at = min(self._raced_at, racer.sent_at)
             self._raced_retries += 1
@@ -262,6 +266,7 @@ class Race:
         return True
 
     def _start(self, attempt: Call, *, is_hedge: bool = False) -> None:
+        self._parts.require_leader_if_throttled(attempt, attempt.clock())
         context = copy_context() if self._racers else None
         self._racers.append(Racer(attempt, self._proceed(attempt), context, is_hedge=is_hedge))
         self._is_approved = False

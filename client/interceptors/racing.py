@@ -10,11 +10,9 @@ from math import inf
 from typing import Any
 
 from ..error_handler.attempt_timeouts import STALL_SECONDS, AttemptTimeouts
-from ..error_handler.hedge_policy import HedgePolicy
 from ..error_handler.request_kinds import pick_info_of
 from ..runtime.flow import Flow
 from ..runtime.in_flight import InFlight
-from ..telemetry.observer import Observer
 from .api import Interceptor, Proceed
 from .call import Call
 from .race import Race, RaceParts
@@ -27,19 +25,14 @@ class RacingInterceptor(Interceptor):
     """Lets the attempts of an idempotent call overlap. Other calls are retried in sequence."""
 
     def __init__(
-        self,
-        tracker: AttemptTracker,
-        retry: RetryInterceptor,
-        timeouts: AttemptTimeouts,
-        hedges: HedgePolicy,
-        observer: Observer,
+        self, tracker: AttemptTracker, retry: RetryInterceptor, timeouts: AttemptTimeouts
     ) -> None:
-        self._parts = RaceParts(tracker, retry, timeouts, hedges, observer)
+        self._parts = RaceParts(tracker, retry, timeouts)
         self._tracker = tracker
         self._channel = tracker.channel
         self._idempotent_rpcs = tracker.table.repeatable
         self._in_sequence = retry.intercept
-        self._hedge_delays = hedges.delays
+        self._hedge_delays = tracker.channel.hedges.delays
         self._share = timeouts.first_share
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
@@ -60,12 +53,13 @@ class RacingInterceptor(Interceptor):
             if call.is_batch and call.pick_info
             else pick_info_of(rpc, call.request, call.consistency)
         )
+        self._parts.require_leader_if_throttled(call, call.started)
         # The earliest time at which anything may be due. The race computes the exact one.
         overdue = inf if share == 1.0 else share * (call.deadline - call.started)
         seconds = overdue if overdue < STALL_SECONDS else STALL_SECONDS
         if request.is_small:
             delay = self._hedge_delays[request.kind]
-            if 0.0 < delay < seconds and self._channel.size > 1:
+            if 0.0 < delay < seconds and len(self._channel.pool.current) > 1:
                 seconds = delay
         call.overdue_after = seconds
         flow = proceed(call)

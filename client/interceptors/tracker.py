@@ -5,8 +5,10 @@ from __future__ import annotations
 from copy import copy
 from typing import NoReturn
 
-from ...balancers.api import PickInfo
+from ...balancers.api import Consistency, PickInfo, ResponseHeader
+from ...http2.delivery import Delivery
 from ...protos.errors import Code
+from ...protos.rpcs import KV_RANGE, KV_TXN
 from ..channel.channel import Channel
 from ..channel.subchannel import Subchannel
 from ..error_handler.classification import OVERDUE, AttemptError, Cause, classify
@@ -17,9 +19,11 @@ from ..error_handler.decision import (
     Idempotency,
     RetryDecision,
 )
+from ..error_handler.request_kinds import consistency_of, is_write
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
 from ..errors import EtcdError, NotSent, WrongCluster
 from ..runtime.flow import AttemptFailed
+from ..telemetry.observer import Observer
 from .attempts import CallState, raise_after_write
 from .call import Call
 
@@ -27,10 +31,10 @@ from .call import Call
 class AttemptTracker:
     """Passes failed attempts to the error handler, and records them in the call's state."""
 
-    def __init__(self, channel: Channel, table: ErrorTable, *, uses_tokens: bool) -> None:
+    def __init__(self, channel: Channel, table: ErrorTable, observer: Observer) -> None:
         self.channel = channel
         self.table = table
-        self._uses_tokens = uses_tokens
+        self.observer = observer
 
     def state_of(self, call: Call) -> CallState:
         """Return the state of a call, creating it if necessary."""
@@ -58,11 +62,29 @@ class AttemptTracker:
         failure = classify(failed, time_left=has_time, rpc=call.rpc, request=call.request)
         state.add(call.subchannel, failure)
         state.decision = self.table.judge(
-            failure, call.rpc, state.kind, has_password=self._uses_tokens
+            failure, call.rpc, state.kind, has_password=self.channel.login.source is not None
         )
         if call.is_batch and failure.cause is Cause.LEARNER:
             state.decision = RetryDecision.RAISE  # it may serve the same gets one by one
         return failure
+
+    def record_header(self, call: Call, header: ResponseHeader, seen: int) -> None:
+        """Report a response to the history, whose revision was ``seen`` before the request.
+
+        Raises AttemptFailed if the response is from another cluster.
+        """
+        channel, history, rpc = self.channel, self.channel.history, call.rpc
+        found = header.cluster_id
+        if found != history.cluster_id and not channel.pool.accepts(call.subchannel, found):
+            text = f"the response came from another cluster, {found:x}"
+            raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.UNKNOWN)
+        if (revision := header.revision) > history.revision:
+            history.observe_revision(header)
+        elif 0 < revision < seen and rpc in (KV_RANGE, KV_TXN) and not is_write(rpc, call.request):
+            is_linearizable = consistency_of(rpc, call.request) is Consistency.QUORUM
+            is_wanted = channel.safeguards.monotonic_reads != "off"
+            if is_linearizable and is_wanted and channel.has_endpoint(call.subchannel.url):
+                history.rewind(revision, seen)
 
     def record_loser(self, call: Call) -> None:
         """Record an attempt that was sent and then canceled, so it may still be applied."""
@@ -92,10 +114,10 @@ class AttemptTracker:
             return Idempotency.IDEMPOTENT
         return self.table.kind_of(call.rpc, call.idempotency)
 
-    def error(self, state: CallState, now: float) -> EtcdError:
+    def error(self, state: CallState, now: float, *, is_held: bool = False) -> EtcdError:
         """Return the error that ends a call, or ClientClosed if the client was closed meanwhile."""
         channel, is_read = self.channel, state.rpc in READ_ONLY
-        failure = state.error(now, channel.reasons())
+        failure = state.error(now, channel.reasons(), is_held=is_held)
         error = channel.closed or channel.guard.explain(failure, now, is_read=is_read)
         if isinstance(error, NotSent) and self.channel.balancer_error is not None:
             error.__cause__ = self.channel.balancer_error

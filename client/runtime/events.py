@@ -278,6 +278,12 @@ def revision_went_back(revision: int, seen: int) -> None:
     _report("warning", "revision_went_back", revision=revision, seen=seen)
 
 
+def addresses_not_balanced(endpoint: str) -> None:
+    """Log that a subclass of HealthAware treats a DNS name as one member."""
+    advice = "set balances_addresses on the balancer's class"
+    _emit("info", "addresses_not_balanced", (endpoint,), endpoint=endpoint, advice=advice)
+
+
 def certificates_kept(endpoint: str, reason: str) -> None:
     """Log why a connection uses the previously loaded certificates."""
     _emit("warning", "certificates_kept", (endpoint, reason), endpoint=endpoint, reason=reason)

@@ -53,6 +53,7 @@ from etcd_pinwheel.balancers.api import (
     TimerFired,
     WakeCalls,
 )
+from etcd_pinwheel.balancers.timing import ClusterLatency
 from etcd_pinwheel.client.balancing import BalancingPolicy, RetryRule
 from etcd_pinwheel.client.channel.reconnect_backoff import ReconnectBackoff
 from etcd_pinwheel.client.config import Config
@@ -168,7 +169,8 @@ class SimulatedClient:
         self.watch: Connection | None = None
         """The connection of the client's idle watch."""
         self._table = policy.table
-        self._limits = AttemptTimeouts(policy.first_attempt_share)
+        latency = getattr(self._balancer, "_cluster_latency", ClusterLatency())
+        self._limits = AttemptTimeouts(policy.first_attempt_share, latency)
         self._retry_rule = retry_rule
         self._tally = tally
         self._rate = calls_per_second
@@ -238,8 +240,6 @@ class SimulatedClient:
         member = self._connections[probe.endpoint].member
         member.probes[int(now)] += 1
         taken, health = self._simulate_probe(member, probe)
-        if health.answered:
-            self._clock.at(now + taken, self._limits.checked, taken, now + taken)
         self._clock.at(now + taken, self._report, Probed(probe.endpoint, health))
 
     def _simulate_probe(self, member: Member, probe: Probe) -> tuple[float, Health]:
@@ -259,11 +259,7 @@ class SimulatedClient:
         return member.response_seconds(now, LOCAL_SECONDS + read), health
 
     def _check_quorum(self, member: Member, timeout: float) -> None:
-        sent = self._clock.now
-
         def ended(is_answered: bool) -> None:
-            if is_answered:
-                self._limits.checked(self._clock.now - sent, self._clock.now)
             health = Health(serving=is_answered, has_leader=is_answered, answered=is_answered)
             self._report(QuorumChecked(member.name, health))
 
@@ -321,8 +317,6 @@ class SimulatedClient:
             self._report(HandshakeCompleted(member.name))
         elif member.is_responsive:
             connection.up = True
-            if identity is not None:
-                self._limits.checked(identity.seconds, now)
             connection.attempts.succeed(self._clock.now)
             connection.member.connections += 1
             self._report(Connected(connection.member.name, identity))
@@ -414,7 +408,7 @@ class SimulatedClient:
         connection.calls[attempt] = None
         member.picks[int(now)] += 1
         requires_leader = (
-            request is WRITE or self._limits.is_strained
+            request is WRITE or self._limits.is_throttled(now)
         ) and self._table.requires_leader
         if requires_leader and member.is_responsive and not member.knows_a_leader(now):
             taken = member.response_seconds(now, LOCAL_SECONDS)
@@ -508,7 +502,6 @@ class SimulatedClient:
         if not is_answered:
             self._failed(attempt, Cause.DEADLINE_EXCEEDED)
             return
-        self._limits.responded(now - attempt.started, now)
         self._hedges.succeeded(call.request.kind, now - attempt.started, now)
         self._tally.slow += now - call.started > SLOW_SECONDS
         self._end(attempt, None)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from ....balancers.api import Identity, Probed, QuorumChecked
 from ....protos.rpc import Rpc
 from ....protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ...auth.login import Login
@@ -50,8 +49,6 @@ class Checks:
         """The client's ``metadata`` setting, which every check carries."""
         self.tokens = TokenChecks(login, dispatcher, metadata, history.suspect)
         self._asked_if_proxy: set[str] = set()
-        self.on_response: Callable[[float, float], None] = lambda _seconds, _now: None
-        """Gets the duration and end time of each probe or check that a member responded to."""
 
     def start(
         self,
@@ -63,19 +60,7 @@ class Checks:
     ) -> None:
         """Run a check, and pass its result to ``then``. ``failed`` builds it if it cannot start."""
         flow = self.tokens.guard(check(Requests(subchannel, seconds, *self._shared)))
-        started = self._dispatcher.clock()
-
-        def finish(result: T) -> None:
-            now = self._dispatcher.clock()
-            if isinstance(result, Identity):
-                self.on_response(result.seconds, now)
-            elif isinstance(result, Probed | QuorumChecked) and result.health.answered:
-                self.on_response(now - started, now)
-            then(result)
-
-        self._dispatcher.spawn(
-            with_metadata(flow, self.metadata), finish, lambda e: failed(cause(e))
-        )
+        self._dispatcher.spawn(with_metadata(flow, self.metadata), then, lambda e: failed(cause(e)))
 
     def warn_if_grpc_proxy(self, subchannel: Subchannel, token: Token) -> None:
         """Find out, once for each endpoint, whether a stream with a token passes grpc-proxy."""

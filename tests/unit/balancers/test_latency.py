@@ -10,7 +10,7 @@ from etcd_pinwheel.balancers import (
     Probed,
     StreamsChanged,
 )
-from etcd_pinwheel.balancers.health_aware.latency import Estimate
+from etcd_pinwheel.balancers.timing import Estimate
 from tests.support.balancers.routing import READ, WRITE, A, B, C, Routing, spread
 
 

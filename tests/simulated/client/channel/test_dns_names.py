@@ -330,3 +330,9 @@ async def test_logs_have_the_configured_url_and_the_address(cluster, connect, lo
     seen = {(each["endpoint"], each["endpoint_address"]) for each in events}
     assert seen == {(url, address) for address in view.addresses}
     assert len(seen) == 3
+
+
+@pytest.mark.parametrize(("balancer", "is_logged"), [(Pinning, True), (OptedIn, False)])
+async def test_a_subclass_that_gets_no_addresses_is_logged(cluster, connect, balancer, is_logged):
+    connect(URL, balancer=custom(balancer))
+    assert any(each.name == "addresses_not_balanced" for each in cluster.timeline) is is_logged

@@ -3,6 +3,7 @@
 import pytest
 
 from etcd_pinwheel import HeldWrites, NotSent
+from etcd_pinwheel.balancers import HealthAware
 from etcd_pinwheel.client.operations import kv
 from tests.support.client.world import URLS, A, Member, World
 
@@ -41,3 +42,15 @@ def test_waiting_for_a_connection_is_not_a_hold(policy):
     with pytest.raises(NotSent):
         world.run(kv.put, "k", "v")
     assert world.channel.held_writes() == HeldWrites()
+
+
+@pytest.mark.parametrize("is_explicit", [True, False])
+def test_the_status_decides_only_for_a_balancer_without_holds_request(
+    leaderless, monkeypatch, is_explicit
+):
+    if is_explicit:
+        monkeypatch.setattr(HealthAware, "standings", lambda *_: {})
+    else:
+        monkeypatch.delattr(HealthAware, "holds_request")
+    with pytest.raises(NotSent, match="the write was held"):
+        leaderless.run(kv.put, "k", "v")

@@ -5,6 +5,7 @@ from math import inf
 import pytest
 
 from etcd_pinwheel import Txn, get, put
+from etcd_pinwheel.balancers.timing import ClusterLatency
 from etcd_pinwheel.client.error_handler.attempt_timeouts import AttemptTimeouts, RaceInfo
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
@@ -19,9 +20,7 @@ LOGIN = rpcs.AUTH_AUTHENTICATE, None
 
 @pytest.fixture
 def timeouts():
-    timeouts = AttemptTimeouts(0.4)
-    timeouts.checked(0.001, -100)
-    return timeouts
+    return AttemptTimeouts(0.4, ClusterLatency())
 
 
 def retries(timeouts, call, timeout=5, endpoints=3, start=0):
@@ -56,24 +55,14 @@ def test_schedule(timeouts, call, timeout, endpoints, expected):
 
 
 def test_a_share_of_one_disables_racing():
-    assert retries(AttemptTimeouts(1.0), WRITE) == []
+    assert retries(AttemptTimeouts(1.0, ClusterLatency()), WRITE) == []
 
 
-def test_two_slow_responses_delay_retries_until_they_expire(timeouts):
-    timeouts.responded(1, 0)
-    assert retries(timeouts, KEY) == [1, 2]
-    timeouts.responded(1, 0)
+def test_a_slow_response_delays_retries_until_it_expires(timeouts):
+    timeouts._latency.set(1, 0)
     assert retries(timeouts, KEY) == [4]
     assert retries(timeouts, WRITE) == [2, 4]
     assert retries(timeouts, KEY, start=11) == [1, 2]
-
-
-def test_a_slow_check_counts_only_as_the_first_evidence(timeouts):
-    new = AttemptTimeouts(0.4)
-    for each in (new, timeouts, timeouts):
-        each.checked(2, 0)
-    assert retries(new, KEY) == []
-    assert retries(timeouts, KEY) == [1, 2]
 
 
 def test_futile_retries_drain_the_budget_until_a_response_is_prompt(timeouts):
@@ -84,14 +73,8 @@ def test_futile_retries_drain_the_budget_until_a_response_is_prompt(timeouts):
     assert retries(timeouts, KEY) == []
     assert retries(timeouts, WRITE) == [1]
     assert retries(timeouts, KEY, 3, 5, start=30) == [1, 2]
-    timeouts.checked(0.01, 0)
+    timeouts._latency.set(0.01, 0.01)
     assert retries(timeouts, KEY, 3, 5) == [1, 2, 2.25, 2.5]
-
-
-def test_a_read_that_was_sent_before_the_strain_gets_one_retry(timeouts):
-    timeouts.race_was_futile(-3, 2, 0.5)
-    assert retries(timeouts, KEY) == [1]
-    assert retries(timeouts, KEY, start=0.6) == []
 
 
 def test_the_debt_of_the_budget_is_limited(timeouts):
@@ -102,8 +85,7 @@ def test_the_debt_of_the_budget_is_limited(timeouts):
 
 
 def test_a_write_is_not_raced_before_its_usual_latency(timeouts):
-    for _ in range(2):
-        timeouts.responded(0.9, 0)
+    timeouts._latency.set(0.9, 0)
     assert retries(timeouts, WRITE, timeout=0.5) == []
 
 
@@ -113,7 +95,7 @@ def test_a_bulky_write_is_raced_once_and_not_again_after_a_futile_race(timeouts)
     assert timeouts.retry_at(bulky, [0, 1], 3, 1, 1) == inf
     assert timeouts.retry_at(bulky, [1], 1, 0, 1, left=1) == inf
     timeouts.race_was_futile(1, 1, 4, is_bulky=True)
-    timeouts.checked(0.001, 5)
+    timeouts._latency.set(0.001, 5)
     assert timeouts.retry_at(bulky, [6], 3, 2, 6) == inf
     assert retries(timeouts, WRITE, start=6)[0] == 1
     assert timeouts.retry_at(bulky, [15], 3, 2, 15) == 16
