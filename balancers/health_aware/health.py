@@ -8,10 +8,7 @@ from random import Random
 from typing import Final
 
 from ..api import Health
-from ..timing import (
-    MEMORY_SECONDS,
-)
-from .options import JITTER, MAX_TIMEOUT_MULTIPLIER, HealthAwareOptions
+from .options import JITTER, HealthAwareOptions
 
 
 class State(Enum):
@@ -71,7 +68,6 @@ class MemberHealth:
         """Consecutive failed calls. A probe keeps them, as a disk may hang for writes only."""
         self.open_failures = 0
         """Failed calls since the last successful quorum call or probe."""
-        self._multiplier, self._multiplied_at = 1.0, -inf
         self.ejection_reason = ""
         """Why the member has left the rotation, for display. It outlasts the connection."""
         self.ejected_at = -inf
@@ -112,10 +108,6 @@ class MemberHealth:
         report = self.report
         return report is None or not report.answered or (report.serving and not report.has_leader)
 
-    def timeout_multiplier(self, now: float) -> float:
-        """Return the factor for the silence limit and probe timeout, which false alarms raise."""
-        return self._multiplier if now - self._multiplied_at < MEMORY_SECONDS else 1.0
-
     # Transitions
 
     def _fire(self, trigger: Trigger, now: float) -> None:
@@ -127,8 +119,6 @@ class MemberHealth:
     def connect(self, now: float) -> None:
         """Record a new connection, which ends an ejection unless the member is on hold."""
         self._fire(Trigger.RECONNECTED if self._was_connected else Trigger.CONNECTED, now)
-        if self._was_connected:  # a restarted member is busy accepting connections
-            self._multiplier, self._multiplied_at = MAX_TIMEOUT_MULTIPLIER, now
         self._was_connected, self._is_drained = True, False
         self.clear_failures()
         if now < self.hold_until:
@@ -151,9 +141,6 @@ class MemberHealth:
 
     def recover(self, now: float) -> None:
         """Return to the rotation, and discard a probe result that is now stale."""
-        doubled = min(2 * self.timeout_multiplier(now), MAX_TIMEOUT_MULTIPLIER)
-        self._multiplier = doubled if self.state is State.SUSPECT else 1.0
-        self._multiplied_at = now
         if self.read_proves_recovery:
             self.report = None
         self.ejection_reason, self.failures, self._is_drained = "", 0, False

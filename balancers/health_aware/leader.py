@@ -8,13 +8,11 @@ a request that needs a quorum is late and no other one succeeds. Neither sign re
 leader, so both work behind a load balancer, without Status, and if it is not an endpoint.
 
 Rule 2: holding. Writes wait while the leader is in doubt. The doubt ends when a request that needs
-a quorum succeeds, such as a check of the search in quorum.py. Unless the leader is known, the held
-writes go to the member that served it.
+a quorum succeeds, such as a check of the search in quorum.py.
 
 Rule 3: routing. Writes go to the leader if it is known and responsive. The client asks for the
 leader after a write whose response has a new term. A fleet's held writes therefore spread over
-the members instead of all arriving at the new leader. The client does not ask while writes are
-so slow that it would not prefer the leader.
+the members instead of all arriving at the new leader.
 
 Rule 4: transfer. A leader that is handing over rejects its own clients' writes safely. It gets all
 writes until one succeeds there.
@@ -43,7 +41,6 @@ from .options import (
     BASELINE_MEMORY_SECONDS,
     BUSY_GAP_SECONDS,
     ELECTION_SECONDS,
-    GRACE_SECONDS,
     MAX_USUAL_SECONDS,
     MIN_SLOW_WRITE_SECONDS,
     ROUNDING_SECONDS,
@@ -89,7 +86,6 @@ class LeaderTracker:
         """When the request was sent that ``doubt_at`` belongs to."""
         self._failed_at = -inf
         """When a member last failed that may have been the leader."""
-        self._witness: tuple[Member | None, float] = None, -inf
         self._transfer_until = -inf
         self._last_write = Estimate(MEMORY_SECONDS)
         self._recent_writes = Estimate(options.latency_memory)
@@ -142,20 +138,13 @@ class LeaderTracker:
         self.doubt_at = self._awaited_at = inf
         return True
 
-    def writes_released(self, member: Member, now: float) -> None:
-        """Record the member that ended the doubt. No other one is known to work yet."""
-        self._witness = member, now + GRACE_SECONDS
-
     # Routing writes
 
     def choose(self, now: float, tried: Sequence[Endpoint]) -> Member | None:
         """Return the member for the next write, or None to choose by latency."""
         member = self.member
         if member is None:
-            witness, until = self._witness
-            return (
-                witness if now < until and witness in self._members.rotation and not tried else None
-            )
+            return None
         if now < self._transfer_until:
             return member
         if member.health.state in OUT or member.is_late(now) or member.endpoint in tried:
@@ -184,7 +173,7 @@ class LeaderTracker:
             self._term, self._leader_id, self._lookup_at = header.raft_term, 0, now
             self._transfer_until = -inf
         self.resolve()
-        if now < self._lookup_at or self._last_write.get(now) > MAX_USUAL_SECONDS:
+        if now < self._lookup_at:
             return []
         timeout = self._search.timeout(now)
         self._lookup_at = now + 2 * timeout  # in case it fails

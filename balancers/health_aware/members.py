@@ -30,7 +30,6 @@ class Member:
         self.in_flight = 0
         """Picks without a ``done``. If the endpoint was removed and added again, ``done`` may also
         arrive for an older pick. Invariant: never negative."""
-        self._last_kind: RequestKind | None = None
         self.waiting_since = inf
         """The start of the current period with requests in flight but no responses."""
         self.confirmed_at = -inf
@@ -39,8 +38,6 @@ class Member:
         """When that response arrived."""
         self.low_bandwidth_until = -inf
         """Until when bulky writes avoid the member. Probes are too small to measure its link."""
-        self.revision = 0
-        """The revision of the last write or serializable read."""
         self.missing_revision = 0
         """A revision that the client had seen when the member returned an older one."""
         self._missing_since = inf
@@ -59,8 +56,7 @@ class Member:
 
     def silence_limit(self, silence: float, now: float) -> float:
         """Return how many seconds the member may stay silent."""
-        usual = self.latency.overall.get(now)
-        return self.health.timeout_multiplier(now) * overdue_after(usual, silence)
+        return overdue_after(self.latency.overall.get(now), silence)
 
     @property
     def has_responded(self) -> bool:
@@ -71,11 +67,6 @@ class Member:
     def awaits_first_response(self) -> bool:
         """Whether the connection's first call is in flight. Picks avoid adding a second one."""
         return self.in_flight > 0 and not self.has_responded
-
-    @property
-    def awaits_write(self) -> bool:
-        """Whether the latest request is a write, and may still be in flight."""
-        return self.in_flight > 0 and self._last_kind is RequestKind.WRITE
 
     @property
     def serves_locally(self) -> bool:
@@ -97,7 +88,7 @@ class Member:
     def reset(self) -> None:
         """Forget the traffic of an earlier connection."""
         self.waiting_since = inf
-        self.revision = self.missing_revision = 0
+        self.missing_revision = 0
         self.latency.reset()
 
     def identify(self, member_id: int) -> None:
@@ -106,8 +97,7 @@ class Member:
     def set_streams(self, streams: int) -> None:
         self.streams = streams
 
-    def on_pick(self, kind: RequestKind, now: float) -> None:
-        self._last_kind = kind
+    def on_pick(self, now: float) -> None:
         self.in_flight += 1
         if self.waiting_since > now:
             self.waiting_since = now
@@ -147,12 +137,8 @@ class Member:
         """Record a call that failed with its connection."""
         self.waiting_since = inf
 
-    def on_write(self, revision: int) -> None:
-        self.revision = revision
-
     def stays_behind(self, revision: int, wanted: int, now: float, silence: float) -> bool:
         """Record a serializable read. Return True once per ``silence`` while the member lags."""
-        self.revision = revision
         if revision >= min(self.missing_revision, wanted):
             self.missing_revision = 0
         if revision >= wanted:
@@ -208,14 +194,6 @@ class Members:
         ]
         self.fallback = [each for each in connected if each.health.may_reach_quorum] or connected
         self.version += 1
-
-    def quorum_latency(self, sent_at: float, now: float) -> float:
-        """Return the duration of a check that has just passed, or of a request that overtook it.
-
-        An overtaken check has waited for its own member, which is no sign of an overload.
-        """
-        later = (e.quorum_response_at - e.confirmed_at for e in self if e.confirmed_at > sent_at)
-        return min(later, default=now - sent_at)
 
     def best_write_latency(self, now: float) -> float:
         """Return the lowest current write latency of any member, or ``inf``."""

@@ -39,11 +39,6 @@ REVIEW_SECONDS: Final = 0.05
 
 # Probes
 
-MAX_TIMEOUT_MULTIPLIER: Final = 4.0
-"""The most by which false alarms extend a member's silence limit and probe timeout."""
-REPROBE_TIMEOUT_FACTOR: Final = 10.0
-"""The factor for the probe timeout after a failed probe. No call waits for that probe, and a busy
-member would still have to process a timed-out probe in addition to the next one."""
 MAX_SKIPPED_INTERVALS: Final = 6
 """The number of consecutive routine probes that successful calls may replace. Only a probe detects
 a corrupt store."""
@@ -74,8 +69,6 @@ GRACE_SECONDS: Final = 0.1
 """The time that a silent member has to respond after another one. An election releases both."""
 MAX_MILD_BACKOFF: Final = 1.5
 """The most by which stream checks slow down while the members are still usable."""
-EASING_SECONDS: Final = 15.0
-"""The time after a slow stream check until the usual rate. A jump makes a fleet oscillate."""
 QUICK_CANDIDATES: Final = 6
 """The number of candidates before the backoff. If a load balancer chooses among three members at
 random, all of them land on the faulty one in 1 of 729 cases."""

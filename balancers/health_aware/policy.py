@@ -85,7 +85,6 @@ class Policy:
                 removed = self.members.replace(event)
                 self._prober.members_changed()
                 self._search.members_changed()
-                self._selector.members_changed()
                 actions += map(Connect, endpoints)
                 actions += (Disconnect(each, graceful=True) for each in removed)
             case Connected(endpoint, identity) if member := known.get(endpoint):
@@ -157,19 +156,18 @@ class Policy:
     def _quorum_checked(
         self, member: Member, report: Health, now: float
     ) -> list[RequestAwareAction]:
-        sent_at = self._search.check_ended(member, report, now)
+        sent_at = self._search.check_ended(member, now)
         if sent_at is None or not member.health.is_connected:
             return []
         actions = self._detector.checked(member, report, sent_at, now)
         if member.confirmed_at < sent_at:
             return [*actions]
-        return [*actions, *self._confirm(member, sent_at, now)]
+        return [*actions, *self._confirm(sent_at)]
 
-    def _confirm(self, member: Member, sent_at: float, now: float) -> list[RequestAwareAction]:
+    def _confirm(self, sent_at: float) -> list[RequestAwareAction]:
         """Handle the proof that a member could reach a quorum at that time."""
         actions = self._redialer.confirm(sent_at) if self._redialer.due_at < inf else []
         if self._leader.confirm(sent_at) and self._search.due_at < inf:
-            self._leader.writes_released(member, now)
             actions += self._search.finish()
         return actions
 
@@ -199,10 +197,10 @@ class Policy:
             member = leader.choose(now, tried)
         if member is None:
             if not (tried or request.is_extra or kind is _STREAM):
-                member = self._selector.choose(request, now)
+                member = self._selector.choose(kind, now)
             if member is None and (member := self._choose_otherwise(request, now, tried)) is None:
                 return None
-        member.on_pick(kind, now)
+        member.on_pick(now)
         if (
             leader.doubt_at == inf
             and kind is not _SERIALIZABLE
@@ -254,9 +252,8 @@ class Policy:
                 self._detector.reached_quorum(member, now - seconds, now)
             if request.is_small:
                 member.on_quorum_response(now - seconds, now)
-                actions = self._confirm(member, now - seconds, now)
+                actions = self._confirm(now - seconds)
                 if kind is _WRITE and header is not None and self._is_leader_aware:
-                    member.on_write(header.revision)
                     actions += leader.write_succeeded(member, header, now)
         elif (
             request.min_revision

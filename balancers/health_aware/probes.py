@@ -3,9 +3,8 @@
 An ejected member is probed about as often as it would receive calls.
 
 If almost nothing succeeds, the cause is an overload or the client itself, and probes would prolong
-it. Routine probes are therefore postponed while responses are slow. Timed-out calls and probes
-drain a budget that responses refill. While the budget is exhausted, one member is probed per
-``probe_interval``, and each member is probed once when it is ejected.
+it. Timed-out calls and probes therefore drain a budget that responses refill. While the budget is
+exhausted, one member is probed per ``probe_interval``, and each is probed once when it is ejected.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from random import Random
 from ..api import Action, Connect, Disconnect, Drain, Health, Probe
 from ..budget import Budget
 from .members import Member, Members
-from .options import MAX_SKIPPED_INTERVALS, PROBE_JITTER, REPROBE_TIMEOUT_FACTOR, HealthAwareOptions
+from .options import MAX_SKIPPED_INTERVALS, PROBE_JITTER, HealthAwareOptions
 
 
 @dataclass(slots=True)
@@ -37,7 +36,6 @@ class Schedule:
     failed_probes: int = 0
     new_connection_works: bool = False
     """Whether the member responded on a new connection but not on the existing one."""
-    is_postponed: bool = False
 
 
 class Prober:
@@ -96,24 +94,16 @@ class Prober:
             return []
         if not charged and self.budget.exhausted and not self._claim_free_probe(member, now):
             return []
-        timeout = health.timeout_multiplier(now) * self._options.probe_timeout
-        timeout = self._members.latency.overdue_after(timeout, now)
+        timeout = self._members.latency.overdue_after(self._options.probe_timeout, now)
         is_silent = now - member.waiting_since > member.silence_limit(
             self._members.silence(now), now
         )
         linearizable = health.is_out or is_silent or health.open_failures > 0
         brief = linearizable and health.read_proves_recovery
-        if health.is_out and schedule.failed_probes:
-            timeout *= REPROBE_TIMEOUT_FACTOR
         schedule.pending = Probe(member.endpoint, timeout, fresh, linearizable, brief)
         schedule.sent_at, schedule.lost_at = now, now + 4 * timeout
         schedule.probe_at, schedule.probe_from = schedule.lost_at, inf
         return [schedule.pending]
-
-    def probe_later(self, member: Member, now: float) -> None:
-        """Let a write in flight stand in for the first probe, which would burden a busy leader."""
-        schedule = self.schedules[member]
-        schedule.probe_at = min(schedule.probe_at, now + self._options.probe_timeout)
 
     def _claim_free_probe(self, member: Member, now: float) -> bool:
         """Claim the one probe per interval that needs no budget, or else postpone the probe."""
@@ -139,10 +129,6 @@ class Prober:
             skipped_until = min(next_at, schedule.full_probe_at + MAX_SKIPPED_INTERVALS * interval)
             if not health.is_out and not health.open_failures and now < skipped_until:
                 schedule.probe_at = next_at  # a recent call proved more than a probe would
-            elif not schedule.is_postponed and self._members.latency.is_overloaded(now):
-                schedule.is_postponed = True  # only once, in case the members are always this slow
-                delay = self._options.reprobe_max if health.is_out else interval
-                schedule.probe_at = now + self._jittered(delay)
             else:
                 actions += self._probe_again(member, now)
         return actions
@@ -173,7 +159,6 @@ class Prober:
         probe, schedule.pending, schedule.lost_at = schedule.pending, None, -inf
         if not member.health.is_connected:
             return []
-        schedule.is_postponed = False
         if report.serving:
             self.budget.earn(1.0)
         elif not report.answered:

@@ -12,9 +12,6 @@ otherwise queue up ahead of the writes that they release.
 
 Rule 3: waiting. A check has a long timeout instead of a backoff. That limits the load just as well,
 and the member responds as soon as it recovers.
-
-Rule 4: overload. A late response shows that the members are slow rather than silent. Until a fast
-one arrives, the search widens only after that much time.
 """
 
 from __future__ import annotations
@@ -23,18 +20,13 @@ from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ..api import CheckQuorum, Health, RequestAwareAction, WakeCalls
-from ..timing import (
-    MEMORY_SECONDS,
-    Estimate,
-)
+from ..api import CheckQuorum, RequestAwareAction, WakeCalls
 from .members import Member, Members
 from .options import (
     CHECK_SECONDS,
     JITTER,
     LOOKUP_TIMEOUT_FACTOR,
     RECHECK_SECONDS,
-    SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
 
@@ -60,7 +52,6 @@ class QuorumSearch:
         """When the next step is allowed, or ``inf`` if no search is in progress."""
         self._started_at = inf
         self._steps = 0
-        self._latency = Estimate(MEMORY_SECONDS)
 
     def members_changed(self) -> None:
         self._checks = {each: self._checks.get(each) or _Check() for each in self._members}
@@ -78,10 +69,6 @@ class QuorumSearch:
             LOOKUP_TIMEOUT_FACTOR * self._options.probe_timeout, now
         )
 
-    def are_checks_fast(self, now: float) -> bool:
-        """Return whether a recent check shows that the members are not overloaded."""
-        return self._latency.get(now, inf) <= self._options.silence
-
     def pending_since(self, member: Member, now: float) -> float:
         """Return when a member's pending check was sent, or ``inf``."""
         check = self._checks[member]
@@ -98,14 +85,12 @@ class QuorumSearch:
         member.on_check(now)
         return [CheckQuorum(member.endpoint, timeout, require_leader)]
 
-    def check_ended(self, member: Member, report: Health, now: float) -> float | None:
+    def check_ended(self, member: Member, now: float) -> float | None:
         """Return when the check was sent, or None if its connection was lost meanwhile."""
         check = self._checks[member]
         if check.lost_at == -inf:
             return None
         check.lost_at = -inf
-        if report.has_leader and report.answered:
-            self._latency.set(self._members.quorum_latency(check.sent_at, now), now)
         self._hurry(now)
         return check.sent_at
 
@@ -117,11 +102,8 @@ class QuorumSearch:
             return []
         self._started_at = min(self._started_at, now)
         self._steps += 1
-        slowdown = SLOWDOWN_MULTIPLE * min(self._latency.get(now), self._members.latency.get(now))
         interval = (4 if self._steps == 2 else 2) * self._options.silence
-        self.due_at = now + self._jittered(
-            max(interval, self._members.search_interval(now), slowdown)
-        )
+        self.due_at = now + self._jittered(max(interval, self._members.search_interval(now)))
         idle = [each for each in self._members.fallback if self._checks[each].lost_at <= now]
         if not idle:
             return []

@@ -24,6 +24,7 @@ from math import inf
 from random import Random
 
 from ..api import CloseCandidates, OpenCandidate, RequestAwareAction
+from ..timing import MEMORY_SECONDS
 from .members import Member, Members
 from .options import (
     ELECTION_SECONDS,
@@ -32,7 +33,6 @@ from .options import (
     QUICK_CANDIDATES,
     REDIAL_GROWTH,
     ROUNDING_SECONDS,
-    SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
 from .quorum import QuorumSearch
@@ -86,7 +86,9 @@ class Redialer:
         self, member: Member, sent_at: float, now: float, *, is_bulky: bool
     ) -> None:
         """Apply rule 4, unless the client has moved since or the cluster may be overloaded."""
-        if sent_at > self._left_at and (is_bulky or self._search.are_checks_fast(now)):
+        if sent_at > self._left_at and (
+            is_bulky or self._members.latency.was_prompt_since(sent_at - MEMORY_SECONDS)
+        ):
             self.replace(member, now)
 
     def replace(self, member: Member, now: float) -> None:
@@ -126,12 +128,8 @@ class Redialer:
             return self.confirm(max(each.confirmed_at for each in pool))
         self._opened += 1
         member = pool[self._opened % len(pool)]
-        # A handshake does not wait for Raft or a disk, so only an overload makes it slow
-        round_trip = (
-            inf if members.latency.is_overloaded(now) else member.latency.round_trip.get(now, inf)
-        )
         delay = max(
-            min(members.search_interval(now), SLOWDOWN_MULTIPLE * round_trip),
+            members.search_interval(now),
             self._backoff(self._opened, self._options.probe_timeout),
             self._backoff(self._accepted, self._options.probe_interval),
         )

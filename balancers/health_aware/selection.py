@@ -3,8 +3,8 @@
 Rule 1: zone. If a member in the client's zone is available, the other zones get no requests.
 
 Rule 2: latency. The *preferred* members for a request kind are those within a window of the fastest
-one. A member's latency expires after a while without responses. It then gets one *trial*
-request, unless its round trip alone is outside the window.
+one. A member's latency expires after a while without responses. It then gets *trial*
+requests, unless its round trip alone is outside the window.
 
 Rule 3: load. A pick draws two preferred members at random and takes the one with fewer requests in
 flight (power of two choices).
@@ -36,55 +36,26 @@ class Selector:
     def __init__(self, random: Random, options: HealthAwareOptions, members: Members) -> None:
         self._draw = random.random
         self._options = options
-        self._memory = options.latency_memory
         self._members = members
         self._refresh_at = [-inf] * len(RequestKind)
         self._versions = [0] * len(RequestKind)
-        self._trial_at: dict[Member, list[float]] = {}
         self._preferred: list[list[Member]] = [[] for _ in RequestKind]
-        self._awaiting_trial: list[list[Member]] = [[] for _ in RequestKind]
-        """The preferred members without a latency, if there is one to compare it with."""
-
-    def members_changed(self) -> None:
-        """Drop the references to endpoints that may have been removed."""
-        self._trial_at = {
-            each: self._trial_at.get(each, [-inf] * len(RequestKind)) for each in self._members
-        }
-        self._preferred = [[] for _ in RequestKind]
-        self._awaiting_trial = [[] for _ in RequestKind]
 
     def reconsider(self, kind: RequestKind) -> None:
         """Let a new latency take effect with the next pick."""
         self._refresh_at[kind] = -inf
 
-    def choose(self, request: PickInfo, now: float) -> Member | None:
+    def choose(self, kind: RequestKind, now: float) -> Member | None:
         """Choose for a first attempt. Return None if :meth:`choose_again` has to decide."""
-        kind = request.kind
         if now >= self._refresh_at[kind] or self._versions[kind] != self._members.version:
-            self._refresh(kind, now)
+            self._preferred[kind] = _fastest(self._pool(kind), kind, self._options, now)
+            self._refresh_at[kind] = now + REVIEW_SECONDS
+            self._versions[kind] = self._members.version
         pool = self._preferred[kind]
         if not pool:
             return None
         member = pool[0] if len(pool) == 1 else self._less_loaded(pool, now)
-        if member.is_late(now):
-            return None
-        if (trials := self._awaiting_trial[kind]) and member in trials and request.is_small:
-            self._trial_at[member][kind], self._refresh_at[kind] = now, -inf
-        return member
-
-    def _refresh(self, kind: RequestKind, now: float) -> None:
-        pool, remembered = _fastest(self._pool(kind), kind, self._options, now), now - self._memory
-        unmeasured = [each for each in pool if each.latency.by_kind[kind].measured_at <= remembered]
-        if len(unmeasured) == len(pool):
-            unmeasured = []
-        on_trial = [
-            each
-            for each in unmeasured
-            if each.in_flight and self._trial_at[each][kind] > remembered
-        ]
-        self._preferred[kind] = [each for each in pool if each not in on_trial]
-        self._awaiting_trial[kind], self._refresh_at[kind] = unmeasured, now + REVIEW_SECONDS
-        self._versions[kind] = self._members.version
+        return None if member.is_late(now) else member
 
     def choose_again(
         self, kind: RequestKind, now: float, tried: Sequence[Endpoint], avoided: Member | None
@@ -122,10 +93,8 @@ class Selector:
                 each for each in self._members if each.serves_locally and each.endpoint not in tried
             ]
             candidates = candidates or leaderless or untried
-        # A near member is usually a moment behind, so it is tried before a far one that is current
         near = _fastest(candidates, kind, self._options, now)
-        current = [each for each in near if each.revision >= wanted]
-        return self._less_loaded(current or near, now) if near else None
+        return self._less_loaded(near, now) if near else None
 
     def choose_for_stream(self, now: float, tried: Sequence[Endpoint]) -> Member | None:
         """Return the member that has the most streams, so that one check covers them all."""

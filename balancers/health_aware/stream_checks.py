@@ -6,13 +6,13 @@ tells them apart.
 Rule 1: cost. A client checks one member (the *host*) per interval. A successful request that needs
 a quorum replaces the check.
 
-Rule 2: moving. While the host is silent, the client searches for another member that passes a check.
-The streams move only if there is such a healthy peer and the host still does not respond. During
-an election or an overload, all members are slow, and nothing moves.
+Rule 2: moving. While the host is silent, the client searches for another member that passes a
+check. The streams move only if there is such a healthy peer and the host still does not respond.
+During an election or an overload, all members are slow, and nothing moves.
 
 Rule 3: backoff. The interval and the timeout follow from the faster of the last two checks. One
 slow check therefore changes little, and one fast check ends most of the backoff. So do fast writes
-to any member. The interval then eases from twice its usual length.
+to any member.
 
 Rule 4: consolidation. Several hosts take turns, which delays the detection. So after a fast check,
 the streams on the other members move to that host.
@@ -34,7 +34,6 @@ from ..timing import (
 from .detector import FailureDetector
 from .members import Member, Members
 from .options import (
-    EASING_SECONDS,
     GRACE_SECONDS,
     JITTER,
     MAX_MILD_BACKOFF,
@@ -77,7 +76,7 @@ class StreamChecks:
         self._detector = detector
         self.due_at = inf
         """When :meth:`advance` must run next, unless an event comes first."""
-        self._check_at = self._slow_at = -inf
+        self._check_at = -inf
         self._last_goaway = "", -inf
         self._consolidated: set[Member] = set()
         """The hosts that the client has tried to consolidate since it last had only one."""
@@ -121,8 +120,6 @@ class StreamChecks:
         seconds = host.quorum_response_at - host.confirmed_at
         self._latency.sustain(min(seconds, self._members.best_write_latency(now)), now)
         self._last_check.set(seconds, now)
-        if seconds > self._options.silence:
-            self._slow_at = now
         self._check_at = max(host.confirmed_at + self._interval(now), now)
 
     def _consolidate(self, host: Member, now: float) -> list[RequestAwareAction]:
@@ -186,7 +183,4 @@ class StreamChecks:
         base, latency = self._options.stream_check_interval, self._latency.get(now)
         mild = min(base + LATENCY_MULTIPLE * latency, MAX_MILD_BACKOFF * base)
         severe = min(SLOWDOWN_MULTIPLE * latency, self._options.probe_interval)
-        # The timeout of a slow host already adds that much to the detection time
-        extra_patience = self._overdue_after(now) - self._options.silence
-        easing = base * (2 - (now - self._slow_at) / EASING_SECONDS) - extra_patience
-        return max(mild, severe, easing) * self._random.uniform(1.0, 1.0 + JITTER)
+        return max(mild, severe) * self._random.uniform(1.0, 1.0 + JITTER)

@@ -148,7 +148,7 @@ class Login:
         password = yield from self.source.read()
         request = AuthenticateRequest(name=self.source.username, password=password)
         step = Send(connection, AUTH_AUTHENTICATE, request, seconds, None)
-        response: AuthenticateResponse = yield from self._reuse(step)
+        response: AuthenticateResponse = yield step
         self._spare[connection] = response, self._clock()
         return response
 

@@ -14,7 +14,7 @@ from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import Flow, Sleep
 from .checks import Checks
 from .checks.health import check_quorum
-from .checks.identity import identify, list_members_as_user
+from .checks.identity import identify
 from .checks.requests import Requests
 from .cluster_guard import ClusterGuard
 from .pool import Listener, Pool
@@ -59,8 +59,7 @@ class Candidates(NamedTuple):
         identity = yield from identify(requests)
         if isinstance(identity, str) or identity.is_learner:
             return None
-        is_ours = self.guard.cluster_id in (0, identity.cluster_id)
-        if not (is_ours or (yield from self._may_be_restored(requests))):
+        if self.guard.cluster_id not in (0, identity.cluster_id):
             return None
         is_first = self._report(candidate, identity)
         while is_first and candidate.state is State.CANDIDATE and (left := deadline - clock()) > 0:
@@ -71,17 +70,6 @@ class Candidates(NamedTuple):
             if health.has_leader:
                 return identity
         return None
-
-    def _may_be_restored(self, requests: Requests) -> Flow[bool]:
-        """Return whether a candidate with another cluster ID may stand in for a reconnection.
-
-        A lone endpoint's reconnection accepts any ID. Candidates are many, so they would soon find
-        a wiped member that runs as its own cluster, and must rule that out.
-        """
-        if requests.subchannel.is_connected or self.pool.checks_identity:
-            return False
-        members = yield from list_members_as_user(requests)
-        return not isinstance(members, str) and len(members.client_urls) > 1
 
     def _report(self, candidate: Subchannel, identity: Identity) -> bool:
         """Return whether a candidate is the first at its member. Each member needs only one."""

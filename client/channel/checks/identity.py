@@ -12,7 +12,7 @@ from ...auth.sources import Password
 from ...auth.token_check import RESPONSE_SECONDS, ROUND_TRIPS
 from ...error_handler.classification import TOKEN_REJECTIONS, is_unanswered
 from ...errors import CallError
-from ...runtime.flow import AttemptFailed, Flow, Metadata
+from ...runtime.flow import AttemptFailed, Flow
 from ..connection import EarlyCall
 from .requests import Requests, is_from_learner
 
@@ -95,29 +95,20 @@ def _ask_as_user(requests: Requests, round_trip: float) -> Flow[Any]:
     return None
 
 
-def list_members(requests: Requests, metadata: Metadata = ()) -> Flow[MemberList | str]:
+def list_members(requests: Requests) -> Flow[MemberList | str]:
     """Ask a member for its own member list. Return the list, or why there was no response.
 
-    A wiped member has authentication disabled and is no learner, so a rejection rules one out.
+    The request carries no token. A wiped member has authentication disabled and is no learner, so a
+    rejection rules one out.
     """
     if requests.subchannel.info.is_learner:
         return MemberList()
     try:
-        members = yield from requests.members(metadata)
+        members = yield from requests.members()
         urls = tuple(tuple(each.clientURLs) for each in members or ())
         if len(urls) != 1:
             return MemberList(urls)
-        response = yield requests.send(KV_TXN, metadata)
+        response = yield requests.send(KV_TXN)
     except AttemptFailed as failed:
         return (failed.text or failed.code.name) if is_unanswered(failed) else MemberList()
     return MemberList(urls, is_blank=response.header.revision <= 1)
-
-
-def list_members_as_user(requests: Requests) -> Flow[MemberList | str]:
-    """Like :func:`list_members`, but log in with the password if the member hides its list."""
-    members = yield from list_members(requests)
-    if members == MemberList() and isinstance(requests.login.source, Password):
-        with suppress(AttemptFailed, CallError):
-            response = yield from requests.login.log_in_on(requests.subchannel, requests.seconds)
-            return (yield from list_members(requests, (("token", response.token),)))
-    return members

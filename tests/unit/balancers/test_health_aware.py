@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
-from itertools import pairwise
 from typing import Any
 
 import pytest
@@ -223,21 +222,6 @@ def test_no_member_is_silent_if_none_answers(stage: Any) -> None:
     assert [stage.reason(each) for each in (A, B, C)].count("") >= 2
 
 
-def test_a_false_alarm_raises_the_silence_limit(stage: Any) -> None:
-    """One long call among short ones."""
-    stage.hang(A)
-    times = []
-    for _ in range(800):
-        stage.call(seconds=0.01)
-        if stage.probes():
-            times.append(stage.now)
-            stage.answer(A)
-            assert stage.reason(A) == ""
-    gaps = [after - before for before, after in pairwise(times)]
-    assert gaps[0] > 0.4
-    assert min(gaps[1:]) > 0.9, "a second, four times the first limit"
-
-
 @pytest.mark.parametrize("probe_error", [None, "Deadline Exceeded", "silent proxy"])
 def test_only_a_false_alarm_skips_the_slow_start(stage: Any, probe_error: str | None) -> None:
     """A failed probe confirms the suspicion, whatever its error message says."""
@@ -252,9 +236,7 @@ def test_only_a_false_alarm_skips_the_slow_start(stage: Any, probe_error: str | 
     assert stage.reason(A) == ""
     record = stage.members.by_endpoint[A]
     in_slow_start = record.health.warm_at > stage.now
-    assert (record.health.timeout_multiplier(stage.now), in_slow_start) == (
-        (1.0, True) if probe_error else (2.0, False)
-    )
+    assert in_slow_start is bool(probe_error)
 
 
 def test_a_hung_member_is_found_without_calls(stage: Any) -> None:

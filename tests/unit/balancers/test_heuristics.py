@@ -16,7 +16,6 @@ from etcd_pinwheel.balancers import (
     EndpointsChanged,
     FailedOver,
     Failure,
-    FindLeader,
     GoingAway,
     Health,
     Identity,
@@ -180,15 +179,6 @@ def test_a_timeout_does_not_add_a_probe_to_the_load():
     assert not targets(client, Probe)
 
 
-def test_routine_probes_wait_while_the_members_are_slow():
-    client = Routing()
-    slow_down(client, LOCAL_READ, 0.5)
-    client.load(LOCAL_READ, seconds=32, every=1)
-    assert not targets(client, Probe)
-    client.load(LOCAL_READ, seconds=40, every=1)
-    assert set(targets(client, Probe)) == set(MEMBERS)
-
-
 def test_slow_responses_do_not_trigger_probes_of_an_ejected_member():
     client = Routing()
     for _ in range(8):  # its own timer backs off to probe_interval
@@ -196,25 +186,6 @@ def test_slow_responses_do_not_trigger_probes_of_an_ejected_member():
     slow_down(client, READ, 0.5)
     client.load(READ, seconds=10, every=0.2)
     assert C not in targets(client, Probe)
-
-
-def test_a_hung_member_collects_few_abandoned_probes():
-    client = warm()
-    client.cluster.silent.add(B)
-    client.load(READ, seconds=30, every=0.1)
-    assert 0 < targets(client, Probe).count(B) <= 5
-
-
-def test_a_restarted_member_gets_more_time_for_a_while():
-    client = warm()
-    client.report(Disconnected(B))
-    client.report(Connected(B))
-    for is_patient in (True, False):
-        pick_at(client, B)
-        client.load(READ, seconds=0.6)
-        assert (status(client, B).ejections == 0) is is_patient
-        end(client, B, DoneInfo(READ, Failure.REFUSED, 0.6))
-        client.load(READ, seconds=9)
 
 
 @pytest.mark.parametrize("problem", [{"learner": True}, {"corrupt": True}])
@@ -296,19 +267,6 @@ def test_a_search_widens_slowly_after_a_slow_response():
     assert len(targets(client, CheckQuorum)) == 1
 
 
-def test_a_check_that_outlasts_its_members_partition_does_not_slow_the_next_search():
-    client = watching()
-    client.cluster.silent = {B}
-    client.run(5)
-    client.cluster.silent = set()
-    client.run(0.1)
-    client.cluster.silent = set(MEMBERS)
-    client.actions.clear()
-    client.report(Disconnected(A))
-    client.load(WRITE, seconds=0.6, every=0.6)
-    assert set(targets(client, CheckQuorum)) == {B, C}
-
-
 def test_a_member_that_fails_checks_quickly_does_not_hide_an_ejected_one():
     client = warm(READ)
     client.cluster.silent = set(MEMBERS)
@@ -319,13 +277,6 @@ def test_a_member_that_fails_checks_quickly_does_not_hide_an_ejected_one():
         client.report(QuorumChecked(B, LEADERLESS))
         client.run(0.02)
     assert C in targets(client, CheckQuorum)
-
-
-def test_the_leader_is_not_looked_up_while_writes_are_slow():
-    client = Routing()
-    slow_down(client, WRITE, 0.6)
-    client.load(WRITE, seconds=5, every=1)
-    assert not targets(client, FindLeader)
 
 
 def test_the_leader_is_looked_up_again_after_a_restore_that_repeats_its_term():
@@ -425,16 +376,6 @@ def test_slowly_rising_latency_causes_no_search():
     assert set(targets(client, CheckQuorum)) == {B}
 
 
-def test_checks_return_gradually_to_their_usual_rate():
-    client = watching()
-    slow_down(client, READ, 0.4)
-    client.run(10)
-    client.cluster.extra.clear()
-    client.actions.clear()
-    client.run(10)
-    assert len(targets(client, CheckQuorum)) <= 7
-
-
 def test_a_first_check_that_spans_an_outage_does_not_delay_the_next():
     client = watching()
     client.cluster.silent = set(MEMBERS)
@@ -522,16 +463,6 @@ def rejected(client, seconds):
         end(client, A, DoneInfo(RANGE, Failure.UNAVAILABLE, 0.001))
         client.run(0.05)
     return len(targets(client, OpenCandidate))
-
-
-@pytest.mark.parametrize(("write_seconds", "are_quick"), [(0.15, True), (0.3, False)])
-def test_only_an_overload_slows_the_candidates_of_a_near_member(write_seconds, are_quick):
-    client = Routing([A])
-    client.load(READ)
-    pick_at(client, A, WRITE)
-    client.run(write_seconds)
-    end(client, A, DoneInfo(WRITE, None, write_seconds))
-    assert (rejected(client, 2) >= 5) is are_quick
 
 
 def test_candidates_are_quick_again_after_the_client_has_been_idle():

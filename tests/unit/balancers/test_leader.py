@@ -16,10 +16,8 @@ from etcd_pinwheel.balancers import (
     FindLeader,
     Health,
     HealthAware,
-    Probe,
     Probed,
     QuorumChecked,
-    RequestKind,
 )
 from tests.support.balancers.routing import LOCAL_READ, READ, WRITE, A, B, C, Routing, spread
 
@@ -209,16 +207,6 @@ def test_a_quiet_client_returns_slowly_to_an_overloaded_leader():
     assert spread(client.load(WRITE, seconds=800, every=4))[A] < 75
 
 
-def test_a_slow_leader_is_not_probed_while_its_write_is_in_flight():
-    client = warm()
-    client.cluster.extra[A, WRITE.kind] = 0.9
-    write = client.start(WRITE)
-    client.load(READ)
-    assert (write.endpoint, write.succeeded) == (A, True)
-    assert client.balancer.standings(client.now)[A].ejections == 1
-    assert not client.times_of(Probe)
-
-
 @pytest.mark.parametrize(("seconds", "is_avoided"), [(5, True), (0.01, False)])
 def test_only_bulky_writes_keep_avoiding_a_member_after_one_times_out(seconds, is_avoided):
     client, bulky = warm(), replace(WRITE, is_bulky=True)
@@ -233,15 +221,6 @@ def test_only_bulky_writes_keep_avoiding_a_member_after_one_times_out(seconds, i
     assert set(spread(client.load(bulky))) == {A}
 
 
-def test_held_writes_all_go_to_the_member_that_confirms_if_the_leader_is_unknown():
-    client = Routing()
-    client.report(Disconnected(A))
-    held = [client.start(WRITE) for _ in range(20)]
-    client.run(0.01)
-    (checked,) = [each.endpoint for _, each in client.actions if isinstance(each, CheckQuorum)]
-    assert spread(held) == {checked: 20}
-
-
 def test_the_search_waits_for_an_election_after_two_silent_members():
     client = warm()
     client.cluster.silent = {A, B, C}
@@ -250,18 +229,6 @@ def test_the_search_waits_for_an_election_after_two_silent_members():
     first, second, third = client.times_of(CheckQuorum)
     assert second - first <= 0.5
     assert 0.8 <= third - second <= 1
-
-
-def test_the_search_widens_slowly_after_a_late_check():
-    client = warm()
-    client.cluster.extra.update({(e, kind): 4 for e in (A, B, C) for kind in RequestKind})
-    client.load(WRITE, seconds=5, every=1)
-    assert len(client.times_of(CheckQuorum)) == 3
-    client.run(2)
-    client.actions.clear()
-    client.report(Disconnected(A))
-    client.load(WRITE, seconds=3, every=1)
-    assert len(client.times_of(CheckQuorum)) == 1
 
 
 def test_leader_awareness_can_be_turned_off():

@@ -54,15 +54,6 @@ def test_each_kind_of_request_has_its_own_latency():
     assert spread(requests, READ)[C] > 235
 
 
-def test_a_slow_member_gets_one_trial_at_a_time():
-    client = Routing(round_trips=dict.fromkeys((A, B, C), 0.08))
-    client.cluster.extra.update({(B, READ.kind): 0.04, (C, READ.kind): 0.04})
-    client.load(READ)
-    counts = spread(client.load(READ, seconds=20))
-    assert 5 <= counts[B] <= 10
-    assert 5 <= counts[C] <= 10
-
-
 def test_a_member_that_is_slower_and_farther_gets_fewer_trials():
     client = Routing(round_trips={A: 0.001, B: 0.003, C: 0.03})
     client.cluster.extra.update({(each, READ.kind): 0.01 for each in (A, B, C)})
@@ -165,13 +156,6 @@ def test_a_member_is_checked_only_if_its_revision_stays_behind(advances):
         actions = read_at(client, B, wanted - 1 if advances else 9, wanted)
     assert (CheckQuorum(B, 20.0) in actions) is not advances
     assert client.balancer.standings(client.now)[B].eligible
-
-
-def test_the_search_for_newer_data_starts_at_a_member_known_to_have_it():
-    client = Routing()
-    read_at(client, C, 20, 20)
-    request = replace(LOCAL_READ, min_revision=20, is_extra=True)
-    assert {client.balancer.pick_for(request, client.now, [A]) for _ in range(10)} == {C}
 
 
 @pytest.mark.parametrize(

@@ -13,11 +13,9 @@ from tests.support.faults.simulated import (
     RECONNECT,
     Fault,
     followers,
-    others,
     simulated,
     warm,
 )
-from tests.support.secured.simulated import ROOT, enable_auth
 
 pytestmark = simulated
 faults = pytest.mark.parametrize("fault", [Fault.PAUSED, Fault.PARTITIONED])
@@ -197,32 +195,12 @@ async def test_a_call_bypasses_a_replacement_connection_that_hangs(cluster, conn
         await client.get("k")
 
 
-@pytest.mark.parametrize("login", [{}, ROOT])
-async def test_a_candidate_reaches_a_restored_cluster_while_the_reconnection_hangs(
-    cluster, connect, member, front, login
-):
-    if login:
-        await enable_auth(cluster)
-    client = await warm(connect(front.endpoint, **login))
-    await cluster.restore(await cluster.snapshot(), new_cluster_id=True)
-    await hang_on_reconnecting(cluster, member, front)
-    front.backends = others(cluster, member)
-    assert (await client.get("k", timeout=1)).value == b"v"
-
-
-@pytest.mark.parametrize("login", [{}, ROOT])
-@pytest.mark.parametrize("hides_members", [False, True])
 async def test_a_candidate_at_a_stray_is_rejected_while_the_reconnection_hangs(
-    cluster, connect, member, front, hides_members, login
+    cluster, connect, member, front
 ):
-    client, stray = await warm(connect(front.endpoint, **login)), followers(cluster)[1]
+    client, stray = await warm(connect(front.endpoint)), followers(cluster)[1]
     stray.wipe(standalone=True)
     await stray.start()
-    if hides_members:
-        async with connect(stray.endpoint) as admin:
-            await admin.auth.add_user("root", ROOT["password"])
-            await admin.auth.grant_role("root", "root")
-            await admin.auth.enable()
     await hang_on_reconnecting(cluster, member, front)
     front.backends = [stray]
     with pytest.raises(NotSent):
