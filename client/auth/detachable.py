@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextvars import copy_context
+from functools import partial
 from math import inf
+from sys import is_finalizing
 from typing import Any
 
-from ..runtime.contexts import with_variables
 from ..runtime.dispatcher import Dispatcher
-from ..runtime.flow import AwaitChange, Flow, Send, Sleep, Step
+from ..runtime.flow import AwaitChange, CallBlocking, Flow, Send, Sleep, Step
 from ..runtime.in_flight import InFlight
 
 
@@ -42,20 +43,22 @@ class Detachable:
                     type(outcome) is InFlight and getattr(step, "overdue_after", None) is None
                 )
                 step = outcome if must_wait else self._resume(outcome)
-        except GeneratorExit:  # a finalizer must not start work
-            step = None
-            self._flow.close()
+        except BaseException as error:
+            # A finalizer must not start work, and the application's function must not run twice
+            if isinstance(error, GeneratorExit) or isinstance(step, CallBlocking):
+                step = None
+                self._context.run(self._flow.close)
             raise
         finally:
-            if step is not None:  # a request that the cancellation has aborted is sent again
-                self.detach(step)
+            if step is not None and not is_finalizing():
+                self.detach(step)  # a request that the cancellation has aborted is sent again
 
     def detach(self, step: Step | InFlight | None = None) -> None:
         """Run the flow in the background, from this step or from its start."""
         try:
-            self._dispatcher.spawn(with_variables(self._context, self._finish(step)))
+            self._dispatcher.spawn(self._finish(step))
         except (RuntimeError, MemoryError) as error:
-            self._flow.close()
+            self._context.run(self._flow.close)
             self._on_error(error)
 
     def _finish(self, step: Step | InFlight | None) -> Flow[None]:
@@ -76,10 +79,14 @@ class Detachable:
     def _resume(self, outcome: Any) -> Step | None:
         try:
             if isinstance(outcome, BaseException):
-                return self._context.run(self._flow.throw, outcome.with_traceback(None))
-            return self._context.run(self._flow.send, outcome)
+                step = self._context.run(self._flow.throw, outcome.with_traceback(None))
+            else:
+                step = self._context.run(self._flow.send, outcome)
         except StopIteration:
             return None
+        if isinstance(step, CallBlocking):
+            return CallBlocking(partial(self._context.copy().run, step.function))
+        return step
 
 
 def _shortened(step: Step | InFlight, seconds: float) -> Step | None:

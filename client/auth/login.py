@@ -14,7 +14,7 @@ from ...protos.etcdserverpb import AuthenticateRequest, AuthenticateResponse
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..errors import CallError, NotEtcd, NotSent, Refused, Unauthenticated
-from ..runtime.dispatcher import Dispatcher
+from ..runtime.dispatcher import MIN_WAIT_SECONDS, Dispatcher
 from ..runtime.flow import Flow, Send, Sleep, Step, Stub, wrap_steps
 from ..runtime.shared_work import shared_work
 from .detachable import Detachable
@@ -89,25 +89,27 @@ class Login:
             try:
                 yield from self._share(invoke, deadline)
             except Unauthenticated as error:
-                if not error._is_rotating or clock() >= until:
+                if not error._is_rotating or until - clock() < MIN_WAIT_SECONDS:
                     raise
 
     def _share(self, invoke: Invoke, deadline: float) -> Flow[None]:
         """Start or join a login, and wait for its end. Raise its error if that ends the call."""
         session, source, now = self.session, self.source, self._clock()
         assert source is not None
-        own = session.begin_for_call(now) if now < deadline else None
+        has_time = deadline - now >= MIN_WAIT_SECONDS
+        own = session.begin_for_call(now) if has_time else None
         attempt = own or session.attempt
         if own and source.is_external:  # the application's function may block
             self._work(own, invoke, deadline - now).detach()
         elif own:
-            with shared_work(partial(self._end, own, None)):
-                yield from self._work(own, invoke, deadline - now).run_until(deadline)
-        has_ended = now < deadline and (
-            yield from self._dispatcher.wait_for(
-                lambda: attempt is None or attempt is not session.attempt, deadline
-            )
-        )
+            try:
+                with shared_work(partial(self._end, own, None)):
+                    yield from self._work(own, invoke, deadline - now).run_until(deadline)
+            finally:
+                if session.attempt is own:
+                    session.detached(own)
+                    self._dispatcher.announce()
+        has_ended = has_time and (yield from self._await(attempt, deadline))
         self._dispatcher.check_open()
         if not has_ended:
             if rotation := session.rotation:
@@ -121,6 +123,20 @@ class Login:
             raise NoToken from error
         if own and error is not None:
             raise error
+
+    def _await(self, attempt: Attempt | None, deadline: float) -> Flow[bool]:
+        """Wait until a login has ended or may be replaced. Return False at the deadline."""
+        if attempt is None:
+            return True
+        session, overdue_at = self.session, attempt.overdue_at
+
+        def has_changed() -> object:
+            return (
+                session.token or session.attempt is not attempt or attempt.overdue_at < overdue_at
+            )
+
+        is_changed = yield from self._dispatcher.wait_for(has_changed, min(deadline, overdue_at))
+        return is_changed or overdue_at < deadline
 
     # For the client's own checks. etcd logs a warning for each invalid token.
 

@@ -1,18 +1,20 @@
 """The decision when to log in. No I/O; login.py executes it.
 
-A *login* gets a token, with an Authenticate RPC or from the application. At most one is in flight.
-All who need a token share it, and it outlives the call that started it. The client logs in:
+A *login* gets a token, with an Authenticate RPC or from the application. All who need a token
+share the current login, and it outlives the call that started it. The client logs in:
 
-1. When a call or stream needs a token and there is none. That is the case at first, and after
-   :meth:`Session.discard`: a member has rejected the token, or the cluster ID has changed.
-2. Once before a JWT expires, at one of the client's own checks. Calls keep the old token meanwhile.
+1. When a call or stream needs a token and there is none. That is the case at first, after a member
+   has rejected the token, and, with a password, after the cluster ID has changed. If a login stays
+   slow after its call has ended, a waiting call starts another, and the first token serves.
+2. Once before a JWT expires, at the next *check*: a request that the client sends by itself, such
+   as a health probe. Calls keep the old token meanwhile. Without checks, case 1 applies later.
 3. When a check has no token that its member accepts, because an idle client makes no calls. This
    backs off, and stops while a fixed password is wrong.
 4. While a password from a file or function is rejected after it has worked, and calls are waiting.
    The client keeps reading it. A changed password is sent at once, and the same one backs off.
 
-The cluster ID check of a connection may also have to log in on it, if etcd takes a gateway's header
-for a token. That leaves the session unchanged, because the member may belong to another cluster.
+One login bypasses the session. If ``metadata`` has an ``authorization`` header for a gateway, etcd
+rejects every request without a token. A new connection then has to log in for its cluster ID check.
 """
 
 from __future__ import annotations
@@ -24,6 +26,7 @@ from typing import Final
 
 from ... import environment
 from ..errors import Unauthenticated
+from ..runtime.dispatcher import MIN_WAIT_SECONDS
 from .token import Token
 
 RENEW_AHEAD_SECONDS: Final = 60.0
@@ -38,6 +41,9 @@ user are rejected at the same time."""
 BACKOFF_SHARE: Final = 0.1
 """The backoff grows by this share of the problem's age, so it stays a small part of the TTL of any
 lease that is still alive."""
+OVERDUE_SECONDS: Final = 1.0
+"""The age at which a login without its call may be waiting for a hung member. It doubles for each
+successor, because the cluster may also be short of CPU time."""
 IDLE_FACTOR: Final = 10
 """The factor for the backoff of a login that no call waits for."""
 
@@ -61,6 +67,8 @@ class Attempt:
 
     started_at: float
     is_for_call: bool
+    overdue_after: float = OVERDUE_SECONDS
+    overdue_at: float = inf
     failure: BaseException | None = None
 
 
@@ -107,7 +115,12 @@ class Session:
     def begin_for_call(self, now: float) -> Attempt | None:
         """Apply case 1."""
         with self._lock:
-            return None if self.token or self.attempt else self._begin(now, is_for_call=True)
+            earlier = self.attempt
+            if self.token or (earlier and earlier.overdue_at - now >= MIN_WAIT_SECONDS):
+                return None
+            seconds = 2 * earlier.overdue_after if earlier else OVERDUE_SECONDS
+            self.attempt = Attempt(now, is_for_call=True, overdue_after=seconds)
+            return self.attempt
 
     def begin_before_expiry(self, seconds_left: float, now: float) -> Attempt | None:
         """Apply case 2."""
@@ -137,8 +150,8 @@ class Session:
             else:
                 self._back_off(now)
 
-    def _begin(self, now: float, *, is_for_call: bool = False) -> Attempt:
-        self.attempt = Attempt(now, is_for_call)
+    def _begin(self, now: float) -> Attempt:
+        self.attempt = Attempt(now, is_for_call=False)
         return self.attempt
 
     def _back_off(self, now: float, *, is_new_problem: bool = False) -> None:
@@ -152,6 +165,10 @@ class Session:
 
     # Results
 
+    def detached(self, attempt: Attempt) -> None:
+        """Record that the call which started a login no longer runs it."""
+        attempt.overdue_at = attempt.started_at + attempt.overdue_after
+
     def reject_password(self, password: str, error: Unauthenticated, now: float) -> None:
         """Record that a password is wrong."""
         with self._lock:
@@ -161,7 +178,7 @@ class Session:
             self._rejection = _Rejection(error, password, now)
 
     def end(self, attempt: Attempt, outcome: Token | BaseException | None) -> None:
-        """Finish a login. One that was given up may still deliver its token later."""
+        """Finish a login. One that a signal handler has suspended ends twice, first with None."""
         with self._lock:
             if isinstance(outcome, Token):
                 self.token, self._rejection = outcome, None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, Final
 
 from ...protos.rpc import Rpc
@@ -13,7 +14,7 @@ from ..auth.token_check import TokenChecks
 from ..error_handler.classification import TOKEN_REJECTIONS, UNKNOWN_TOKEN
 from ..error_handler.decision import RetryDecision
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ..errors import CallError, EtcdError, NotSent, Unauthenticated
+from ..errors import CallError, EtcdError, NotSent, Refused, Unauthenticated
 from ..metadata import override
 from ..runtime import events
 from ..runtime.flow import AttemptFailed, Flow, Sleep
@@ -35,9 +36,9 @@ class AuthInterceptor(Interceptor):
 
     per_attempt = True
 
-    def __init__(self, tracker: AttemptTracker, invoke: Invoke) -> None:
+    def __init__(self, tracker: AttemptTracker, sender_for: Callable[[Call], Invoke]) -> None:
         self._tracker = tracker
-        self._invoke = invoke
+        self._sender_for = sender_for
         self._login = tracker.channel.login
         self._session = self._login.session
         self._login_call: Call | None = None
@@ -63,6 +64,8 @@ class AuthInterceptor(Interceptor):
             else:
                 if token is not None:
                     token.known_to.add(call.subchannel.url)
+                elif call.rpc is AUTH_AUTHENTICATE:
+                    self._login_call = None
                 return response
             finally:
                 call.headers = headers
@@ -71,26 +74,30 @@ class AuthInterceptor(Interceptor):
 
     def wait_for_token(self, call: Call, *, awaits_rotation: bool = True) -> Flow[Token]:
         """Return the current token, logging in first if necessary."""
-        invoke = self._login.invoke if call.is_internal else self._invoke
+        invoke = self._sender_for(call)
         login = self._login.token(invoke, call.deadline, awaits_rotation=awaits_rotation)
         try:
             with call.waiting("login"):
                 return (yield from login)
         except (CallError, NoToken) as error:
             state = call.state
-            if state is not None and state.may_have_written:
+            is_last_unknown = state and state.last and state.last.may_have_been_applied
+            if state is not None and (state.may_have_written or is_last_unknown):
                 raise self._tracker.error(state, call.clock()) from error
-            if isinstance(error, CallError):
-                error.rpc = error.rpc or call.rpc.path  # a pre-issued token has no login RPC
-                error.elapsed_seconds = call.elapsed  # retry loops subtract it from their timeout
-                raise
-            cause = error.__cause__ or self._login_failure(call.clock())
-            raise self._no_token(call, cause) from cause
+            cause: BaseException | None = error
+            if isinstance(error, NoToken):
+                cause = error.__cause__ or self._login_failure(call.clock())
+            if not isinstance(cause, Refused):
+                raise self._no_token(call, cause) from cause
+            cause.rpc = cause.rpc or call.rpc.path  # a pre-issued token has no login RPC
+            cause.elapsed_seconds = call.elapsed  # retry loops subtract it from their timeout
+            raise cause from cause.__cause__
 
     def _login_failure(self, now: float) -> EtcdError | None:
         """Return the error that the login in flight would end with now, unless it is just slow."""
-        login = self._login_call
-        if login and login.state and (login.state.last or not login.attempt):
+        login, attempt = self._login_call, self._session.attempt
+        is_current = login and attempt and login.started >= attempt.started_at
+        if login and login.state and is_current and (login.state.last or not login.attempt):
             return self._tracker.error(login.state, now)
         return None
 

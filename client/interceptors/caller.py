@@ -14,6 +14,8 @@ from google.protobuf.message import Message
 from ...balancers.api import Consistency, DoneInfo, Failure
 from ...protos.rpc import Rpc
 from ..arguments import Duration
+from ..auth.login import Invoke
+from ..auth.session import OVERDUE_SECONDS
 from ..auth.token import Token
 from ..balancing import RetryRule, as_wait_strategy
 from ..channel.channel import Channel
@@ -108,7 +110,7 @@ class Caller:
         if first_attempt_share < 1.0 or channel.hedges.ratio:
             timeouts = AttemptTimeouts(first_attempt_share, channel.latency)
             self._retry = RacingInterceptor(self._tracker, retry, timeouts)
-        self._auth = AuthInterceptor(self._tracker, self.invoke) if credentials else None
+        self._auth = AuthInterceptor(self._tracker, self._login_sender) if credentials else None
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
         self._batching: Interceptor | None = None
@@ -293,6 +295,12 @@ class Caller:
         call = Call(rpc, request, self.options, self._clock, self.resolve_timeout(timeout))
         call.is_internal = self._is_internal
         return call
+
+    def _login_sender(self, cause: Call) -> Invoke:
+        """Return the sender of a login, which is raced in time for the call that needs it."""
+        caller = self.internal() if cause.is_internal else copy(self)
+        caller.options = self.options._replace(timeout=max(cause.time_left, OVERDUE_SECONDS))
+        return caller.invoke
 
     # Defaults and deadlines
 

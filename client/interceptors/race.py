@@ -20,7 +20,7 @@ from google.protobuf.message import Message
 
 from ...balancers.api import PickInfo, RequestKind
 from ...protos.errors import Code
-from ...protos.rpcs import LEASE_LEASE_GRANT
+from ...protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_GRANT
 from ..channel.subchannel import State, Subchannel
 from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts, RaceInfo
 from ..error_handler.classification import Cause
@@ -73,9 +73,10 @@ class Race:
         self._state = self._tracker.state_of(call)
         self._template = copy(call)
         self._template.headers, self._template.pick_info = headers, request
-        self._info = RaceInfo.of(
-            call.rpc, call.request, call.deadline - call.started, is_bulky=request.is_bulky
-        )
+        timeout = call.deadline - call.started
+        if call.rpc is AUTH_AUTHENTICATE:  # it outlasts the call that waits for it
+            timeout = min(timeout, call.options.timeout)
+        self._info = RaceInfo.of(call.rpc, call.request, timeout, is_bulky=request.is_bulky)
         if call.is_batch:
             self._info = self._info._replace(is_expensive=False)
         self._retry_state = self._retry.new_state(call)

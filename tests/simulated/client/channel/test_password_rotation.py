@@ -163,6 +163,8 @@ async def test_a_slow_login_does_not_hide_the_rejection(cluster, connect):
     for _ in range(20):
         with pytest.raises(Unauthenticated):
             await etcd.get("k", timeout=2)
+        with pytest.raises(Unauthenticated):
+            await etcd.get("k", timeout=0.0005)
 
 
 async def test_an_outage_is_not_blamed_on_a_replaced_password(cluster, connect):
