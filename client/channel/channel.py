@@ -66,8 +66,8 @@ class Channel:
         self.reads_headers = is_request_aware(balancer) or cluster_id is not None
         """Whether anything needs the headers of responses."""
         shared = getattr(balancer, "_cluster_latency", None)
-        self.latency: ClusterLatency = shared or ClusterLatency()
-        self._measures_latency = shared is None
+        self.latency = shared if isinstance(shared, ClusterLatency) else ClusterLatency()
+        self._measures_latency = self.latency is not shared
         self.hedges = HedgePolicy(self.safeguards.hedge_ratio)
         self._zone = zone
         self._clock = clock
@@ -195,9 +195,10 @@ class Channel:
             self.checks.tokens.unanswered(subchannel)
 
     def holds(self, request: PickInfo, now: float) -> bool:
-        """Return whether the balancer holds a request back on purpose."""
+        """Return whether the balancer holds a request back although there is a connection."""
         with self.dispatcher.lock:
-            return holds_request(self._balancer, request, now)
+            is_ready = any(each.state is _READY for each in self.pool.current.values())
+            return is_ready and holds_request(self._balancer, request, now)
 
     def has_ejected(self, subchannels: Sequence[Subchannel]) -> bool:
         """Return whether the balancer has ejected the endpoints of all these subchannels."""

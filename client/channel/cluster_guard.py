@@ -87,11 +87,13 @@ class ClusterGuard:
         self.is_enabled = is_wanted or self._is_pinned
         self._history = history
         self._log = log
+        self.cluster_id = history.cluster_id
+        """The ID that a connection must report: the history's, or 0 while a vote is open."""
         self.conflict = ""
         """Why no endpoint can serve until the configuration or the servers change, or empty."""
         self.elects_at = inf
         """When to decide without the endpoints that are still connecting."""
-        self._trust = Trust.CONFIRMED if self._is_pinned else Trust.UNDECIDED
+        self._trust = Trust.UNDECIDED
         self._was_confirmed = False
         """Whether the history's ID had a majority."""
         self._overturned_id = 0
@@ -107,11 +109,6 @@ class ClusterGuard:
         """Why every endpoint that responds is excluded, or empty. Others may still connect."""
         self._blocked_until = inf
         """When that ended. It still explains earlier calls."""
-
-    @property
-    def cluster_id(self) -> int:
-        """The ID that a connection must report, or 0 while that is undecided."""
-        return 0 if self._trust in (Trust.UNDECIDED, Trust.TIED) else self._history.cluster_id
 
     def checks(self, endpoints: int) -> bool:
         """Return whether a new connection must report its cluster ID before it serves."""
@@ -159,7 +156,7 @@ class ClusterGuard:
         """Start over if the application has removed every endpoint of the current cluster."""
         remaining = {self._last_report(each) for each in subchannels}
         if not self._is_pinned and not (self.cluster_id and self.cluster_id in remaining):
-            self._trust = Trust.UNDECIDED
+            self.cluster_id, self._trust = 0, Trust.UNDECIDED
 
     def elect(
         self, subchannels: Sequence[Subchannel], now: float, reported: int, has_waited: bool
@@ -250,7 +247,7 @@ class ClusterGuard:
         elif is_majority:
             self._follow(best, Trust.CONFIRMED)
         elif self._trust is Trust.SUSPECT and others and (is_tie or best != self.cluster_id):
-            self._trust = Trust.TIED
+            self.cluster_id, self._trust = 0, Trust.TIED
         elif self._trust is Trust.UNDECIDED:
             if is_incomplete and not has_waited and best not in self._lists:
                 self.elects_at = min(elects_at, now + GRACE_SECONDS)
@@ -303,6 +300,7 @@ class ClusterGuard:
         if (previous := self._history.cluster_id) != cluster_id:
             self._overturned_id = 0 if self._was_confirmed else previous
         self._history.follow(cluster_id, overturns=not self._was_confirmed)
+        self.cluster_id = cluster_id
         self._trust, self._was_confirmed = trust, trust is Trust.CONFIRMED
         self._lists.clear()
 

@@ -1,27 +1,22 @@
 """The cluster's history as the client has seen it, and the notification that it has changed.
 
-A restore or a wipe discards writes that the client has seen. No single sign reveals every case, so
-several detectors report here:
+A restore or a wipe discards writes that the client has seen. It may or may not change the cluster
+ID and lower the revision, so several detectors report a :class:`Change` here:
 
-==========  ====================================================================================
-Change      Detector
-==========  ====================================================================================
-POSSIBLE    A keep-alive stream is new or its revision goes back (keep_alive.py), a watch ends
-            with HistoryLost (watch_machine.py), or a token hangs (token_check.py)
-REWOUND     A linearizable read is below a revision that was seen before it (tracker.py)
-REPLACED    Another cluster ID has won (cluster_guard.py)
-OVERTURNED  The same, and the previous ID never had a majority
-==========  ====================================================================================
+- POSSIBLE: a keep-alive stream is new or its revision goes back (keep_alive.py), a watch ends with
+  HistoryLost (watch_machine.py), a member never responds to the token (token_check.py), or
+  ``--etcd-isolate`` has reset the store (presence.py).
+- REWOUND: with monotonic reads, a linearizable read is below an earlier revision (tracker.py).
+- REPLACED: another cluster ID has won the vote (cluster_guard.py).
+- OVERTURNED: the same, and the previous ID never had a majority.
 
-Each subscriber gets every change, and acts on these:
+These subscribers act on them:
 
-==========  ====================================================================================
-Any         Registrations reread their keys (presence.py). The sweeper verifies the claims on
-            shared leases, and deletes those that have come back (sweeper.py).
-REWOUND     Watches that are ahead of the cluster verify that, and raise HistoryLost (core.py).
-REPLACED    All streams reopen, and the password's token is discarded (channel.py).
-OVERTURNED  The same, and every lease is lost (core.py).
-==========  ====================================================================================
+- Any change: service registrations reread their keys (presence.py). The sweeper verifies the claims
+  on shared leases, and deletes those that have come back (sweeper.py).
+- REWOUND: watches that are ahead of the cluster verify that, and raise HistoryLost (core.py).
+- REPLACED: all streams reopen, and a password's token is discarded (channel.py).
+- OVERTURNED: the same, and every lease is lost (core.py).
 
 Caches, observers, mirrors and waiting claims learn through their watch, because the news must be
 in order with its events. The watch raises HistoryLost, or yields a :class:`.Resumption`, after

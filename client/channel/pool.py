@@ -1,24 +1,20 @@
 """The owner of all subchannels, which opens, admits, replaces and closes them.
 
-A subchannel connects only once, so each attempt resolves the name and reads the certificates again.
-:meth:`Pool.replace` is the only way in which an endpoint's subchannel changes:
+A subchannel connects only once, so each attempt uses the latest addresses and certificates. Every
+subchannel leaves through :meth:`Pool.replace`, in one of these cases:
 
-===================================  ======================  =========================
-When                                 Successor               Old calls and streams
-===================================  ======================  =========================
-It fails, or leads to another        Dials after a backoff   Calls finish. Streams
-cluster                                                      move or have ended.
-The server sends GOAWAY              Dials at once           Continue
-A call finds it idle for 50 s        Dials at once           None
-Its name resolves to a new address   Dials at once           None
-while it is not connected
-The balancer disconnects it          Idle                    Continue, or are aborted
-A candidate passes its checks        The candidate           Calls finish, streams move
-The endpoint is removed, or gets     None, or dials at once  Calls finish, streams move
-other TLS settings
-===================================  ======================  =========================
+1. It fails, is lost, or leads to another cluster. Its successor dials after a backoff.
+2. The server sends GOAWAY, or a call finds it idle for too long. Its successor dials at once, and
+   the balancer hears nothing unless that fails. grpcio reports GOAWAY as case 1, and so does a
+   connection that has not completed a call.
+3. Its name resolves to another address while it is not connected. Its successor dials at once.
+4. The balancer disconnects it. Its successor is idle until the balancer connects again.
+5. A *candidate* takes its place: an extra connection that the balancer has opened to get past a
+   stalled member behind a load balancer, and that has reached a quorum.
+6. Its endpoint is removed, or gets other TLS settings.
 
-After GOAWAY or idleness, the balancer still sees the endpoint as connected unless dialing fails.
+Calls in flight finish on the old subchannel, unless a disconnect is not graceful. Its streams may
+stay (DRAINING), except in cases 5 and 6 (ABANDONED) and if it leads to another cluster.
 """
 
 from __future__ import annotations

@@ -73,10 +73,12 @@ class Resolver:
             races_at = name.choose_family(subchannels, now)
             if name.lookup_at(subchannels) <= now:
                 name.lookup_started()
-                then = partial(self._looked_up, name)
-                self._dispatcher.defer(self._dispatcher.spawn, self._look_up(name), then, cause)
+                self._dispatcher.defer(self._start_lookup, name)
             due_at = min(due_at, races_at, name.lookup_at(subchannels))
         return due_at
+
+    def _start_lookup(self, name: DnsName) -> None:
+        self._dispatcher.spawn(self._look_up(name), partial(self._looked_up, name), cause)
 
     def _look_up(self, name: DnsName) -> Flow[Sequence[Address] | str]:
         """Return a name's addresses, or why there are none."""

@@ -38,6 +38,7 @@ def reach(channel: Channel, endpoint: str, deadline: float) -> Flow[Subchannel]:
         dispatcher.run()
         with dispatcher.lock:
             seen, now, members = dispatcher.version, dispatcher.clock(), _members_of(channel, url)
+            stale = {each for each in stale if each.state is State.FAILED}
             ended = State.IDLE, State.EXCLUDED, State.FAILED
             tried |= {each.url for each in members if each.state in ended and each not in stale}
             best, name = members[0], pool.resolver.names.get(url)
@@ -51,7 +52,9 @@ def reach(channel: Channel, endpoint: str, deadline: float) -> Flow[Subchannel]:
             is_settled = name is None or name.is_settled(pool.current)
         if is_open or now >= deadline or (is_settled and tried >= {e.url for e in members}):
             break
-        due = min(each.record.backoff.due or now for each in members)
+        due = min(
+            each.record.backoff.due or now + (EAGER_SECONDS if name else 0) for each in members
+        )
         yield AwaitChange(seen, min(max(MIN_POLL_SECONDS, due - now), deadline - now))
     if best.state is State.IDLE:
         return pool.open_extra(Subchannel(best.endpoint, best.url, state=State.DRAINING))

@@ -75,7 +75,7 @@ class AttemptTracker:
         """
         channel, history, rpc = self.channel, self.channel.history, call.rpc
         found = header.cluster_id
-        if found != history.cluster_id and not channel.pool.accepts(call.subchannel, found):
+        if found != channel.guard.cluster_id and not channel.pool.accepts(call.subchannel, found):
             text = f"the response came from another cluster, {found:x}"
             raise AttemptFailed(Code.UNAVAILABLE, text, Delivery.UNKNOWN)
         if (revision := header.revision) > history.revision:

@@ -123,8 +123,7 @@ class StreamAttempt:
         header = None
         if response is not None and channel.reads_headers:
             header = response.header
-            if header.cluster_id != channel.history.cluster_id:
-                channel.pool.accepts(subchannel, header.cluster_id)  # or else the stream moves
+            channel.pool.accepts(subchannel, header.cluster_id)  # or else the stream moves
             if header.revision > channel.history.revision:
                 channel.history.observe_revision(header)
         if self._owes_report:

@@ -85,8 +85,14 @@ async def test_a_new_client_leaves_the_member_that_it_reaches_first(
     assert (await put).header.member_id != member.id
 
 
-async def test_a_candidate_in_another_cluster_is_rejected(cluster, connect, member, front):
-    client, stray = await warm(connect(front.endpoint)), followers(cluster)[1]
+@pytest.mark.parametrize("has_moved", [False, True])
+async def test_a_candidate_in_another_cluster_is_rejected(
+    cluster, connect, member, front, has_moved
+):
+    client = await warm(connect((member if has_moved else front).endpoint))
+    client.set_endpoints([front.endpoint])
+    await warm(client)
+    stray = followers(cluster)[1]
     stray.wipe(standalone=True)
     await stray.start()
     front.backends = [stray]

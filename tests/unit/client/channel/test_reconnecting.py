@@ -295,6 +295,14 @@ def test_a_call_to_one_endpoint_is_not_told_of_a_failure_from_before_it(runtime:
     assert runtime.channel.pool.current[A].record.backoff.due is None, "the attempt is under way"
 
 
+def test_a_targeted_call_uses_a_connection_that_recovers_by_itself(runtime):
+    down_for_long(runtime)
+    next(flow := reach(runtime.channel, A, runtime.now + 5))
+    runtime.say(A, READY)
+    with pytest.raises(StopIteration):
+        next(flow)
+
+
 def test_it_waits_no_longer_than_it_may(runtime: Attempted) -> None:
     down_for_long(runtime)
     with pytest.raises(StopIteration) as reached:
