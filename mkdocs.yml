@@ -174,6 +174,7 @@ nav:
       - Console API: reference/console.md
       - Upgrade guide: reference/upgrading.md
   - Development:
+      - Connections and logins: development/core.md
       - Client bug search: development/search.md
       - Raft simulation: development/simulation.md
       - Server protocols: development/server-protocols.md
