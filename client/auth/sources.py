@@ -8,7 +8,6 @@ from collections.abc import Callable
 from typing import Any, Final, TypeAlias
 
 from ...protos.errors import INVALID_AUTH_TOKEN, Code
-from ...text_files import UndecodableText, decode_text
 from ..arguments import TOKEN_FORMAT, bare_token, is_text, is_token
 from ..endpoints import PathLike
 from ..errors import ConfigError, NotSent, Unauthenticated
@@ -106,25 +105,29 @@ class PreissuedToken(_Secret):
 Source: TypeAlias = Password | PreissuedToken
 
 
-def read_password_file(path: PathLike) -> str:
-    """Return a file's only line. Raises ConfigError, which never quotes the contents."""
+def password_file_reader(path: PathLike) -> Callable[[], str]:
+    """Return a function that reads a file's only line. Its ConfigError never quotes the file."""
+    from ...text_files import UndecodableText, decode_text
 
     def invalid(problem: str) -> ConfigError:
         return ConfigError("password_file", f"{os.fspath(path)} {problem}")
 
-    try:
-        with open(path, "rb") as file:
-            data = file.read(MAX_FILE_BYTES + 1)
-        if len(data) > MAX_FILE_BYTES:
-            raise invalid(f"is larger than {MAX_FILE_BYTES} bytes")
-        password = decode_text(data).rstrip("\r\n")
-    except OSError as error:
-        raise invalid(f"cannot be read: {error.strerror}") from error
-    except UndecodableText:
-        raise invalid("is not UTF-8; save it as UTF-8") from None
-    if not password or "\n" in password or "\r" in password:
-        raise invalid("must contain one line with the password")
-    return password
+    def read() -> str:
+        try:
+            with open(path, "rb") as file:
+                data = file.read(MAX_FILE_BYTES + 1)
+            if len(data) > MAX_FILE_BYTES:
+                raise invalid(f"is larger than {MAX_FILE_BYTES} bytes")
+            password = decode_text(data).rstrip("\r\n")
+        except OSError as error:
+            raise invalid(f"cannot be read: {error.strerror}") from error
+        except UndecodableText:
+            raise invalid("is not UTF-8; save it as UTF-8") from None
+        if not password or "\n" in password or "\r" in password:
+            raise invalid("must contain one line with the password")
+        return password
+
+    return read
 
 
 def _describe(value: Any) -> str:

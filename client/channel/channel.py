@@ -32,9 +32,8 @@ from .endpoint_view import ConnectivityState, EndpointView, HeldWrites, combine_
 from .history import Change, History
 from .pool import Pool
 from .reconnect_backoff import ReconnectBackoff
-from .runtime import Runtime
 from .state_changes import StateChanges, cause_of, describe_outcome, has_changed
-from .subchannel import State, Subchannel, streams_on
+from .subchannel import Runtime, State, Subchannel, streams_on
 
 _READY: Final = State.READY  # looking up an Enum member is slow on Python 3.11
 

@@ -38,8 +38,15 @@ from .endpoint_view import ConnectivityState
 from .failure_reason import cause, lookup_pending
 from .reconnect_backoff import ReconnectBackoff
 from .resolver import Resolver
-from .runtime import Runtime
-from .subchannel import Contact, EndpointRecord, State, StreamRegistration, Subchannel, streams_on
+from .subchannel import (
+    Contact,
+    EndpointRecord,
+    Runtime,
+    State,
+    StreamRegistration,
+    Subchannel,
+    streams_on,
+)
 
 MAX_IDLE_SECONDS: Final = 50.0
 """The idle time after which the next call replaces a connection.

@@ -1,13 +1,14 @@
-"""One connection to one endpoint, and its states. pool.py decides on the transitions."""
+"""One connection to one endpoint, its states, and the interface of the runtime that opens it."""
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from itertools import count
 from math import inf
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 from ...balancers.api import Health, Identity
 from ...http2.delivery import Delivery
@@ -15,8 +16,9 @@ from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
 from ..runtime.addresses import Address
+from ..runtime.dispatcher import Background
 from ..runtime.flow import CLOSED_BEFORE_SEND, AttemptFailed
-from .connection import Connection, EarlyRequest
+from .connection import Connection, EarlyCall, EarlyRequest
 from .endpoint_view import ConnectivityState
 from .reconnect_backoff import ReconnectBackoff
 from .server_info import ServerInfo
@@ -210,3 +212,42 @@ def streams_on(subchannels: Iterable[Subchannel]) -> list[Callable[[], None]]:
     """Return ``on_drain`` of each stream on these subchannels, oldest first."""
     found = [registration for each in subchannels for registration in each.registrations]
     return [each.on_drain for each in sorted(found, key=lambda each: each.number) if each.on_drain]
+
+
+class SubchannelChanged(Protocol):
+    """Callback for a subchannel's state changes; see :meth:`.Pool.subchannel_changed`."""
+
+    def __call__(
+        self,
+        subchannel: Subchannel,
+        state: ConnectivityState,
+        reason: str,
+        *,
+        is_draining: bool = False,
+        early_call: EarlyCall | None = None,
+    ) -> None: ...
+
+
+class Runtime(Background, Protocol):
+    """Performs the channel's I/O, timers and background work. No method blocks for long."""
+
+    def begin(self) -> None:
+        """Start connecting, unless already started. Raises ClientClosed."""
+        ...
+
+    def open(self, subchannel: Subchannel, changed: weakref.WeakMethod[SubchannelChanged]) -> None:
+        """Connect a subchannel once, and report its state changes to ``changed``.
+
+        The states are READY when the connection is established, FAILING (with a reason) when the
+        attempt failed, and CLOSED when the connection was lost. ``is_draining`` marks a draining
+        connection, which finishes its calls but accepts no new ones. The transport does not need to
+        reconnect, because the channel opens a new subchannel.
+
+        ``changed`` is a weak reference so that connections do not keep a client alive that was
+        dropped without being closed.
+        """
+        ...
+
+    def close(self, subchannel: Subchannel) -> None:
+        """Close the subchannel's connection, which ends its calls and streams."""
+        ...

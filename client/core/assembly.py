@@ -10,13 +10,13 @@ from ... import environment
 from ...balancers.adapter import balances_addresses
 from ...balancers.api import Balancer
 from ...balancers.health_aware import HealthAware
-from ..auth.sources import Password, PreissuedToken, Source, read_password_file
+from ..auth.sources import Password, PreissuedToken, Source, password_file_reader
 from ..balancing import policy_of
 from ..channel.channel import Channel
 from ..channel.dns_name import has_dns_name
 from ..channel.endpoint_set import EndpointSet
 from ..channel.reconnect_backoff import REPORT_SECONDS, ReconnectBackoff
-from ..channel.runtime import Runtime
+from ..channel.subchannel import Runtime
 from ..config import Config, parse_cluster_id
 from ..error_handler.backoff import Backoff
 from ..error_handler.retry_limiter import RetryLimiter
@@ -127,7 +127,7 @@ def _credentials(config: Config) -> Source | None:
         return PreissuedToken(config.token)
     password = config.password or config.password_provider
     if config.password_file is not None:
-        password = partial(read_password_file, config.password_file)
+        password = password_file_reader(config.password_file)
     if config.username is not None and password is not None:
         return Password(config.username, password)
     return None

@@ -17,7 +17,7 @@ from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ..channel.history import Change, History
 from ..channel.plain_password import InsecurePasswordWarning
-from ..channel.runtime import Runtime
+from ..channel.subchannel import Runtime
 from ..config import Config
 from ..errors import CallError, EtcdError, LeaseNotFound, NotSent, TimedOut
 from ..interceptors.caller import Caller

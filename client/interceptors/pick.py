@@ -8,13 +8,14 @@ from typing import Any, Final
 from ...balancers.api import DoneInfo, Failure, PickInfo, ProposalDropped, RequestKind
 from ...protos.errors import PROPOSAL_DROPPED, Code
 from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE
+from ..channel.targets import reach
 from ..error_handler.request_kinds import pick_info_of
 from ..error_handler.size_limits import check_size_limit
+from ..errors import ConfigError, InvalidArgument
 from ..metadata import override
 from ..runtime.flow import REQUIRE_LEADER, AttemptCancelled, AttemptFailed, Flow, Send
 from .api import Interceptor, Proceed
 from .call import Call
-from .target import send_to_target
 from .tracker import AttemptTracker, raise_for_write
 from .waiting import wait_for_endpoint
 
@@ -52,7 +53,7 @@ class PickInterceptor(Interceptor):
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
         if call.target is not None:
-            return (yield from send_to_target(self._tracker, call, call.target, proceed))
+            return (yield from _send_to_target(self._tracker, call, call.target, proceed))
         channel, clock, state, rpc = self._channel, call.clock, call.state, call.rpc
         request = call.pick_info or pick_info_of(rpc, call.request, call.consistency)
         kind, seen = request.kind, channel.history.revision
@@ -115,3 +116,30 @@ class PickInterceptor(Interceptor):
         self._channel.done(call.subchannel, outcome, now)
         if isinstance(error, AttemptFailed) and error.text == PROPOSAL_DROPPED.text:
             self._channel.handle(ProposalDropped(call.subchannel.url))
+
+
+def _send_to_target(
+    tracker: AttemptTracker, call: Call, target: str, proceed: Proceed
+) -> Flow[Any]:
+    """Send an attempt to the endpoint that the application chose, without the balancer."""
+    channel = tracker.channel
+    try:
+        subchannel = yield from reach(channel, target, call.deadline)
+    except ConfigError as error:
+        raise InvalidArgument(f"endpoint: {error.problem}") from error
+    except KeyError:
+        raise InvalidArgument(f"endpoint: {target} is not among the client's endpoints") from None
+    registration = channel.pool.register(subchannel, lambda: None)  # keeps it open
+    call.subchannel, call.endpoint = subchannel, subchannel.endpoint.url
+    call.attempt += 1
+    call.attempt_timeout = None if call.deadline == math.inf else call.time_left
+    try:
+        response = yield from proceed(call)
+    except AttemptFailed as failed:
+        tracker.record(call, failed, call.clock())
+        raise
+    finally:
+        registration.leave()
+    if (header := getattr(response, "header", None)) is not None:
+        channel.history.observe_revision(header)
+    return response

@@ -12,7 +12,6 @@ from __future__ import annotations
 from contextvars import copy_context
 from copy import copy
 from dataclasses import replace
-from functools import partial
 from math import inf
 from typing import Any, Final, NamedTuple
 
@@ -20,7 +19,8 @@ from google.protobuf.message import Message
 
 from ...balancers.api import PickInfo, RequestKind
 from ...protos.errors import Code
-from ...protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_GRANT
+from ...protos.etcdserverpb import LeaseGrantResponse, LeaseRevokeRequest
+from ...protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_GRANT, LEASE_LEASE_REVOKE
 from ..channel.subchannel import State, Subchannel
 from ..error_handler.attempt_timeouts import EARLY_SECONDS, STALL_SECONDS, AttemptTimeouts, RaceInfo
 from ..error_handler.classification import Cause
@@ -31,12 +31,12 @@ from ..metadata import Metadata, override
 from ..runtime import events
 from ..runtime.contexts import with_variables
 from ..runtime.flow import REQUIRE_LEADER, AttemptCancelled, AttemptFailed, AwaitChange, Flow, Sleep
+from ..runtime.in_flight import InFlight
 from .api import Proceed
 from .call import Call
 from .pick import NoOtherEndpoint
 from .racer import Racer
 from .retry import RetryInterceptor
-from .surplus_leases import revoke_surplus
 from .tracker import AttemptTracker, raise_for_write
 
 RECHECK_SECONDS: Final = 0.25
@@ -322,13 +322,31 @@ class Race:
         call, request = self._template, loser.request
         if call.rpc is not LEASE_LEASE_GRANT or call.request.ID or not (winner and request):
             return False
-        send = partial(self._retry.intercept, proceed=self._proceed)
-        flow = revoke_surplus(self._channel, call, winner.outcome, request, send)
+        flow = self._revoke_surplus(winner.outcome, request)
         try:
-            self._channel.dispatcher.spawn(with_variables(copy_context(), flow), lambda _: None)
+            self._channel.dispatcher.spawn(with_variables(copy_context(), flow))
         except (RuntimeError, MemoryError):  # no thread could be started
             return False
         return True
+
+    def _revoke_surplus(self, kept: LeaseGrantResponse, request: InFlight) -> Flow[None]:
+        """Wait for a losing grant, and revoke its lease. If that fails, the lease expires.
+
+        The attempts cannot share a lease ID instead. A late one would then recreate a lease that
+        has ended, and its holder would keep renewing it without noticing that its keys are gone.
+        """
+        grant, options = self._template, self._template.options
+        try:
+            surplus = yield from self._channel.dispatcher.response_to(request)
+            if surplus.ID != kept.ID and surplus.header.cluster_id == kept.header.cluster_id:
+                revoke = LeaseRevokeRequest(ID=surplus.ID)
+                call = Call(LEASE_LEASE_REVOKE, revoke, options, grant.clock, options.timeout)
+                call.headers = grant.headers
+                yield from self._retry.intercept(call, self._proceed)
+        except AttemptFailed:
+            pass
+        except Exception as error:
+            events.unexpected_error(error)
 
 
 def _is_large(response: Any) -> bool:

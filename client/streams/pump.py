@@ -14,8 +14,7 @@ from ...protos.etcdserverpb import RangeRequest, ResponseHeader, StatusRequest
 from ...protos.rpc import Rpc
 from ...protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
 from ..channel.checks import diagnose_stream
-from ..channel.runtime import Runtime
-from ..channel.subchannel import Subchannel
+from ..channel.subchannel import Runtime, Subchannel
 from ..errors import EtcdError, NotSent, PermissionDenied
 from ..interceptors.caller import Caller
 from ..runtime import events

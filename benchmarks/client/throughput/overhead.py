@@ -26,8 +26,7 @@ from etcd_pinwheel.client.aio.kv import AsyncKV
 from etcd_pinwheel.client.balancing import BUILT_IN
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
-from etcd_pinwheel.client.channel.runtime import SubchannelChanged
-from etcd_pinwheel.client.channel.subchannel import Subchannel
+from etcd_pinwheel.client.channel.subchannel import Subchannel, SubchannelChanged
 from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.core.assembly import assemble
 from etcd_pinwheel.client.endpoints import Endpoint

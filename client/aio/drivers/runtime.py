@@ -11,8 +11,7 @@ from typing import Any, TypeVar
 
 from .... import environment
 from ...channel.channel import Channel
-from ...channel.runtime import SubchannelChanged
-from ...channel.subchannel import Subchannel
+from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config
 from ...endpoints import EndpointLike
 from ...errors import WrongEventLoop

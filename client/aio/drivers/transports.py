@@ -8,8 +8,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Protocol, TypeAlias
 
 from ...channel.endpoint_set import EndpointSet
-from ...channel.runtime import SubchannelChanged
-from ...channel.subchannel import Subchannel
+from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config
 
 InBackground: TypeAlias = Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]

@@ -7,8 +7,7 @@ from collections.abc import Callable
 from typing import Any, Protocol, TypeAlias
 
 from ...channel.endpoint_set import EndpointSet
-from ...channel.runtime import SubchannelChanged
-from ...channel.subchannel import Subchannel
+from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config
 from ...runtime.green_threads import check_threads
 from ...runtime.workers import Workers

@@ -18,8 +18,7 @@ from ....protos.rpc import Rpc
 from ....protos.rpcs import MAINTENANCE_STATUS
 from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
-from ...channel.runtime import SubchannelChanged
-from ...channel.subchannel import Subchannel
+from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,
     CLOSED_UNDER_STREAM,

@@ -18,8 +18,7 @@ from ....protos.etcdserverpb import StatusRequest
 from ....protos.rpcs import MAINTENANCE_STATUS
 from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
-from ...channel.runtime import SubchannelChanged
-from ...channel.subchannel import Subchannel
+from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...errors import InvalidArgument
 from ...runtime import reentrancy
 from ...runtime.flow import (

@@ -16,8 +16,7 @@ from ....protos.rpc import Rpc
 from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import SERVER_CLOSED, cause
-from ...channel.runtime import SubchannelChanged
-from ...channel.subchannel import Subchannel
+from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...runtime.clock import monotonic, request_clock
 from ...runtime.flow import (
     CLOSED_BEFORE_SEND,

@@ -12,8 +12,7 @@ from ....http2.client import ClientSide, GoAway
 from ...channel.connection import EarlyCall
 from ...channel.endpoint_set import EndpointSet
 from ...channel.endpoint_view import ConnectivityState
-from ...channel.runtime import SubchannelChanged
-from ...channel.subchannel import Subchannel
+from ...channel.subchannel import Subchannel, SubchannelChanged
 from .keep_alive import PingThrottle
 from .session import Http2Session
 from .setup import ConnectionSetup

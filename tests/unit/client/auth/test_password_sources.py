@@ -5,7 +5,7 @@ import os
 import pytest
 
 from etcd_pinwheel import Client, Config, ConfigError, NotSent
-from etcd_pinwheel.client.auth.sources import MAX_FILE_BYTES, read_password_file
+from etcd_pinwheel.client.auth.sources import MAX_FILE_BYTES, password_file_reader
 from etcd_pinwheel.client.config import resolve_config
 from etcd_pinwheel.console.access.sessions import as_user
 
@@ -14,7 +14,7 @@ from etcd_pinwheel.console.access.sessions import as_user
 @pytest.mark.parametrize("ending", ["", "\n", "\r\n", "\n\n"])
 def test_a_file_as_editors_save_it(tmp_path, encoding, ending):
     (file := tmp_path / "password").write_bytes(f" sésame {ending}".encode(encoding))
-    assert read_password_file(file) == " sésame "
+    assert password_file_reader(file)() == " sésame "
 
 
 def error_of_login(**settings):
