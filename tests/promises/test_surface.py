@@ -29,6 +29,13 @@ RELEASES = {
     path.stem.removeprefix("surface-"): json.loads(path.read_text())
     for path in sorted(PROMISES.glob("surface-*.json"))
 }
+# The records followed Call.subchannel into the channel's internals, although every release has
+# marked it as private and kept it out of the API index. Only its address stays.
+for _release in RELEASES.values():
+    if _call := _release[PACKAGE].get("Call"):
+        _call["subchannel"] = {
+            key: _call["subchannel"][key] for key in ("class", "url", "endpoint")
+        }
 each_release = pytest.mark.parametrize("release", RELEASES)
 
 CORRECTED = {
