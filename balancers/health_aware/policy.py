@@ -85,6 +85,7 @@ class Policy:
                 removed = self.members.replace(event)
                 self._prober.members_changed()
                 self._search.members_changed()
+                self._selector.members_changed()
                 actions += map(Connect, endpoints)
                 actions += (Disconnect(each, graceful=True) for each in removed)
             case Connected(endpoint, identity) if member := known.get(endpoint):

@@ -41,6 +41,10 @@ class Selector:
         self._versions = [0] * len(RequestKind)
         self._preferred: list[list[Member]] = [[] for _ in RequestKind]
 
+    def members_changed(self) -> None:
+        """Drop the references to endpoints that may have been removed."""
+        self._preferred = [[] for _ in RequestKind]
+
     def reconsider(self, kind: RequestKind) -> None:
         """Let a new latency take effect with the next pick."""
         self._refresh_at[kind] = -inf

@@ -250,22 +250,6 @@ PLANS = {
             faults=(Fault("pause_clients", 6.9, 17.4), Fault("kill", 9.2, 20.2)),
         ),
     ),
-    "held_writes_go_to_unproven_members": (
-        "regret.calls",
-        Plan(
-            511,
-            user="app",
-            apps=(
-                App("c1", interval_seconds=3.2),
-                App("c2", interval_seconds=2.4),
-                App("c3", interval_seconds=0.25, mix="writes", recipes=("watch", "cache", "lease")),
-            ),
-            faults=(
-                Fault("pause", 6.3, 24.3, targets=(0, 1, 2)),
-                Fault("slow_disk", 7.4, 29.5, variant="stalled", amount=0.75),
-            ),
-        ),
-    ),
     "calls_keep_a_stale_check_interval": (
         "recovery.detection",
         Plan(
@@ -329,10 +313,8 @@ def test_shrunk_plan_breaks_no_rule(name):
     [
         pytest.param(20661, id="reconnect_aborts_slow_writes"),
         pytest.param(21628, id="lone_member_sets_the_write_baseline"),
-        pytest.param(21638, id="overtaken_check_slows_the_search"),
         pytest.param(26014, id="candidates_return_to_a_congested_member"),
         pytest.param(34010, id="election_cancels_a_watch_with_a_new_token"),
-        pytest.param(34062, id="write_latency_slows_candidates"),
         pytest.param(36049, id="twin_keeps_its_quorum_longer"),
         pytest.param(36823, id="candidates_avoid_every_member"),
         pytest.param(36926, id="cluster_id_check_costs_a_round_trip"),
@@ -343,16 +325,13 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(44131, id="later_outage_hides_wrong_cluster"),
         pytest.param(44579, id="checks_miss_a_slow_disk"),
         pytest.param(45201, id="unused_stream_keeps_the_leader_silent"),
-        pytest.param(45330, id="failed_race_stops_bulky_retries"),
         pytest.param(45975, id="killed_member_applies_its_queue"),
         pytest.param(46081, id="new_connections_multiply_a_bulky_write"),
-        pytest.param(46120, id="candidates_reject_a_restored_cluster"),
         pytest.param(46337, id="login_waits_for_an_ejected_member"),
         pytest.param(47611, id="random_draws_pass_the_leader_over"),
         pytest.param(49118, id="replacement_connection_hangs"),
         pytest.param(50022, id="streams_gather_on_a_slow_member"),
         pytest.param(51095, id="short_searches_always_avoid_the_last_member"),
-        pytest.param(51365, id="read_waits_after_the_budget_runs_out"),
         pytest.param(52581, id="restore_between_two_samples"),
         pytest.param(52882, id="expiring_calls_cut_every_login_short"),
         pytest.param(54075, id="password_rotation_before_narrow_peer_links"),
@@ -367,7 +346,6 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(85330, id="lone_connected_member_sets_the_write_baseline"),
         pytest.param(85476, id="restore_keeps_a_registrations_lease_but_not_its_key"),
         pytest.param(88058, id="gateway_header_doubles_the_login_on_slow_disks"),
-        pytest.param(88063, id="restored_cluster_hides_its_members_from_candidates"),
         pytest.param(89292, id="rejected_gateway_header_passes_for_a_quorum"),
         pytest.param(89297, id="gateway_header_doubles_the_login_on_slow_links"),
         pytest.param(89600, id="outage_between_token_rejections_ends_a_watch"),

@@ -130,15 +130,16 @@ class Simulation:
     def _report(self, stream: Stream, event: str, *args: Any) -> None:
         if not self._is_live(stream):
             return
-        if event == "broke":
+        if event == "on_stream_end":
             del self.streams[stream.number]
         if stream.number:
-            event, args = f"extra_{event}", (stream.number, *args)
+            event = "on_extra_stream_end" if event == "on_stream_end" else f"extra_{event}"
+            args = (stream.number, *args)
         self.do(getattr(self.machine, event)(*args, self.now))
 
     def _break(self, stream: Stream, error: Exception) -> None:
         stream.is_hung = True
-        self._after(self.one_way_seconds, self._report, stream, "broke", error)
+        self._after(self.one_way_seconds, self._report, stream, "on_stream_end", error)
 
     # The server
 

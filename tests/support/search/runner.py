@@ -94,8 +94,8 @@ def _recording_addresses(world):
     """Make an error name the member behind a DNS name, so that it is judged like an endpoint."""
     build = CallState.error
 
-    def build_and_rename(state, *args):
-        error = build(state, *args)
+    def build_and_rename(state, *args, **kwargs):
+        error = build(state, *args, **kwargs)
         address = (state.last_endpoint or "").partition("#")[2].split(":")[0]
         urls = {each.address: each.client_url for each in (*world.members, *world.cluster)}
         error.endpoint = urls.get(address, error.endpoint)

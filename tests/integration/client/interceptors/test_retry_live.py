@@ -112,7 +112,7 @@ def lose_answers(client: Any, lost: int) -> None:
     inner = client._inner if is_async else client
     (url,) = inner.endpoints
     link = inner._caller.channel.pool.current[url]
-    real = link.callable(rpcs.KV_TXN)
+    real = link.callables[rpcs.KV_TXN]
     left = iter(range(lost))
 
     def lose() -> None:
