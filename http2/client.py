@@ -359,7 +359,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
 
     @property
     def can_wait(self) -> bool:
-        """Whether pending output can wait up to PATIENCE_SECONDS for the next request.
+        """Whether pending output can wait up to DEFERRED_FLUSH_SECONDS for the next request.
 
         etcd measures the bandwidth with a ping for nearly every request. An acknowledgement by
         itself would cost as much as the request.
@@ -380,7 +380,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         The server sends no further one meanwhile, which saves both sides two frames per request.
         """
         if payload == _BANDWIDTH_PING and not (flags or stream_id or self._bandwidth_ack_at):
-            self._bandwidth_ack_at = self._clock() + PATIENCE_SECONDS
+            self._bandwidth_ack_at = self._clock() + DEFERRED_FLUSH_SECONDS
             self._check_pings()
         else:
             super()._on_ping(flags, stream_id, payload)
@@ -415,7 +415,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         return stream
 
 
-PATIENCE_SECONDS: Final = 0.01
+DEFERRED_FLUSH_SECONDS: Final = 0.01
 _BANDWIDTH_PING: Final = bytes((2, 4, 16, 16, 9, 14, 7, 7))
 """The payload with which grpc-go estimates the bandwidth-delay product."""
 _PINGS_AT_ONCE: Final = 64

@@ -18,9 +18,7 @@ from math import inf
 from random import Random
 
 from ..api import Action, Drain, Failure, Health, Identity
-from ..timing import (
-    overdue_after,
-)
+from ..timing import overdue_after
 from .health import Trigger
 from .members import Member, Members
 from .options import REVIEW_SECONDS, HealthAwareOptions

@@ -3,11 +3,7 @@
 from __future__ import annotations
 
 from ..api import PickInfo, RequestKind
-from ..timing import (
-    MEMORY_SECONDS,
-    Estimate,
-    overdue_after,
-)
+from ..timing import MEMORY_SECONDS, Estimate, overdue_after
 from .options import (
     BASELINE_MEMORY_SECONDS,
     FAR_SAMPLES,

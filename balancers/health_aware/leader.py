@@ -30,11 +30,7 @@ from math import inf
 from random import Random
 
 from ..api import Endpoint, FindLeader, LeaderFound, RequestAwareAction, ResponseHeader
-from ..timing import (
-    MEMORY_SECONDS,
-    Estimate,
-    overdue_after,
-)
+from ..timing import MEMORY_SECONDS, Estimate, overdue_after
 from .health import OUT
 from .members import Member, Members
 from .options import (
@@ -143,9 +139,7 @@ class LeaderTracker:
     def choose(self, now: float, tried: Sequence[Endpoint]) -> Member | None:
         """Return the member for the next write, or None to choose by latency."""
         member = self.member
-        if member is None:
-            return None
-        if now < self._transfer_until:
+        if member is None or now < self._transfer_until:
             return member
         if member.health.state in OUT or member.is_late(now) or member.endpoint in tried:
             return None

@@ -6,10 +6,7 @@ from collections.abc import Iterator
 from math import inf
 
 from ..api import Endpoint, EndpointsChanged, RequestKind
-from ..timing import (
-    ClusterLatency,
-    overdue_after,
-)
+from ..timing import ClusterLatency, overdue_after
 from .health import MemberHealth
 from .latency import Latencies
 from .options import LOW_BANDWIDTH_SECONDS, MIN_LATE_SECONDS, HealthAwareOptions

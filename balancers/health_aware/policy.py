@@ -37,9 +37,7 @@ from ..api import (
     StreamsChanged,
     TimerFired,
 )
-from ..timing import (
-    SAMPLE_SECONDS,
-)
+from ..timing import SAMPLE_SECONDS
 from .detector import FailureDetector
 from .health import OUT, Trigger
 from .leader import LeaderTracker

@@ -86,19 +86,16 @@ class Redialer:
         self, member: Member, sent_at: float, now: float, *, is_bulky: bool
     ) -> None:
         """Apply rule 4, unless the client has moved since or the cluster may be overloaded."""
-        if sent_at > self._left_at and (
-            is_bulky or self._members.latency.was_prompt_since(sent_at - MEMORY_SECONDS)
-        ):
+        is_prompt = self._members.latency.was_prompt_since(sent_at - MEMORY_SECONDS)
+        if sent_at > self._left_at and (is_bulky or is_prompt):
             self.replace(member, now)
 
     def replace(self, member: Member, now: float) -> None:
         """Start looking for another member, whatever the checks say."""
         if self.is_needed and member.member_id and now >= self._replace_allowed_at:
             self._begin(now, now)
-            self.state, self._replace_allowed_at = (
-                RedialState.REPLACING,
-                now + self._search.timeout(now),
-            )
+            self.state = RedialState.REPLACING
+            self._replace_allowed_at = now + self._search.timeout(now)
 
     def _begin(self, started_at: float, due_at: float) -> None:
         self.state, self._started_at, self.due_at = RedialState.SEARCHING, started_at, due_at
@@ -116,9 +113,8 @@ class Redialer:
             self._stop_replacing()
             return []
         pool, timeout = members.fallback or list(members), self._search.timeout(now)
-        if (
-            self.state is RedialState.IDLE or now > self.due_at + timeout
-        ):  # or the search has lapsed
+        has_lapsed = now > self.due_at + timeout
+        if self.state is RedialState.IDLE or has_lapsed:
             started_at = min(now, *(self._search.pending_since(each, now) for each in pool))
             self._begin(started_at, started_at + members.search_interval(now))
         if now < self.due_at:

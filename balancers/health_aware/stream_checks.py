@@ -25,12 +25,7 @@ from math import inf
 from random import Random
 
 from ..api import Drain, RequestAwareAction
-from ..timing import (
-    LATENCY_MULTIPLE,
-    MEMORY_SECONDS,
-    Estimate,
-    overdue_after,
-)
+from ..timing import LATENCY_MULTIPLE, MEMORY_SECONDS, Estimate, overdue_after
 from .detector import FailureDetector
 from .members import Member, Members
 from .options import (

@@ -31,18 +31,16 @@ class Detachable:
     def run_until(self, deadline: float) -> Flow[None]:
         """Run the flow, and detach it at the deadline or if the caller is canceled."""
         step: Step | InFlight | None = self._resume(None)
+        clock = self._dispatcher.clock
         try:
-            while step is not None and (
-                own := _shortened(step, deadline - self._dispatcher.clock())
-            ):
+            while step is not None and (own := _shortened(step, deadline - clock())):
                 try:
                     outcome = yield own
                 except Exception as error:
                     outcome = error
-                must_wait = (
-                    type(outcome) is InFlight and getattr(step, "overdue_after", None) is None
-                )
-                step = outcome if must_wait else self._resume(outcome)
+                # A request that only the deadline has cut short stays in flight
+                waits = isinstance(step, Send) and step.overdue_after is None
+                step = outcome if waits and type(outcome) is InFlight else self._resume(outcome)
         except BaseException as error:
             # A finalizer must not start work, and the application's function must not run twice
             if isinstance(error, GeneratorExit) or isinstance(step, CallBlocking):

@@ -1,7 +1,7 @@
 """The interceptor chain, through which every call passes::
 
     namespace > user (per call) > exactly-once > telemetry > racing and retry > auth
-              > monotonic reads > pick > user (per attempt) > send
+              > monotonic reads > pick > token check > user (per attempt) > send
 
 :class:`.Caller` builds the chain, and leaves out the interceptors that a client does not need.
 This module exports what an application needs to write its own.

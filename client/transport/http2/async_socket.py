@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Protocol
 
-from ....http2.client import PATIENCE_SECONDS, GoAway
+from ....http2.client import DEFERRED_FLUSH_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...runtime.clock import monotonic, request_clock
 from .calls import GrpcCall
@@ -135,7 +135,9 @@ class Wire(asyncio.Protocol):
             if not self.http2.can_wait:
                 self.flush()
             elif self._deferred_flush is None:
-                self._deferred_flush = self.loop.call_later(PATIENCE_SECONDS, self._flush_deferred)
+                self._deferred_flush = self.loop.call_later(
+                    DEFERRED_FLUSH_SECONDS, self._flush_deferred
+                )
 
     def _flush_deferred(self) -> None:
         self._deferred_flush = None

@@ -24,7 +24,7 @@ from contextlib import suppress
 from typing import Any, Final, Protocol
 
 from .... import environment
-from ....http2.client import PATIENCE_SECONDS, GoAway
+from ....http2.client import DEFERRED_FLUSH_SECONDS, GoAway
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...platforms import POLLIN, POLLOUT
 from ...runtime.clock import request_clock
@@ -309,7 +309,7 @@ class SharedSocket:
                 self._is_draining = self.http2.goaway is not None
                 if can_wait := self.http2.can_wait or self._can_wait_for_a_call():
                     self._check_at = min(
-                        self._check_at, self.session.received_at + PATIENCE_SECONDS
+                        self._check_at, self.session.received_at + DEFERRED_FLUSH_SECONDS
                     )
                 unsent = b"" if can_wait else self._take()
         except Exception as error:  # HTTP/2 or TLS error, or a bug: the calls fail with its message

@@ -357,7 +357,7 @@ def test_a_proxy_that_keeps_sending_goaway_does_not_keep_moving_streams():
     assert client.drained == [B]
 
 
-def test_streams_stay_on_a_member_that_responds_just_after_the_witness():
+def test_streams_stay_on_a_member_that_responds_just_after_a_healthy_peer():
     client = watching()
     slow_down(client, READ, 0.3, [B])
     client.run(2)
@@ -472,7 +472,7 @@ def test_candidates_are_quick_again_after_the_client_has_been_idle():
     assert rejected(client, 1.5) >= 4
 
 
-def escape(client, seconds, reached=A):
+def stall_bulky_write(client, seconds, reached=A):
     """Let a bulky write stall on a member that passes checks. Return the number of candidates."""
     client.actions.clear()
     for _ in range(round(seconds / 0.05)):
@@ -486,18 +486,18 @@ def escape(client, seconds, reached=A):
 
 def test_a_stalled_bulky_write_keeps_a_candidate_although_checks_pass():
     client = Routing([A])
-    assert escape(client, 1, reached=B) == 1
+    assert stall_bulky_write(client, 1, reached=B) == 1
     assert not targets(client, CloseCandidates)
 
 
 def test_stalled_bulky_writes_cause_six_candidates_in_three_seconds():
-    assert escape(Routing([A]), 2.9) == 6
+    assert stall_bulky_write(Routing([A]), 2.9) == 6
 
 
 def test_a_stalled_bulky_write_causes_no_candidate_on_a_slow_cluster():
     client = Routing([A], round_trips={A: 0.6})
     client.load(READ, seconds=2, every=1)
-    assert escape(client, 0.5) == 0
+    assert stall_bulky_write(client, 0.5) == 0
 
 
 @pytest.mark.parametrize(
@@ -512,7 +512,7 @@ def test_a_timed_out_write_keeps_a_candidate_although_checks_pass(
     pick_at(client, A, WRITE)
     client.run(2)
     if has_moved:
-        escape(client, 0.1, reached=B)
+        stall_bulky_write(client, 0.1, reached=B)
         client.report(Disconnected(A))
         client.report(Connected(A, Identity(1, id_of(B))))
     client.run(2)

@@ -30,7 +30,7 @@ def test_a_client_sends_at_most_one_check_per_interval(hosts, interval):
     }
 
 
-def test_streams_gather_on_one_member_once():
+def test_streams_consolidate_on_one_member_once():
     client = watching(A, B)
     client.run(1.3)
     (drained,) = client.drained
@@ -39,13 +39,13 @@ def test_streams_gather_on_one_member_once():
     assert client.drained == [drained]
 
 
-def test_streams_gather_in_the_clients_zone():
+def test_streams_consolidate_in_the_clients_zone():
     client = watching(A, B, C, zones={C: "here"}, zone="here")
     client.run(5)
     assert client.drained == [A, B]
 
 
-def test_streams_gather_again_if_one_has_moved_into_the_clients_zone():
+def test_streams_consolidate_again_if_one_has_moved_into_the_clients_zone():
     client = watching(A, B, zones={C: "here"}, zone="here")
     client.run(1.3)
     client.report(StreamsChanged(C, 1))
@@ -53,7 +53,7 @@ def test_streams_gather_again_if_one_has_moved_into_the_clients_zone():
     assert sorted(client.drained) == [A, B]
 
 
-def test_a_fast_write_ends_the_backoff_but_no_streams_gather_on_a_slow_host():
+def test_a_fast_write_ends_the_backoff_but_no_streams_consolidate_on_a_slow_host():
     client = watching(A, B)
     client.cluster.round_trips = dict.fromkeys((A, B, C), 2)
     client.run(20)
@@ -137,14 +137,14 @@ def test_a_new_stream_joins_the_others_unless_it_just_left_them():
     assert client.balancer.pick_for(STREAM, client.now, [C]) != C
 
 
-def reopen_until_served(client, host, *, patience, attempts):
+def reopen_until_served(client, host, *, wait_seconds, attempts):
     """Reopen a silent stream as the keep-alive does, and return its last member."""
     for attempt in range(attempts):
-        client.run(patience)
+        client.run(wait_seconds)
         client.report(StreamsChanged(host, 0))
         if attempt:  # the first stream had responded before the fault
             client.balancer.done_for(
-                host, DoneInfo(STREAM, Failure.TIMED_OUT, patience), client.now
+                host, DoneInfo(STREAM, Failure.TIMED_OUT, wait_seconds), client.now
             )
         client.run(0.01)
         host = client.balancer.pick_for(STREAM, client.now, [host])
@@ -166,16 +166,18 @@ def with_ejected_member(ejected, endpoints):
     return client
 
 
-@pytest.mark.parametrize("patience", [0.5, 1.05])
+@pytest.mark.parametrize("wait_seconds", [0.5, 1.05])
 @pytest.mark.parametrize(
     ("recovered", "endpoints"), [(A, (A, C)), (B, (B, C)), (A, (A, B, C)), (B, (A, B, C))]
 )
 def test_a_stream_finds_a_recovered_member_when_all_others_fall_silent(
-    recovered, endpoints, patience
+    recovered, endpoints, wait_seconds
 ):
     client = with_ejected_member(recovered, endpoints)
     client.cluster.silent = {*endpoints} - {recovered}
-    host = reopen_until_served(client, C, patience=patience, attempts=round(4 / patience))
+    host = reopen_until_served(
+        client, C, wait_seconds=wait_seconds, attempts=round(4 / wait_seconds)
+    )
     assert host == recovered
 
 
@@ -210,7 +212,7 @@ def test_the_first_check_after_a_time_without_streams_waits_for_an_interval():
     assert client.times_of(CheckQuorum)[0] >= opened_at + 1.0
 
 
-def test_streams_gather_again_if_a_new_one_opens_elsewhere_before_the_next_check():
+def test_streams_consolidate_again_if_a_new_one_opens_elsewhere_before_the_next_check():
     client = watching(A, B)
     client.run(1.3)
     (drained,) = client.drained
