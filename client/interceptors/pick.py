@@ -82,7 +82,8 @@ class PickInterceptor(Interceptor):
             response = yield from proceed(call)
             if channel.reads_headers and call.sent_at is not None:
                 header = getattr(response, "header", None)
-                if header is not None:
+                known = seen, channel.guard.cluster_id
+                if header is not None and (header.revision, header.cluster_id) != known:
                     self._tracker.record_header(call, header, seen)
         except BaseException as error:
             self._report_failure(call, request, error)

@@ -50,12 +50,11 @@ class RaceParts(NamedTuple):
     retry: RetryInterceptor
     timeouts: AttemptTimeouts
 
-    def require_leader_if_throttled(self, attempt: Call, now: float) -> None:
-        """Keep a read from waiting at a member without a leader while no retry may race it."""
-        if self.timeouts.is_throttled(now) and self.tracker.table.requires_leader:
-            request = attempt.pick_info
-            if request and request.kind is RequestKind.LINEARIZABLE_READ:
-                attempt.headers = override(REQUIRE_LEADER, attempt.headers)
+    def require_leader(self, attempt: Call) -> None:
+        """Keep a read from waiting at a member without a leader, while no retry may race it."""
+        is_read = attempt.pick_info and attempt.pick_info.kind is RequestKind.LINEARIZABLE_READ
+        if is_read and self.tracker.table.requires_leader:
+            attempt.headers = override(REQUIRE_LEADER, attempt.headers)
 
 
 class Race:
@@ -267,7 +266,8 @@ class Race:
         return True
 
     def _start(self, attempt: Call, *, is_hedge: bool = False) -> None:
-        self._parts.require_leader_if_throttled(attempt, attempt.clock())
+        if self._timeouts.is_throttled(attempt.clock()):
+            self._parts.require_leader(attempt)
         context = copy_context() if self._racers else None
         self._racers.append(Racer(attempt, self._proceed(attempt), context, is_hedge=is_hedge))
         self._is_approved = False

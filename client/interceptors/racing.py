@@ -33,6 +33,7 @@ class RacingInterceptor(Interceptor):
         self._idempotent_rpcs = tracker.table.repeatable
         self._in_sequence = retry.intercept
         self._hedge_delays = tracker.channel.hedges.delays
+        self._is_throttled = timeouts.is_throttled
         self._share = timeouts.first_share
 
     def intercept(self, call: Call, proceed: Proceed) -> Flow[Any]:
@@ -53,7 +54,8 @@ class RacingInterceptor(Interceptor):
             if call.is_batch and call.pick_info
             else pick_info_of(rpc, call.request, call.consistency)
         )
-        self._parts.require_leader_if_throttled(call, call.started)
+        if self._is_throttled(call.started):
+            self._parts.require_leader(call)
         # The earliest time at which anything may be due. The race computes the exact one.
         overdue = inf if share == 1.0 else share * (call.deadline - call.started)
         seconds = overdue if overdue < STALL_SECONDS else STALL_SECONDS
