@@ -190,6 +190,9 @@ class FailureDetector:
         if self._may_suspect(member):
             member.health.leave(trigger, reason, now)
             self._members.rebuild_pools()
+        if trigger is Trigger.SILENT and member.awaits_write:
+            self._prober.probe_later(member, now)
+            return []
         return self._prober.probe(member, now)
 
     def _may_suspect(self, member: Member) -> bool:

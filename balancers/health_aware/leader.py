@@ -12,7 +12,8 @@ a quorum succeeds, such as a check of the search in quorum.py.
 
 Rule 3: routing. Writes go to the leader if it is known and responsive. The client asks for the
 leader after a write whose response has a new term. A fleet's held writes therefore spread over
-the members instead of all arriving at the new leader.
+the members instead of all arriving at the new leader. The client does not ask while writes are
+so slow that it would not prefer the leader.
 
 Rule 4: transfer. A leader that is handing over rejects its own clients' writes safely. It gets all
 writes until one succeeds there.
@@ -167,7 +168,7 @@ class LeaderTracker:
             self._term, self._leader_id, self._lookup_at = header.raft_term, 0, now
             self._transfer_until = -inf
         self.resolve()
-        if now < self._lookup_at:
+        if now < self._lookup_at or self._last_write.get(now) > MAX_USUAL_SECONDS:
             return []
         timeout = self._search.timeout(now)
         self._lookup_at = now + 2 * timeout  # in case it fails

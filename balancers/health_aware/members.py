@@ -27,6 +27,7 @@ class Member:
         self.in_flight = 0
         """Picks without a ``done``. If the endpoint was removed and added again, ``done`` may also
         arrive for an older pick. Invariant: never negative."""
+        self._last_kind: RequestKind | None = None
         self.waiting_since = inf
         """The start of the current period with requests in flight but no responses."""
         self.confirmed_at = -inf
@@ -66,6 +67,11 @@ class Member:
         return self.in_flight > 0 and not self.has_responded
 
     @property
+    def awaits_write(self) -> bool:
+        """Whether the latest request is a write, and may still be in flight."""
+        return self.in_flight > 0 and self._last_kind is RequestKind.WRITE
+
+    @property
     def serves_locally(self) -> bool:
         """Whether the member is out of the rotation only because it cannot reach a quorum."""
         report = self.health.report
@@ -94,7 +100,8 @@ class Member:
     def set_streams(self, streams: int) -> None:
         self.streams = streams
 
-    def on_pick(self, now: float) -> None:
+    def on_pick(self, kind: RequestKind, now: float) -> None:
+        self._last_kind = kind
         self.in_flight += 1
         if self.waiting_since > now:
             self.waiting_since = now

@@ -39,6 +39,9 @@ REVIEW_SECONDS: Final = 0.05
 
 # Probes
 
+REPROBE_TIMEOUT_FACTOR: Final = 10.0
+"""The factor for the probe timeout after a failed probe. No call waits for that probe, and a busy
+member would still have to process a timed-out probe in addition to the next one."""
 MAX_SKIPPED_INTERVALS: Final = 6
 """The number of consecutive routine probes that successful calls may replace. Only a probe detects
 a corrupt store."""

@@ -199,7 +199,7 @@ class Policy:
                 member = self._selector.choose(kind, now)
             if member is None and (member := self._choose_otherwise(request, now, tried)) is None:
                 return None
-        member.on_pick(now)
+        member.on_pick(kind, now)
         if (
             leader.doubt_at == inf
             and kind is not _SERIALIZABLE

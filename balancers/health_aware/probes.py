@@ -3,8 +3,9 @@
 An ejected member is probed about as often as it would receive calls.
 
 If almost nothing succeeds, the cause is an overload or the client itself, and probes would prolong
-it. Timed-out calls and probes therefore drain a budget that responses refill. While the budget is
-exhausted, one member is probed per ``probe_interval``, and each is probed once when it is ejected.
+it. Routine probes are therefore postponed while responses are slow. Timed-out calls and probes
+drain a budget that responses refill. While the budget is exhausted, one member is probed per
+``probe_interval``, and each member is probed once when it is ejected.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from random import Random
 from ..api import Action, Connect, Disconnect, Drain, Health, Probe
 from ..budget import Budget
 from .members import Member, Members
-from .options import MAX_SKIPPED_INTERVALS, PROBE_JITTER, HealthAwareOptions
+from .options import MAX_SKIPPED_INTERVALS, PROBE_JITTER, REPROBE_TIMEOUT_FACTOR, HealthAwareOptions
 
 
 @dataclass(slots=True)
@@ -36,6 +37,7 @@ class Schedule:
     failed_probes: int = 0
     new_connection_works: bool = False
     """Whether the member responded on a new connection but not on the existing one."""
+    is_postponed: bool = False
 
 
 class Prober:
@@ -100,10 +102,17 @@ class Prober:
         )
         linearizable = health.is_out or is_silent or health.open_failures > 0
         brief = linearizable and health.read_proves_recovery
+        if health.is_out and schedule.failed_probes:
+            timeout *= REPROBE_TIMEOUT_FACTOR
         schedule.pending = Probe(member.endpoint, timeout, fresh, linearizable, brief)
         schedule.sent_at, schedule.lost_at = now, now + 4 * timeout
         schedule.probe_at, schedule.probe_from = schedule.lost_at, inf
         return [schedule.pending]
+
+    def probe_later(self, member: Member, now: float) -> None:
+        """Let a write in flight stand in for the first probe, which would burden a busy leader."""
+        schedule = self.schedules[member]
+        schedule.probe_at = min(schedule.probe_at, now + self._options.probe_timeout)
 
     def _claim_free_probe(self, member: Member, now: float) -> bool:
         """Claim the one probe per interval that needs no budget, or else postpone the probe."""
@@ -129,6 +138,10 @@ class Prober:
             skipped_until = min(next_at, schedule.full_probe_at + MAX_SKIPPED_INTERVALS * interval)
             if not health.is_out and not health.open_failures and now < skipped_until:
                 schedule.probe_at = next_at  # a recent call proved more than a probe would
+            elif not schedule.is_postponed and self._members.latency.is_overloaded(now):
+                schedule.is_postponed = True  # only once, in case the members are always this slow
+                delay = self._options.reprobe_max if health.is_out else interval
+                schedule.probe_at = now + self._jittered(delay)
             else:
                 actions += self._probe_again(member, now)
         return actions
@@ -159,6 +172,7 @@ class Prober:
         probe, schedule.pending, schedule.lost_at = schedule.pending, None, -inf
         if not member.health.is_connected:
             return []
+        schedule.is_postponed = False
         if report.serving:
             self.budget.earn(1.0)
         elif not report.answered:

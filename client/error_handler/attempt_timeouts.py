@@ -9,7 +9,8 @@ proposals are therefore sent again on a connection that already has an attempt, 
 intervals.
 Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
 Rule 5: every copy of a bulky proposal crosses the peer links, ahead of all later writes. It gets
-one raced retry. Only a new connection justifies a further copy.
+one raced retry, and none soon after a first attempt has beaten its copy. Only a new connection
+justifies a further copy.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from collections.abc import Sequence
 from math import inf
 from typing import Any, Final, NamedTuple
 
-from ...balancers.timing import ClusterLatency, overdue_after
+from ...balancers.timing import MEMORY_SECONDS, ClusterLatency, overdue_after
 from ...protos import rpcs
 from ...protos.rpc import Rpc
 from .request_kinds import is_write, reads_only
@@ -73,6 +74,8 @@ class AttemptTimeouts:
         self.first_share = first_share
         self._latency = latency
         self._spent_at = self._refilled_at = -inf
+        self._bulky_at = -inf
+        """When bulky proposals may be raced again. Prompt responses are too small to tell."""
 
     def is_throttled(self, now: float) -> bool:
         """Return whether rule 4 may delay a retry."""
@@ -82,8 +85,12 @@ class AttemptTimeouts:
             self._refilled_at = -inf
         return now < self._refilled_at
 
-    def race_was_futile(self, raced_at: float, retries: int, now: float) -> None:
+    def race_was_futile(
+        self, raced_at: float, retries: int, now: float, *, is_bulky: bool = False
+    ) -> None:
         """Record a race that no retry won. Races that ran together count as one."""
+        if is_bulky:
+            self._bulky_at = now + MEMORY_SECONDS
         if raced_at >= self._spent_at:
             debt = self._refilled_at - now if self.is_throttled(now) else 0.0
             self._spent_at, owed = now, max(debt, 0.0) + retries * REFILL_SECONDS
@@ -120,7 +127,7 @@ class AttemptTimeouts:
         """
         if not (unused or call.is_proposal):
             return inf
-        if call.is_bulky and len(sent_at) + left > 1:
+        if call.is_bulky and (len(sent_at) + left > 1 or now < self._bulky_at):
             return inf
         delay, first, last = self.delay(call, now), sent_at[0], sent_at[-1]
         is_sweeping = unused and len(sent_at) < endpoints

@@ -296,7 +296,11 @@ class Race:
         self._release_permit()
         won_from = -inf if winner is None else winner.sent_at
         if won_from < self._raced_at < inf:
-            self._timeouts.race_was_futile(self._raced_at, self._raced_retries, now)
+            # Only an earlier attempt's success shows that a bulky write merely needed the time
+            is_bulky = self._info.is_bulky and winner is not None
+            self._timeouts.race_was_futile(
+                self._raced_at, self._raced_retries, now, is_bulky=is_bulky
+            )
         overtaken = Code.DEADLINE_EXCEEDED
         if winner is not None and winner.is_hedge:
             self._hedges.won()

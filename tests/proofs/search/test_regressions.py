@@ -325,6 +325,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(44131, id="later_outage_hides_wrong_cluster"),
         pytest.param(44579, id="checks_miss_a_slow_disk"),
         pytest.param(45201, id="unused_stream_keeps_the_leader_silent"),
+        pytest.param(45330, id="failed_race_stops_bulky_retries"),
         pytest.param(45975, id="killed_member_applies_its_queue"),
         pytest.param(46081, id="new_connections_multiply_a_bulky_write"),
         pytest.param(46337, id="login_waits_for_an_ejected_member"),

@@ -85,3 +85,19 @@ def test_a_late_member_is_not_suspected_if_others_are_late_too(
     stage.now += 0.9
     stage.execute(stage.balancer.done(b, None, latest, stage.now))
     assert stage.reason(a).startswith("silent") is found
+
+
+def test_a_routine_probe_is_postponed_once_while_answers_are_slow(
+    make_stage: Callable[..., Any],
+) -> None:
+    first_asked = []
+    for latest in (0.002, 0.8):
+        stage = make_stage(*FIVE[:3], options=HealthAwareOptions())
+        stage.now = stage.wake_at - latest
+        stage.call(seconds=latest, need=Consistency.ANY_MEMBER)
+        began = stage.now
+        while not stage.probes():
+            stage.now = stage.wake_at
+            stage.send(TimerFired())
+        first_asked.append(stage.now - began)
+    assert first_asked[0] < first_asked[1] <= 28.0 + 28.0

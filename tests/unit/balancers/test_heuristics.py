@@ -16,6 +16,7 @@ from etcd_pinwheel.balancers import (
     EndpointsChanged,
     FailedOver,
     Failure,
+    FindLeader,
     GoingAway,
     Health,
     Identity,
@@ -525,3 +526,26 @@ def test_a_timed_out_write_keeps_a_candidate_although_checks_pass(
     assert (
         targets(client, OpenCandidate) == [A] and not targets(client, CloseCandidates)
     ) is is_kept
+
+
+def test_a_hung_member_collects_few_abandoned_probes():
+    client = warm()
+    client.cluster.silent.add(B)
+    client.load(READ, seconds=30, every=0.1)
+    assert 0 < targets(client, Probe).count(B) <= 5
+
+
+def test_the_leader_is_not_looked_up_while_writes_are_slow():
+    client = Routing()
+    slow_down(client, WRITE, 0.6)
+    client.load(WRITE, seconds=5, every=1)
+    assert not targets(client, FindLeader)
+
+
+def test_routine_probes_wait_while_the_members_are_slow():
+    client = Routing()
+    slow_down(client, LOCAL_READ, 0.5)
+    client.load(LOCAL_READ, seconds=32, every=1)
+    assert not targets(client, Probe)
+    client.load(LOCAL_READ, seconds=40, every=1)
+    assert set(targets(client, Probe)) == set(MEMBERS)

@@ -16,6 +16,7 @@ from etcd_pinwheel.balancers import (
     FindLeader,
     Health,
     HealthAware,
+    Probe,
     Probed,
     QuorumChecked,
 )
@@ -308,3 +309,13 @@ def test_a_member_that_passes_a_void_check_gets_the_next_one(stuck):
     client.elect(A if stuck == C else C)
     client.run(1)
     assert write.sent_at is not None
+
+
+def test_a_slow_leader_is_not_probed_while_its_write_is_in_flight():
+    client = warm()
+    client.cluster.extra[A, WRITE.kind] = 0.9
+    write = client.start(WRITE)
+    client.load(READ)
+    assert (write.endpoint, write.succeeded) == (A, True)
+    assert client.balancer.standings(client.now)[A].ejections == 1
+    assert not client.times_of(Probe)

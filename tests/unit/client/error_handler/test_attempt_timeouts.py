@@ -89,8 +89,13 @@ def test_a_write_is_not_raced_before_its_usual_latency(timeouts):
     assert retries(timeouts, WRITE, timeout=0.5) == []
 
 
-def test_a_bulky_write_is_raced_once(timeouts):
+def test_a_bulky_write_is_raced_once_and_not_again_after_a_futile_race(timeouts):
     bulky = RaceInfo.of(*WRITE, 5, is_bulky=True)
     assert timeouts.retry_at(bulky, [0], 3, 2, 0) == 1
     assert timeouts.retry_at(bulky, [0, 1], 3, 1, 1) == inf
     assert timeouts.retry_at(bulky, [1], 1, 0, 1, left=1) == inf
+    timeouts.race_was_futile(1, 1, 4, is_bulky=True)
+    timeouts._latency.set(0.001, 5)
+    assert timeouts.retry_at(bulky, [6], 3, 2, 6) == inf
+    assert retries(timeouts, WRITE, start=6)[0] == 1
+    assert timeouts.retry_at(bulky, [15], 3, 2, 15) == 16
