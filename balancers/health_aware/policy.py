@@ -155,7 +155,7 @@ class Policy:
     def _quorum_checked(
         self, member: Member, report: Health, now: float
     ) -> list[RequestAwareAction]:
-        sent_at = self._search.check_ended(member, now)
+        sent_at = self._search.check_ended(member, report, now)
         if sent_at is None or not member.health.is_connected:
             return []
         actions = self._detector.checked(member, report, sent_at, now)

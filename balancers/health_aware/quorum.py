@@ -12,6 +12,9 @@ otherwise queue up ahead of the writes that they release.
 
 Rule 3: waiting. A check has a long timeout instead of a backoff. That limits the load just as well,
 and the member responds as soon as it recovers.
+
+Rule 4: overload. A late response shows that the members are slow rather than silent. Until a fast
+one arrives, the search widens only after that much time.
 """
 
 from __future__ import annotations
@@ -20,13 +23,15 @@ from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ..api import CheckQuorum, RequestAwareAction, WakeCalls
+from ..api import CheckQuorum, Health, RequestAwareAction, WakeCalls
+from ..timing import MEMORY_SECONDS, Estimate
 from .members import Member, Members
 from .options import (
     CHECK_SECONDS,
     JITTER,
     LOOKUP_TIMEOUT_FACTOR,
     RECHECK_SECONDS,
+    SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
 
@@ -52,6 +57,7 @@ class QuorumSearch:
         """When the next step is allowed, or ``inf`` if no search is in progress."""
         self._started_at = inf
         self._steps = 0
+        self._latency = Estimate(MEMORY_SECONDS)
 
     def members_changed(self) -> None:
         self._checks = {each: self._checks.get(each) or _Check() for each in self._members}
@@ -85,12 +91,14 @@ class QuorumSearch:
         member.on_check(now)
         return [CheckQuorum(member.endpoint, timeout, require_leader)]
 
-    def check_ended(self, member: Member, now: float) -> float | None:
+    def check_ended(self, member: Member, report: Health, now: float) -> float | None:
         """Return when the check was sent, or None if its connection was lost meanwhile."""
         check = self._checks[member]
         if check.lost_at == -inf:
             return None
         check.lost_at = -inf
+        if report.has_leader and report.answered:
+            self._latency.set(now - check.sent_at, now)
         self._hurry(now)
         return check.sent_at
 
@@ -103,7 +111,9 @@ class QuorumSearch:
         self._started_at = min(self._started_at, now)
         self._steps += 1
         interval = (4 if self._steps == 2 else 2) * self._options.silence
-        self.due_at = now + self._jittered(max(interval, self._members.search_interval(now)))
+        slowdown = SLOWDOWN_MULTIPLE * min(self._latency.get(now), self._members.latency.get(now))
+        delay = max(interval, self._members.search_interval(now), slowdown)
+        self.due_at = now + self._jittered(delay)
         idle = [each for each in self._members.fallback if self._checks[each].lost_at <= now]
         if not idle:
             return []

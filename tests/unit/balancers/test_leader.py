@@ -19,6 +19,7 @@ from etcd_pinwheel.balancers import (
     Probe,
     Probed,
     QuorumChecked,
+    RequestKind,
 )
 from tests.support.balancers.routing import LOCAL_READ, READ, WRITE, A, B, C, Routing, spread
 
@@ -319,3 +320,15 @@ def test_a_slow_leader_is_not_probed_while_its_write_is_in_flight():
     assert (write.endpoint, write.succeeded) == (A, True)
     assert client.balancer.standings(client.now)[A].ejections == 1
     assert not client.times_of(Probe)
+
+
+def test_the_search_widens_slowly_after_a_late_check():
+    client = warm()
+    client.cluster.extra.update({(e, kind): 4 for e in (A, B, C) for kind in RequestKind})
+    client.load(WRITE, seconds=5, every=1)
+    assert len(client.times_of(CheckQuorum)) == 3
+    client.run(2)
+    client.actions.clear()
+    client.report(Disconnected(A))
+    client.load(WRITE, seconds=3, every=1)
+    assert len(client.times_of(CheckQuorum)) == 1
