@@ -156,7 +156,7 @@ class FailureDetector:
             return self._found_unhealthy(member, report, self._problem(report, now), now)
         if report.has_leader:
             member.on_quorum_response(sent_at, now)
-            self._members.latency.set(now - sent_at, now)
+            self._members.latency.set(self._members.quorum_latency(sent_at, now), now)
             member.health.clear_open_failures()
             self.reached_quorum(member, sent_at, now)
         return []
@@ -213,8 +213,7 @@ class FailureDetector:
         """Return whether a request that has just reached a quorum ends the member's ejection."""
         if not member.health.is_out or now < member.health.hold_until:
             return False
-        later = (each for each in self._members.rotation if each.confirmed_at > sent_at)
-        usual = min((each.quorum_response_at - each.confirmed_at for each in later), default=inf)
+        usual = self._members.quorum_latency(sent_at, now) if self._members.rotation else inf
         return now - sent_at <= overdue_after(usual, self._options.probe_timeout)
 
     def _restore(self, member: Member, now: float) -> None:

@@ -199,6 +199,14 @@ class Members:
         self.fallback = [each for each in connected if each.health.may_reach_quorum] or connected
         self.version += 1
 
+    def quorum_latency(self, sent_at: float, now: float) -> float:
+        """Return the duration of a check that has just passed, or of a request that overtook it.
+
+        An overtaken check has waited for its own member, which is no sign of an overload.
+        """
+        later = (e.quorum_response_at - e.confirmed_at for e in self if e.confirmed_at > sent_at)
+        return min(later, default=now - sent_at)
+
     def best_write_latency(self, now: float) -> float:
         """Return the lowest current write latency of any member, or ``inf``."""
         return min(each.latency.by_kind[RequestKind.WRITE].get(now, inf) for each in self)

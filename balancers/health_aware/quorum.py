@@ -98,7 +98,7 @@ class QuorumSearch:
             return None
         check.lost_at = -inf
         if report.has_leader and report.answered:
-            self._latency.set(now - check.sent_at, now)
+            self._latency.set(self._members.quorum_latency(check.sent_at, now), now)
         self._hurry(now)
         return check.sent_at
 

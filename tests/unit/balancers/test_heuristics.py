@@ -549,3 +549,16 @@ def test_routine_probes_wait_while_the_members_are_slow():
     assert not targets(client, Probe)
     client.load(LOCAL_READ, seconds=40, every=1)
     assert set(targets(client, Probe)) == set(MEMBERS)
+
+
+def test_a_check_that_outlasts_its_members_partition_does_not_slow_the_next_search():
+    client = watching()
+    client.cluster.silent = {B}
+    client.run(5)
+    client.cluster.silent = set()
+    client.run(0.1)
+    client.cluster.silent = set(MEMBERS)
+    client.actions.clear()
+    client.report(Disconnected(A))
+    client.load(WRITE, seconds=0.6, every=0.6)
+    assert set(targets(client, CheckQuorum)) == {B, C}
