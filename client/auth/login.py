@@ -99,17 +99,17 @@ class Login:
         has_time = deadline - now >= MIN_WAIT_SECONDS
         own = session.begin_for_call(now) if has_time else None
         attempt = own or session.attempt
-        if own and source.is_external:  # the application's function may block
-            self._work(own, invoke, deadline - now).detach()
-        elif own:
-            try:
+        try:
+            if own and source.is_external:  # the application's function may block
+                self._work(own, invoke, deadline - now).detach()
+            elif own:
                 with shared_work(partial(self._end, own, None)):
                     yield from self._work(own, invoke, deadline - now).run_until(deadline)
-            finally:
-                if session.attempt is own:
-                    session.detached(own)
-                    self._dispatcher.announce()
-        has_ended = has_time and (yield from self._await(attempt, deadline))
+            has_ended = has_time and (yield from self._await(attempt, deadline))
+        finally:
+            if own and session.attempt is own:
+                session.call_ended(own)
+                self._dispatcher.announce()
         self._dispatcher.check_open()
         if not has_ended:
             if rotation := session.rotation:
@@ -198,6 +198,9 @@ class Login:
         if isinstance(self.source, PreissuedToken):
             return self.source.accept(secret, self._clock(), may_retry=attempt.is_for_call)
         request = AuthenticateRequest(name=self.source.username, password=secret)
+        self.session.sent(attempt, self._clock())
+        if attempt.has_outlived_call:
+            self._dispatcher.announce()
         try:
             self.session.check_password(secret, self._clock())
             reply = yield from wrap_steps(invoke(AUTH_AUTHENTICATE, request, seconds), self._reuse)

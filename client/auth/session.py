@@ -68,8 +68,15 @@ class Attempt:
     started_at: float
     is_for_call: bool
     overdue_after: float = OVERDUE_SECONDS
-    overdue_at: float = inf
+    sent_at: float = inf
+    """When the password had been read. The application's function must not run twice at once."""
+    has_outlived_call: bool = False
     failure: BaseException | None = None
+
+    @property
+    def overdue_at(self) -> float:
+        """When a waiting call may start another login."""
+        return self.sent_at + self.overdue_after if self.has_outlived_call else inf
 
 
 @dataclass(frozen=True)
@@ -165,9 +172,13 @@ class Session:
 
     # Results
 
-    def detached(self, attempt: Attempt) -> None:
-        """Record that the call which started a login no longer runs it."""
-        attempt.overdue_at = attempt.started_at + attempt.overdue_after
+    def sent(self, attempt: Attempt, now: float) -> None:
+        """Record that a login has its password, and now waits for the cluster."""
+        attempt.sent_at = now
+
+    def call_ended(self, attempt: Attempt) -> None:
+        """Record that the call which started a login no longer waits for it."""
+        attempt.has_outlived_call = True
 
     def reject_password(self, password: str, error: Unauthenticated, now: float) -> None:
         """Record that a password is wrong."""

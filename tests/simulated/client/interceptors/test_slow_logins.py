@@ -14,6 +14,7 @@ from tests.support.faults.simulated import followers, simulated
 from tests.support.secured.simulated import ROOT, enable_auth
 
 SPAN = ContextVar("span")
+PROVIDED = {"username": ROOT["username"], "password_provider": lambda: ROOT["password"]}
 
 
 class Logins(Interceptor):
@@ -59,8 +60,9 @@ async def test_closing_does_not_wait_for_a_login_in_the_background(cluster, conn
 
 @simulated
 @pytest.mark.parametrize(("balancer", "max_seconds"), [("health_aware", 1), ("round_robin", 4)])
+@pytest.mark.parametrize("credentials", [ROOT, PROVIDED], ids=["fixed", "provided"])
 async def test_a_login_on_a_hung_member_does_not_block_calls(
-    cluster, connect, balancer, max_seconds
+    cluster, connect, balancer, max_seconds, credentials
 ):
     await enable_auth(cluster)
 
@@ -74,7 +76,7 @@ async def test_a_login_on_a_hung_member_does_not_block_calls(
         interceptor(before=cut_off_the_first),
     )
     hook.per_attempt = True
-    etcd = connect(**ROOT, balancer=balancer, interceptors=[hook])
+    etcd = connect(**credentials, balancer=balancer, interceptors=[hook])
     async with asyncio.timeout(max_seconds):
         while True:
             with suppress(CallError):

@@ -135,3 +135,15 @@ def test_no_repr_contains_the_password_or_the_token():
     text = repr([Password("alice", "secret"), token, session, vars(session)])
     assert "secret" not in text
     assert "t.1" not in text
+
+
+def test_a_login_is_replaced_only_once_its_password_is_read_and_its_call_has_ended():
+    session = Session(can_rotate=True)
+    session.call_ended(first := session.begin_for_call(0))
+    assert session.begin_for_call(10) is None
+    session.sent(first, 10)
+    assert session.begin_for_call(10.9) is None
+    session.sent(second := session.begin_for_call(11), 11)
+    assert session.begin_for_call(20) is None
+    session.call_ended(second)
+    assert session.begin_for_call(20) is not None
