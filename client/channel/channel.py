@@ -324,8 +324,7 @@ class Channel:
             return
         subchannel, record = current, current.record
         if isinstance(action, api.Probe) and action.fresh_connection:
-            extra = Subchannel(current.endpoint, url, state=State.DRAINING)
-            subchannel = self.pool.open_extra(extra)
+            subchannel = self.pool.open_once(current.endpoint, url)
         registration = self.pool.register(subchannel)
 
         def then(event: api.RequestAwareEvent) -> None:

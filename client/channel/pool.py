@@ -178,7 +178,7 @@ class Pool:
     def poll(self, now: float) -> float:
         """Start the lookups, decisions and attempts that are due. Return when the next one is."""
         due_at = self.resolver.poll(now)
-        if self.resolver.members().keys() != self.current.keys():
+        if self.resolver.names and self.resolver.members().keys() != self.current.keys():
             self.set_endpoints(self.resolver.endpoints, is_deliberate=False)
         if self._guard.elects_at <= now:
             self._admit(has_waited=True)
@@ -238,8 +238,12 @@ class Pool:
         finally:  # the action cannot be executed again at this point
             self.close_if_idle(old, abort=not graceful)
 
+    def open_once(self, endpoint: Endpoint, url: str) -> Subchannel:
+        """Open a subchannel that closes after its first use. Raises ClientClosed."""
+        return self.open_extra(Subchannel(endpoint, url, state=State.DRAINING))
+
     def open_extra(self, subchannel: Subchannel) -> Subchannel:
-        """Open a DRAINING subchannel for a single use, or a CANDIDATE. Raises ClientClosed."""
+        """Open a subchannel that the balancer cannot pick. Raises ClientClosed."""
         with self._dispatcher.lock:
             self._dispatcher.check_open()
             self.others.add(subchannel)

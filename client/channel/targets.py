@@ -57,7 +57,7 @@ def reach(channel: Channel, endpoint: str, deadline: float) -> Flow[Subchannel]:
         )
         yield AwaitChange(seen, min(max(MIN_POLL_SECONDS, due - now), deadline - now))
     if best.state is State.IDLE:
-        return pool.open_extra(Subchannel(best.endpoint, best.url, state=State.DRAINING))
+        return pool.open_once(best.endpoint, best.url)
     return best
 
 
@@ -81,6 +81,4 @@ def member_urls(channel: Channel, deadline: float) -> Flow[list[str]]:
 
 def visit(channel: Channel, endpoint: Endpoint) -> StreamRegistration:
     """Connect to an endpoint that serves no calls yet, until the registration ends."""
-    return channel.pool.register(
-        channel.pool.open_extra(Subchannel(endpoint, state=State.DRAINING))
-    )
+    return channel.pool.register(channel.pool.open_once(endpoint, endpoint.url))

@@ -19,7 +19,7 @@ A call that took ``slow_call_threshold`` logs ``slow_call``, which splits its ti
     One of the application's interceptors sleeps or blocks.
 ``server``
     The request was sent, and has no response yet. Only in this case, or after it, may a write that
-    times out have been applied. Otherwise it raises NotSent.
+    times out have been applied.
 """
 
 from __future__ import annotations
