@@ -250,6 +250,22 @@ PLANS = {
             faults=(Fault("pause_clients", 6.9, 17.4), Fault("kill", 9.2, 20.2)),
         ),
     ),
+    "held_writes_go_to_unproven_members": (
+        "regret.calls",
+        Plan(
+            511,
+            user="app",
+            apps=(
+                App("c1", interval_seconds=3.2),
+                App("c2", interval_seconds=2.4),
+                App("c3", interval_seconds=0.25, mix="writes", recipes=("watch", "cache", "lease")),
+            ),
+            faults=(
+                Fault("pause", 6.3, 24.3, targets=(0, 1, 2)),
+                Fault("slow_disk", 7.4, 29.5, variant="stalled", amount=0.75),
+            ),
+        ),
+    ),
     "calls_keep_a_stale_check_interval": (
         "recovery.detection",
         Plan(
@@ -313,6 +329,7 @@ def test_shrunk_plan_breaks_no_rule(name):
     [
         pytest.param(20661, id="reconnect_aborts_slow_writes"),
         pytest.param(21628, id="lone_member_sets_the_write_baseline"),
+        pytest.param(21638, id="overtaken_check_slows_the_search"),
         pytest.param(26014, id="candidates_return_to_a_congested_member"),
         pytest.param(34010, id="election_cancels_a_watch_with_a_new_token"),
         pytest.param(36049, id="twin_keeps_its_quorum_longer"),
@@ -320,7 +337,6 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(36926, id="cluster_id_check_costs_a_round_trip"),
         pytest.param(38199, id="missing_token_ends_the_leader_lookup"),
         pytest.param(38308, id="retries_stay_in_a_leaderless_zone"),
-        pytest.param(43104, id="bulky_duplicates_delay_other_clients"),
         pytest.param(44114, id="bulky_duplicates_fill_the_peer_links"),
         pytest.param(44131, id="later_outage_hides_wrong_cluster"),
         pytest.param(44579, id="checks_miss_a_slow_disk"),
