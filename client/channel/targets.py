@@ -46,7 +46,8 @@ def reach(channel: Channel, endpoint: str, deadline: float) -> Flow[Subchannel]:
                 views = [
                     each for each in channel.views().values() if configured_url(each.url) == url
                 ]
-                view = max(views, key=lambda view: (usability(view), view.url == name.target))
+                previous = name.target
+                view = max(views, key=lambda view: (usability(view), view.url == previous))
                 best, name.target = pool.current[view.url], view.url
             is_open = best.handle and best not in stale and (best.url == url or best.is_connected)
             is_settled = name is None or name.is_settled(pool.current)
