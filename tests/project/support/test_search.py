@@ -2,6 +2,7 @@
 
 import asyncio
 import hashlib
+from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
 
@@ -10,6 +11,7 @@ import pytest
 from etcd_pinwheel import AsyncClient, AsyncJobQueue, AsyncMirror, AsyncWatch, NotSent
 from etcd_pinwheel.client.interceptors import Code
 from tests.support.search import __main__ as command
+from tests.support.search import runner
 from tests.support.search.faults import KINDS
 from tests.support.search.plan import FIRST_FEATURE_SEED, App, Fault, Plan, blocking_seeds, draw
 from tests.support.search.planted import BUGS, configuring, suitable_plans
@@ -244,3 +246,18 @@ def test_unexpected_exception_is_detected(plant):
         raise KeyError("planted")
 
     assert broken_rules() == {"safety.crash"}
+
+
+def test_a_run_that_cannot_be_canceled_leaves_no_patch(monkeypatch):
+    async def hang(*_):
+        tasks.append(asyncio.current_task())
+        while True:
+            with suppress(asyncio.CancelledError):
+                await asyncio.Event().wait()
+
+    tasks, originals = [], (runner.CallState.error, runner.WatchableStore._publish)
+    monkeypatch.setattr(runner, "_run_phases", hang)
+    monkeypatch.setattr(runner, "_DEADLINE_SECONDS", 1)
+    assert run(small_plan()).crash
+    tasks[0]._log_destroy_pending = False  # or else asyncio logs it during a later test
+    assert (runner.CallState.error, runner.WatchableStore._publish) == originals

@@ -45,7 +45,9 @@ def run(plan, *, faults_only=False, original=None):
     async def scenario(cluster):
         record.timeline = cluster.timeline
         world = World(cluster, record)
-        with _recording_commits(world), _recording_addresses(world):
+        with cleanup.enter_context(ExitStack()) as patches:  # a hung scenario never unwinds
+            patches.enter_context(_recording_commits(world))
+            patches.enter_context(_recording_addresses(world))
             await _run_phases(world, faults_only)
 
     with warnings.catch_warnings(), ExitStack() as cleanup:
