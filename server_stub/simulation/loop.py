@@ -169,6 +169,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self._generators = WeakKeyDictionary[AsyncGenerator[Any, Any], None]()
         self._exception_handler: Any = None
         self._failure: BaseException | None = None
+        self.ignores_failures = False
+        """Whether the run has failed. Another failure must not stop its cleanup."""
         self._is_running = self._is_stopping = self._is_closed = False
         self.kernel = Process(self, "kernel")
         """The process of everything that belongs to no other. It is never paused."""
@@ -272,6 +274,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
 
     def fail(self, error: BaseException) -> None:
         """Stop, and raise the first such error to the loop's caller."""
+        if self.ignores_failures:
+            return
         if self._failure is None:
             self._failure = error
         self.stop()

@@ -120,6 +120,7 @@ def simulate(
             _shut_down(loop, cluster)
         except BaseException as error:
             error.add_note(describe_failure(loop, replay or replay_command(seed)))
+            loop.ignores_failures = True
             with suppress(Exception):  # the first error is the one to report
                 _shut_down(loop, cluster)
             raise

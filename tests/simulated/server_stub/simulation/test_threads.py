@@ -408,3 +408,20 @@ def test_a_client_from_outside_can_only_be_closed(etcd_member):
     run(scenario)
     with Client(etcd_member.endpoint) as other:
         assert other.count("", prefix=True) == 0
+
+
+def test_a_second_failure_does_not_cut_the_cleanup_short():
+    async def scenario(cluster):
+        loop = asyncio.get_running_loop()
+        loop.call_later(1, int, "first")
+        loop.call_later(2, int, "second")
+        try:
+            await asyncio.sleep(60)
+        finally:
+            await asyncio.sleep(5)
+            cleaned_up.set()
+
+    cleaned_up = threading.Event()
+    with pytest.raises(ValueError, match="first"):
+        run(scenario)
+    assert cleaned_up.is_set()
