@@ -210,12 +210,8 @@ def lock_lost(lock: str, reason: str, cause: str) -> None:
 
 def wanted() -> bool:
     """Return whether events go anywhere: to the application's log or to a simulation's timeline."""
-    return _is_configured() or environment.current().is_simulated
-
-
-def _is_configured() -> bool:
-    """Return whether the application has configured logging."""
-    return _structlog() is not None or _standard_log.hasHandlers()
+    is_configured = _structlog() is not None or _standard_log.hasHandlers()
+    return is_configured or environment.current().is_simulated
 
 
 def _structlog() -> ModuleType | None:
@@ -339,14 +335,14 @@ def settings_doubtful(what: str, reason: str) -> None:
     The author needs to see this, so Python writes it to stderr if logging is not configured.
     """
     if _admit(("settings_doubtful", what, reason)) is not None:
-        _log("warning", "settings_doubtful", what=what, reason=reason)
+        _log("warning", "settings_doubtful", needs_handler=False, what=what, reason=reason)
 
 
 def settings_env_unknown(app: str, env: str, environments: Sequence[str], reason: str) -> None:
     """Warn that an environment has no release. Without logging, Python writes this to stderr."""
     if _admit(("settings_env_unknown", reason)) is not None:
         fields = {"app": app, "env": env, "environments": list(environments), "reason": reason}
-        _log("warning", "settings_env_unknown", **fields)
+        _log("warning", "settings_env_unknown", needs_handler=False, **fields)
 
 
 def background_error(event: str, error: Exception) -> None:
@@ -404,11 +400,11 @@ def _report(level: str, event: str, **fields: Any) -> None:
     if not fields.get("kept_back"):
         fields.pop("kept_back", None)
     environment.current().record(event, fields)
-    if _is_configured():
-        reentrancy.defer_log(partial(_log, level, event, **fields))
+    if wanted():  # deferring affects a simulation's schedule, which must not depend on logging
+        reentrancy.defer_log(partial(_log, level, event, needs_handler=True, **fields))
 
 
-def _log(level: str, event: str, **fields: Any) -> None:
+def _log(level: str, event: str, *, needs_handler: bool, **fields: Any) -> None:
     for name in ("endpoint", "from", "to"):  # as configured, like in metrics and errors
         url = fields.get(name)
         if isinstance(url, str) and (configured := configured_url(url)) != url:
@@ -421,6 +417,6 @@ def _log(level: str, event: str, **fields: Any) -> None:
                 for name, value in fields.items()
             }
             getattr(structlog.get_logger(NAME), level)(event, **escaped)
-        else:
+        elif not needs_handler or _standard_log.hasHandlers():
             text = " ".join((event, *(f"{name}=%r" for name in fields)))
             getattr(_standard_log, level)(text, *fields.values(), extra={"event": event, **fields})

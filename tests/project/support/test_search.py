@@ -261,3 +261,11 @@ def test_a_run_that_cannot_be_canceled_leaves_no_patch(monkeypatch):
     assert run(small_plan()).crash
     tasks[0]._log_destroy_pending = False  # or else asyncio logs it during a later test
     assert (runner.CallState.error, runner.WatchableStore._publish) == originals
+
+
+def test_a_seed_replays_without_log_handlers(monkeypatch):
+    apps = (App("c1", is_blocking=True, closes_early=True, recipes=("watch", "lease")),)
+    plan = Plan(0, apps=apps, faults=(Fault("kill", 1, 2),))
+    expected = run(plan, faults_only=True).digest()
+    monkeypatch.setattr("logging.root.handlers", [])
+    assert run(plan, faults_only=True).digest() == expected
