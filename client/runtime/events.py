@@ -14,7 +14,6 @@ import sys
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from functools import partial
 from types import ModuleType
 from typing import Any, Final, TypeGuard
 from weakref import WeakKeyDictionary
@@ -210,8 +209,12 @@ def lock_lost(lock: str, reason: str, cause: str) -> None:
 
 def wanted() -> bool:
     """Return whether events go anywhere: to the application's log or to a simulation's timeline."""
-    is_configured = _structlog() is not None or _standard_log.hasHandlers()
-    return is_configured or environment.current().is_simulated
+    return _is_configured() or environment.current().is_simulated
+
+
+def _is_configured() -> bool:
+    """Return whether the application has configured logging."""
+    return _structlog() is not None or _standard_log.hasHandlers()
 
 
 def _structlog() -> ModuleType | None:
@@ -326,7 +329,7 @@ def threads_stand_still() -> None:
             "uWSGI runs threads only during requests, so leases, locks, registrations and watches "
             "are lost between requests. Start it with --enable-threads"
         )
-        reentrancy.defer_log(partial(_log, "warning", "threads_stand_still", reason=text))
+        reentrancy.defer_log(lambda: _log("warning", "threads_stand_still", reason=text))
 
 
 def settings_doubtful(what: str, reason: str) -> None:
@@ -335,14 +338,14 @@ def settings_doubtful(what: str, reason: str) -> None:
     The author needs to see this, so Python writes it to stderr if logging is not configured.
     """
     if _admit(("settings_doubtful", what, reason)) is not None:
-        _log("warning", "settings_doubtful", needs_handler=False, what=what, reason=reason)
+        _log("warning", "settings_doubtful", what=what, reason=reason)
 
 
 def settings_env_unknown(app: str, env: str, environments: Sequence[str], reason: str) -> None:
     """Warn that an environment has no release. Without logging, Python writes this to stderr."""
     if _admit(("settings_env_unknown", reason)) is not None:
         fields = {"app": app, "env": env, "environments": list(environments), "reason": reason}
-        _log("warning", "settings_env_unknown", needs_handler=False, **fields)
+        _log("warning", "settings_env_unknown", **fields)
 
 
 def background_error(event: str, error: Exception) -> None:
@@ -352,7 +355,7 @@ def background_error(event: str, error: Exception) -> None:
     """
     if _admit((event, type(error).__name__)) is not None:
         environment.current().record(event, {"error": repr(error)})
-        reentrancy.defer_log(partial(_log_exception, event, error))
+        reentrancy.defer_log(lambda: _log_exception(event, error))
 
 
 def is_expected(error: Exception) -> TypeGuard[EtcdError]:
@@ -401,10 +404,15 @@ def _report(level: str, event: str, **fields: Any) -> None:
         fields.pop("kept_back", None)
     environment.current().record(event, fields)
     if wanted():  # deferring affects a simulation's schedule, which must not depend on logging
-        reentrancy.defer_log(partial(_log, level, event, needs_handler=True, **fields))
+        reentrancy.defer_log(lambda: _log_if_configured(level, event, fields))
 
 
-def _log(level: str, event: str, *, needs_handler: bool, **fields: Any) -> None:
+def _log_if_configured(level: str, event: str, fields: dict[str, Any]) -> None:
+    if _is_configured():
+        _log(level, event, **fields)
+
+
+def _log(level: str, event: str, **fields: Any) -> None:
     for name in ("endpoint", "from", "to"):  # as configured, like in metrics and errors
         url = fields.get(name)
         if isinstance(url, str) and (configured := configured_url(url)) != url:
@@ -417,6 +425,6 @@ def _log(level: str, event: str, *, needs_handler: bool, **fields: Any) -> None:
                 for name, value in fields.items()
             }
             getattr(structlog.get_logger(NAME), level)(event, **escaped)
-        elif not needs_handler or _standard_log.hasHandlers():
+        else:
             text = " ".join((event, *(f"{name}=%r" for name in fields)))
             getattr(_standard_log, level)(text, *fields.values(), extra={"event": event, **fields})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import subprocess
 import sys
 from typing import Any
@@ -75,3 +76,49 @@ def test_a_servers_message_is_escaped_in_tracebacks(caplog: pytest.LogCaptureFix
     assert_safe(caplog.text)
     assert caplog.text.count(ESCAPED) == 2
     assert error.text == UNTRUSTED
+
+
+EVENTS = [
+    name
+    for name, function in inspect.getmembers(events, inspect.isfunction)
+    if function.__annotations__.get("return") == "None"
+    and not name.startswith("_")
+    and name != "report_repetitions"
+]
+ALWAYS_SHOWN = {
+    "background_error",
+    "settings_doubtful",
+    "settings_env_unknown",
+    "threads_stand_still",
+    "unexpected_error",
+}
+
+
+def emit(name):
+    examples = {"str": "a", "int": 1, "float": 1.0, "Sequence[str]": ["a"], "Exception": OSError()}
+    function = getattr(events, name)
+    parameters = inspect.signature(function).parameters.values()
+    function(*(examples[each.annotation] for each in parameters if each.kind != each.VAR_KEYWORD))
+
+
+@pytest.mark.parametrize("name", EVENTS)
+def test_every_event_reaches_structlog(name, logged):
+    emit(name)
+    assert len(logged) == 1
+
+
+@pytest.mark.parametrize("name", EVENTS)
+def test_every_event_reaches_logging(name, caplog, monkeypatch):
+    monkeypatch.setattr(events, "_throttle", events.Throttle())
+    caplog.set_level("INFO", events.NAME)
+    emit(name)
+    assert len(caplog.records) == 1
+
+
+@pytest.mark.parametrize("name", EVENTS)
+def test_only_application_mistakes_reach_stderr_without_handlers(name, capsys, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(events, "_throttle", events.Throttle())
+        patch.setattr("logging.root.handlers", [])
+        emit(name)
+    assert bool(capsys.readouterr().err) == (name in ALWAYS_SHOWN)
