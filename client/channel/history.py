@@ -96,4 +96,8 @@ class History:
     def _changed(self, change: Change) -> None:
         self.epoch += 1
         for callback in list(self._subscribers):
-            self._dispatcher.defer(call_back, callback, change)
+            self._dispatcher.defer(_notify, callback, change)
+
+
+def _notify(subscriber: Callable[[Change], object], change: Change) -> None:
+    call_back(subscriber, change)

@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from functools import partial
 from math import inf
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, TypeVarTuple
 from weakref import WeakMethod
 
 from ... import environment
@@ -24,6 +24,8 @@ from .log_queue import Reports
 MIN_WAIT_SECONDS: Final = 0.001
 POLL_SECONDS: Final = 1.0
 """The polling interval of a waiting call when no timer could be set."""
+
+_Args = TypeVarTuple("_Args")
 
 
 class _NoTimer(Exception):
@@ -94,12 +96,12 @@ class Dispatcher:
 
     # Work
 
-    def defer(self, function: Callable[..., object], *args: Any) -> None:
+    def defer(self, function: Callable[[*_Args], object], *args: *_Args) -> None:
         """Queue work for :meth:`run`. The lock is held."""
         if self.closed_by is None:
             self._queue.append(partial(function, *args))
 
-    def log(self, event: Callable[..., None], *args: Any) -> None:
+    def log(self, event: Callable[[*_Args], None], *args: *_Args) -> None:
         """Queue a log event for :meth:`announce`."""
         self.logs.add([partial(event, *args)])
 
