@@ -7,6 +7,7 @@ The modules, from the highest layer to the lowest:
     faults                  random faults
     cluster, topology       the API of a scenario: members, and the network between hosts
     administration          an operator's changes, which run on the leader
+    grpc_balancer           a proxy that balances each request
     member, load_balancer   hosts that run a server
     host, process           a machine, and the environment of the process on it
     network_loop            asyncio's networking API on simulated sockets

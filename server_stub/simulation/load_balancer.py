@@ -49,7 +49,7 @@ class SimulatedLoadBalancer(SimulatedHost):
         if self._health_check_seconds is not None:
             self.create_task(self._check_health(self._health_check_seconds))
 
-    def _accept(self) -> _Relay:
+    def _accept(self) -> asyncio.Protocol:
         front = _Relay()
         self.create_task(self._connect(front))
         return front

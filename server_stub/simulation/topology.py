@@ -5,8 +5,9 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import permutations
-from typing import TypeAlias
+from typing import TypeAlias, TypeVar
 
+from .grpc_balancer import SimulatedGrpcBalancer
 from .host import SimulatedHost, check_seconds
 from .load_balancer import SimulatedLoadBalancer
 from .member import CLIENT_PORT, SimulatedMember
@@ -14,6 +15,7 @@ from .network import Link
 from .network_loop import NetworkLoop
 
 Heal: TypeAlias = Callable[[], None]
+Balancer = TypeVar("Balancer", bound=SimulatedLoadBalancer)
 
 
 class Topology:
@@ -95,9 +97,32 @@ class Topology:
         Raises:
             ValueError: The name is already in use, or the interval is not positive.
         """
+        return self._add_balancer(SimulatedLoadBalancer, name, health_check_seconds)
+
+    def grpc_balancer(
+        self, name: str = "ingress", *, health_check_seconds: float | None = None
+    ) -> SimulatedGrpcBalancer:
+        """Add a proxy that balances each request, like nginx, Traefik or a service mesh.
+
+        Args:
+            name: The host name.
+            health_check_seconds: The interval at which it requests ``/readyz``. A member that
+                failed its last check gets no new requests. None disables the checks.
+
+        Returns:
+            The proxy. Clients connect to its ``endpoint``, and its attributes set its limits.
+
+        Raises:
+            ValueError: The name is already in use, or the interval is not positive.
+        """
+        return self._add_balancer(SimulatedGrpcBalancer, name, health_check_seconds)
+
+    def _add_balancer(
+        self, kind: type[Balancer], name: str, health_check_seconds: float | None
+    ) -> Balancer:
         if health_check_seconds is not None:
             check_positive("health_check_seconds", health_check_seconds)
-        balancer = SimulatedLoadBalancer(self._loop, name, self.members, health_check_seconds)
+        balancer = kind(self._loop, name, self.members, health_check_seconds)
         self.hosts.append(balancer)
         return balancer
 

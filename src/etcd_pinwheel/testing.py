@@ -30,6 +30,7 @@ if TYPE_CHECKING:
         ReservedPorts,
     )
     from .server_stub.simulation.cluster import SimulatedCluster
+    from .server_stub.simulation.grpc_balancer import SimulatedGrpcBalancer
     from .server_stub.simulation.host import SimulatedHost
     from .server_stub.simulation.load_balancer import SimulatedLoadBalancer
     from .server_stub.simulation.member import SimulatedMember
@@ -47,6 +48,7 @@ __all__ = [
     "MemberStatus",
     "ReservedPorts",
     "SimulatedCluster",
+    "SimulatedGrpcBalancer",
     "SimulatedHost",
     "SimulatedLoadBalancer",
     "SimulatedMember",
@@ -59,6 +61,7 @@ __all__ = [
 
 _HOMES = dict.fromkeys(__all__, ".server_stub.local") | {
     "SimulatedCluster": ".server_stub.simulation.cluster",
+    "SimulatedGrpcBalancer": ".server_stub.simulation.grpc_balancer",
     "SimulatedHost": ".server_stub.simulation.host",
     "SimulatedLoadBalancer": ".server_stub.simulation.load_balancer",
     "SimulatedMember": ".server_stub.simulation.member",
