@@ -48,7 +48,8 @@ class PolledSocket:
 
     def send(self, data: bytes) -> int:
         self._scheduler.preempt()
-        if self._socket.error:
+        # A finalizer may send after the simulation has ended
+        if self._socket.error or self._socket.outgoing.link.loop.is_closed():
             raise BrokenPipeError(errno.EPIPE, os.strerror(errno.EPIPE))
         pipe = self._socket.outgoing
         if not pipe.free_bytes:
