@@ -65,11 +65,9 @@ class Detachable:
             try:
                 if isinstance(step, InFlight):
                     outcome = yield from dispatcher.response_to(step)
-                elif isinstance(step, Sleep):  # it must not delay closing
-                    yield from dispatcher.wait_for(lambda: False, dispatcher.clock() + step.seconds)
-                    outcome = dispatcher.closed
                 else:
                     outcome = yield step
+                    outcome = dispatcher.closed if isinstance(step, Sleep) else outcome
             except BaseException as error:
                 outcome = error
             step = self._resume(outcome)

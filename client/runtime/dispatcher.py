@@ -8,7 +8,7 @@ the next caller runs it again, so each must be idempotent.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from math import inf
 from typing import Any, Final, Protocol, TypeVarTuple
@@ -17,7 +17,7 @@ from weakref import WeakMethod
 from ... import environment
 from ...protos.errors import Code
 from ..errors import ClientClosed
-from .flow import CLOSED_UNDER_STREAM, AttemptFailed, AwaitChange, Flow, T
+from .flow import CLOSED_UNDER_STREAM, AttemptFailed, AwaitChange, Flow, Step, T
 from .in_flight import InFlight
 from .log_queue import Reports
 
@@ -211,6 +211,12 @@ class Dispatcher:
             if left < MIN_WAIT_SECONDS or self.closed_by is not None:
                 return False
             yield AwaitChange(seen, None if left == inf else left, (request,) if request else ())
+
+    def sleep(self, seconds: float) -> Iterator[Step]:
+        """Return the waits that make up a :class:`.Sleep`. There is at least one."""
+        deadline = self.clock() + seconds
+        yield AwaitChange(self.version, seconds)
+        yield from self.wait_for(lambda: False, deadline)
 
     def response_to(self, request: InFlight, check: Callable[[], None] = lambda: None) -> Flow[Any]:
         """Wait for a request's response or error. ``check`` may raise after each change."""

@@ -92,7 +92,7 @@ class AwaitLatch(NamedTuple):
 
 
 class Sleep(NamedTuple):
-    """A step that waits for a fixed time."""
+    """A step that waits for a fixed time, or until the client is closed."""
 
     seconds: float
 

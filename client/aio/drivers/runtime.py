@@ -157,7 +157,8 @@ class AsyncRuntime:
             case CallBlocking(function):
                 return await self._ask(asyncio.to_thread(function))
             case Sleep(seconds):
-                await asyncio.sleep(seconds)
+                for wait in self.channel.dispatcher.sleep(seconds):
+                    await self._wait(wait)
             case AwaitChange(seen_version, seconds, requests):
                 changed = get_running_loop().create_future()
                 wake = partial(_wake, changed)

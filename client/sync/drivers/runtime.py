@@ -47,7 +47,7 @@ from ...runtime.interrupts import (
 )
 from ...runtime.threads import ClientThread
 from ...runtime.timers import Timers
-from ...runtime.waiting import Event, await_latch, sleep
+from ...runtime.waiting import Event, await_latch
 from ...runtime.workers import Workers
 from ...transport.selection import select_transport
 from .transports import make_transport
@@ -184,7 +184,8 @@ class SyncRuntime:
             case CallBlocking(function):
                 return self._look_up(function)
             case Sleep(seconds):
-                sleep(seconds)
+                for wait in self.channel.dispatcher.sleep(seconds):
+                    self._execute(wait)
             case AwaitChange(seen_version, seconds, requests):
                 changed = Event()
                 for each in requests:

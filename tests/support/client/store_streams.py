@@ -16,6 +16,7 @@ from etcd_pinwheel.client.aio.drivers.core import AsyncCore
 from etcd_pinwheel.client.aio.drivers.pump import AsyncPump
 from etcd_pinwheel.client.aio.drivers.runtime import AsyncRuntime
 from etcd_pinwheel.client.errors import EtcdError
+from etcd_pinwheel.client.runtime.flow import Sleep
 from etcd_pinwheel.client.streams.stream import CancelStream
 from etcd_pinwheel.protos.etcdserverpb import (
     LeaseKeepAliveRequest,
@@ -144,6 +145,8 @@ class StoreRuntime(AsyncRuntime):
         return False  # tests also use the client while its loop is not running
 
     async def _wait(self, step: Any) -> Any:
+        if isinstance(step, Sleep):  # there is no channel whose closing could end it
+            return await asyncio.sleep(step.seconds)
         if not isinstance(step, Message):
             return await super()._wait(step)
         request = Request(step, self.loop.create_future(), asyncio.current_task(), copy_context())

@@ -35,6 +35,7 @@ class Traced(Interceptor):
 
     def __init__(self, delay=0):
         self.delay, self.ended, self.alarms = delay, threading.Event(), [alarm]
+        self.before_end = lambda: None
 
     def intercept(self, call, proceed):
         if call.rpc.name not in ("Put", "Range") or not self.alarms:
@@ -47,6 +48,7 @@ class Traced(Interceptor):
         finally:
             span.reset(token)
             last_rpc.set(call.rpc.name)
+            self.before_end()
             self.ended.set()
 
 
@@ -147,9 +149,17 @@ def test_the_main_thread_never_blocks_inside_grpcio(own_server, monkeypatch):
 
 
 def test_closing_in_a_handler_does_not_wait_for_the_call_that_has_moved(open_client, on_alarm):
-    hook, seen = Traced(SOON / 2), []
+    hook, seen, closed = Traced(SOON / 2), [], threading.Event()
+    hook.before_end = lambda: closed.wait(SOON / 2)
+
+    def handler():
+        etcd.close()
+        seen.append(hook.ended.is_set())
+        closed.set()
+        reach_limit()
+
     with open_client(interceptors=[hook]) as etcd:
-        on_alarm(lambda: (etcd.close(), seen.append(hook.ended.is_set()), reach_limit()))
+        on_alarm(handler)
         with pytest.raises(TimeLimit):
             etcd.get("k")
     assert seen == [False]
