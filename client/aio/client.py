@@ -131,6 +131,7 @@ class AsyncClient(AsyncNamespace):
             return
         runtime.discard_connections()
         fresh = core.duplicate(runtime.endpoint_set.current_config())
+        fresh.runtime.endpoint_set.configured = runtime.endpoint_set.configured
         for part in list(core.parts):
             part.move(fresh)
 
@@ -281,7 +282,8 @@ class AsyncClient(AsyncNamespace):
         """Replace the endpoints with the cluster's voting members, or with the DNS SRV records.
 
         Learners and members that have not started are left out. Existing endpoints keep their TLS
-        settings, and new ones get the client's. After an error, nothing has changed.
+        settings, and new ones get the client's. If every endpoint is failing, the client first
+        returns to the configured ones. An error changes nothing else.
 
         Args:
             timeout: Seconds for the whole call. None uses the client's ``timeout``. A DNS lookup

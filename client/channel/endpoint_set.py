@@ -35,6 +35,8 @@ class EndpointSet(Generic[Setup]):
         self._channel: Channel | None = None
         """None until the client is first used."""
         self.endpoints = config.endpoints
+        self.configured = config.endpoints
+        """The endpoints that the application chose last, which discovery may have replaced."""
         self._setups = {each: prepare(config, each) for each in config.endpoints}
         self._warned = False
         self._check_password(self.endpoints)
@@ -63,9 +65,11 @@ class EndpointSet(Generic[Setup]):
         """Replace the endpoints. Raises ConfigError or ClientClosed."""
         endpoints = self.read(given)
         with self._lock:
-            if set(endpoints) == set(self.endpoints):
+            is_same = set(endpoints) == set(self.endpoints)
+            setups = {each: self._prepare(self._config, each) for each in endpoints if not is_same}
+            self.configured = endpoints if why == "set" else self.configured
+            if is_same:
                 return
-            setups = {each: self._prepare(self._config, each) for each in endpoints}
             self._setups = {**self._setups, **setups}
             if self._channel is not None:
                 self._channel.set_endpoints(endpoints, is_deliberate=why == "set")

@@ -6,6 +6,7 @@ is reported and leaves the endpoints unchanged.
 Members may advertise addresses that this client cannot reach, such as a container's address, or
 that lead to another cluster, such as ``localhost``. Unless the client is already connected to one
 of the discovered endpoints, it therefore checks them on separate connections before switching.
+If all of them fail later, it returns to the configured endpoints as soon as one of those responds.
 """
 
 from __future__ import annotations
@@ -45,6 +46,9 @@ from .members import Member
 
 FIRST_BACKOFF_SECONDS: Final = 0.25
 """The initial backoff between DNS lookups while no endpoint is known. It doubles each time."""
+
+ENDPOINT_SECONDS: Final = 1.0
+"""The longest delay between two tries to return to the configured endpoints."""
 
 _NEEDS_TOKEN: Final = frozenset(
     {Code.UNAUTHENTICATED, Code.PERMISSION_DENIED, Code.INVALID_ARGUMENT}
@@ -106,6 +110,9 @@ class Discovery:
             random, first_seconds=FIRST_BACKOFF_SECONDS, max_seconds=config.reconnect_backoff_max
         )
         self._clock = clock
+        self._member_ids: Collection[int] = ()
+        self._advertised: set[Endpoint] = set()
+        """The configured endpoints that have been a member's own address."""
         self._resolver: SrvResolver | None = None
         if config.discovery_srv is not None:
             self._resolver = config.srv_resolver or dns_resolver(config.connect_timeout)
@@ -129,7 +136,13 @@ class Discovery:
                 yield from self._check_reachable(found, None, deadline)
             self._endpoint_set.change(found, "srv")
         else:
-            caller = self._caller.internal() if is_internal else self._caller
+            caller = self._caller
+            if not is_internal:
+                yield from self._fall_back(deadline)
+            elif self._fallbacks():  # the wait for an endpoint must not delay that
+                options = caller.options._replace(endpoint_timeout=ENDPOINT_SECONDS)
+                caller = caller.with_options(options)
+            caller = caller.internal() if is_internal else caller
             listed = yield from members.list_(caller, timeout=timeout)
             found = choose_endpoints(
                 listed, self._endpoint_set.endpoints, has_tls=self._config.has_tls
@@ -137,9 +150,36 @@ class Discovery:
             if not found:
                 raise DiscoveryFailed("no voting member advertises a usable client URL")
             found = isolated_endpoints(found, self._endpoint_set.endpoints)
-            yield from self._check_reachable(found, {member.id for member in listed}, deadline)
+            self._member_ids = {member.id for member in listed}
+            self._advertised.update(set(found).intersection(self._endpoint_set.configured))
+            yield from self._check_reachable(found, self._member_ids, deadline)
             self._endpoint_set.change(found, "sync")
         return self._endpoint_set.endpoints
+
+    def _fallbacks(self) -> list[Endpoint]:
+        """Return the configured endpoints that discovery has removed."""
+        in_use = self._endpoint_set.endpoints
+        return [each for each in self._endpoint_set.configured if each not in in_use]
+
+    def _fall_back(self, deadline: float, *, asks_members: bool = False) -> Flow[bool]:
+        """Return to the configured endpoints if only they work. Return whether it tried to."""
+        if not (fallbacks := self._fallbacks()):
+            return False
+        views = self._caller.channel.view()
+        for each in self._endpoint_set.endpoints:
+            view = views.get(each.url)
+            if view and (view.state is ConnectivityState.FAILING or view.status.reason):
+                continue
+            if not (asks_members and (yield from self._find_problem(each, None, deadline))):
+                return False
+        for each in fallbacks:
+            # The address of a former member may belong to a wiped one by now
+            ids = self._member_ids if each in self._advertised else None
+            # After a restore, a request with the old token would hang
+            if not (yield from self._find_problem(each, ids, deadline, has_token=False)):
+                self._endpoint_set.change(self._endpoint_set.configured, "fallback")
+                break
+        return True
 
     def _connected(self) -> set[str]:
         """Return the URLs of the connected endpoints."""
@@ -162,7 +202,12 @@ class Discovery:
         raise DiscoveryFailed(f"no member is reachable at the discovered addresses: {reasons}")
 
     def _find_problem(
-        self, endpoint: Endpoint, ids: Collection[int] | None, deadline: float
+        self,
+        endpoint: Endpoint,
+        ids: Collection[int] | None,
+        deadline: float,
+        *,
+        has_token: bool = True,
     ) -> Flow[str | None]:
         """Return why an endpoint does not lead to one of the members, or None if it does.
 
@@ -171,7 +216,7 @@ class Discovery:
         registration = visit(self._caller.channel, endpoint)
         seconds = min(self._config.connect_timeout, self._caller.left(deadline))
         current = self._caller.channel.login.session.token
-        token = current.metadata if current else ()
+        token = current.metadata if current and has_token else ()
         try:
             response: StatusResponse = yield Send(
                 registration.subchannel,
@@ -208,7 +253,7 @@ class Discovery:
             delay_seconds = self._next_delay(failures)
             if delay_seconds is None:
                 return
-            yield from self._sleep(delay_seconds)
+            yield from self._sleep(delay_seconds, has_failed=failures > 0)
 
     def _next_delay(self, failures: int) -> float | None:
         """Return the delay before the next attempt, with jitter, or None to stop."""
@@ -217,12 +262,23 @@ class Discovery:
         interval = self._config.sync_interval
         return None if interval is None else interval * self._random.uniform(0.9, 1.1)
 
-    def _sleep(self, seconds: float) -> Flow[None]:
-        """Sleep for the given time, or until the client is closed."""
+    def _sleep(self, seconds: float, *, has_failed: bool) -> Flow[None]:
+        """Sleep for the given time, or until the client is closed. Fall back if necessary."""
         channel = self._caller.channel
         until = self._clock() + seconds
         while channel.closed is None and (left := until - self._clock()) > 0:
-            yield AwaitChange(channel.dispatcher.version, left)
+            seen = channel.dispatcher.version
+            try:
+                # Only health_aware knows by itself that a connected member is silent
+                has_tried = yield from self._fall_back(math.inf, asks_members=has_failed)
+            except EtcdError:  # closed, or a certificate cannot be read at the moment
+                has_tried = True
+            has_failed = False
+            if has_tried:
+                until_next = self._clock() + ENDPOINT_SECONDS * self._random.uniform(0.5, 1.0)
+                yield from channel.dispatcher.wait_for(lambda: False, until_next)
+            else:
+                yield AwaitChange(seen, left)
 
     def _resolve_srv(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
         """Look up the SRV records for TLS and plaintext endpoints.
