@@ -23,8 +23,9 @@ RETRY_DELAY_SECONDS: Final = 1.0
 class KeyDeletion:
     """A watch on one key that runs until the key is deleted or :meth:`stop` is called.
 
-    It is callback-driven, so it needs no dedicated thread or task. ``on_deleted`` receives None for
-    a deletion, or the error that prevents watching the key.
+    It is callback-driven, so it needs no dedicated thread or task. ``on_deleted`` receives None, or
+    the error that ended the watch. ``on_unverified``, by default the same function, receives an
+    error that prevents reading the key.
     """
 
     def __init__(
@@ -32,11 +33,13 @@ class KeyDeletion:
         core: AsyncCore,
         own: KeyValue,
         on_deleted: Callable[[BaseException | None], None],
+        on_unverified: Callable[[Exception], None] | None = None,
     ) -> None:
         self._core = core
         self._context = core.caller.hook_context()
         self._own = own
         self._on_deleted = on_deleted
+        self._on_unverified = on_unverified or on_deleted
         self._watch: KeyWatch | None = None
         self._stopped = False
 
@@ -66,18 +69,22 @@ class KeyDeletion:
         if not isinstance(error, Compacted):  # an idle watch often falls behind a compaction
             await sleep(RETRY_DELAY_SECONDS)
         channel, revision = self._core.caller.channel, 0
+        refusal: Exception | None = None
         while not (self._stopped or channel.closed):
             try:
                 revision = await self._revision_if_exists()
                 break
             except Exception as failure:
                 if not retries_in_background(failure):
+                    refusal = failure
                     break
                 await sleep(retry_delay(failure))
         if self._stopped:
             return
         if revision:
             self.start(revision)
+        elif refusal is not None and not channel.closed:
+            self._on_unverified(refusal)
         else:
             self._on_deleted(channel.closed or error)
 

@@ -163,7 +163,7 @@ class Claim:
         self._raise_if_lost()
         joined = self._key.create(self._value)
         self._key.on_missing = partial(self._lost.end, LossReason.DELETED)
-        self._deletion = KeyDeletion(self._core, joined.own, self._on_deleted)
+        self._deletion = KeyDeletion(self._core, joined.own, self._on_deleted, self._on_unverified)
         self._deletion.start(joined.revision)
         if not joined.holds:
             self._deadline, self._holder = monotonic() + self._seconds_to_wait(), joined.holder
@@ -291,13 +291,13 @@ class Claim:
         lost.check()
 
     def _on_deleted(self, cause: BaseException | None = None) -> None:
-        """Record that the key was deleted, or that an error prevents watching it."""
+        """Record that the key was deleted, or that the client was closed."""
         assert self._lost is not None
         closed = isinstance(cause, ClientClosed)
         self._lost.end(LossReason.CLOSED if closed else LossReason.DELETED, cause)
 
     def _on_unverified(self, cause: Exception | None) -> None:
-        """Record that no read has found the key for one TTL."""
+        """Record that no read has found the key for one TTL, or that it cannot be read."""
         assert self._lost is not None
         self._lost.end(LossReason.after(cause), cause)
 

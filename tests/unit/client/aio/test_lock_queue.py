@@ -243,5 +243,5 @@ def test_a_key_that_cannot_be_watched_is_reported(how: str) -> None:
         candidate.loop.run_for(0)
     refused = PermissionDenied("...", code=Code.PERMISSION_DENIED)
     candidate.work(*[refused] * (how == "refused"))
-    expected = {"stopped": [], "closed": [ClientClosed]}.get(how, [Compacted])
-    assert [type(each) for each in reported] == expected
+    expected = {"refused": [PermissionDenied], "gone": [Compacted], "closed": [ClientClosed]}
+    assert [type(each) for each in reported] == expected.get(how, [])
