@@ -15,12 +15,14 @@ MIN_POLL_SECONDS: Final = 0.01
 """The shortest delay before a call checks again whether a connection attempt has started."""
 
 
-def reach(channel: Channel, endpoint: str, deadline: float) -> Flow[Subchannel]:
+def reach(
+    channel: Channel, endpoint: str, deadline: float, *, is_fresh: bool = False
+) -> Flow[Subchannel]:
     """Return the subchannel for a request to one endpoint. Raises KeyError for an unknown one.
 
     A call never fails because of an attempt that ended before the call began. For a name, it waits
-    until one address is connected or all have failed. If the balancer keeps no connection there, an
-    extra one is opened, which closes with its last registration.
+    until one address is connected or all have failed. If the balancer keeps no connection there, or
+    with ``is_fresh``, an extra one is opened, which closes with its last registration.
     """
     pool, dispatcher = channel.pool, channel.dispatcher
     with dispatcher.lock:
@@ -57,7 +59,7 @@ def reach(channel: Channel, endpoint: str, deadline: float) -> Flow[Subchannel]:
             each.record.backoff.due or now + (EAGER_SECONDS if name else 0) for each in members
         )
         yield AwaitChange(seen, min(max(MIN_POLL_SECONDS, due - now), deadline - now))
-    if best.state is State.IDLE:
+    if is_fresh or best.state is State.IDLE:
         return pool.open_once(best.endpoint, best.url)
     return best
 

@@ -74,6 +74,8 @@ class Call:
     """The metadata without the trace context, if the call has a span. :meta private:"""
     target: str | None = None
     """The only endpoint to use, bypassing the balancer. :meta private:"""
+    is_fresh: bool = False
+    """Whether a call with a ``target`` gets a new connection. :meta private:"""
     ambiguous_failures: list[AttemptError] | None = None
     """Collects the failed attempts that may have been applied. :meta private:"""
 

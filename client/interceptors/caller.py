@@ -279,15 +279,17 @@ class Caller:
         rpc: Rpc[Request, Reply],
         request: Request,
         timeout: Duration | None = None,
+        *,
+        is_fresh: bool = False,
     ) -> Flow[Reply]:
-        """Send a request to one endpoint, bypassing the balancer.
+        """Send a request to one endpoint, bypassing the balancer, optionally on a new connection.
 
         The request is resent only after a rejected token, or once if the server did not read it.
         """
         if not isinstance(endpoint, str):  # None would let the balancer pick
             raise InvalidArgument(f"endpoint must be a valid string; got {endpoint!r}")
         call = self._new_call(rpc, request, timeout)
-        call.target = endpoint
+        call.target, call.is_fresh = endpoint, is_fresh
         response: Reply = yield from self._chain(call)
         return response
 

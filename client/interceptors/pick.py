@@ -125,7 +125,7 @@ def _send_to_target(
     """Send an attempt to the endpoint that the application chose, without the balancer."""
     channel = tracker.channel
     try:
-        subchannel = yield from reach(channel, target, call.deadline)
+        subchannel = yield from reach(channel, target, call.deadline, is_fresh=call.is_fresh)
     except ConfigError as error:
         raise InvalidArgument(f"endpoint: {error.problem}") from error
     except KeyError:

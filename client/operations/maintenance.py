@@ -8,24 +8,29 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, TypeVar
+from typing import Any, Final, TypeVar
 
 from google.protobuf.message import Message
 
 from ...balancers.api import Consistency
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
+from ...protos.errors import NOT_LEADER
 from ...protos.rpc import Rpc
 from ..arguments import Duration, is_text, set_numbers
 from ..channel.targets import member_urls
 from ..error_handler.decision import Idempotency
-from ..errors import CallError, InvalidArgument
+from ..errors import CallError, InvalidArgument, Refused
 from ..interceptors.caller import Caller
 from ..results import Header
 from ..runtime.flow import Flow
 from .members import MemberLike, id_of
 
 Response = TypeVar("Response", bound=Message)
+
+MAX_LEADER_TRIES: Final = 40
+"""Behind a proxy or a load balancer, only chance leads to the leader. A random choice among five
+members misses it this often in 1 of 7,500 cases."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -210,9 +215,18 @@ def move_leader(
     """Transfer leadership to another voting member."""
     request = pb.MoveLeaderRequest(targetID=id_of(target, "target"))
     deadline = caller.deadline(timeout)
+    tries = 1
     if endpoint is None:
-        endpoint = yield from _leader_endpoint(caller, deadline)
-    yield from caller.at(endpoint, rpcs.MAINTENANCE_MOVE_LEADER, request, caller.left(deadline))
+        endpoint, tries = (yield from _leader_endpoint(caller, deadline)), MAX_LEADER_TRIES
+    for number in range(1, tries + 1):
+        try:
+            left, rpc = caller.left(deadline), rpcs.MAINTENANCE_MOVE_LEADER
+            yield from caller.at(endpoint, rpc, request, left, is_fresh=number > 1)
+            return
+        except Refused as refused:
+            is_last = number == tries or caller.now() + refused.elapsed_seconds * 3 >= deadline
+            if refused.text != NOT_LEADER.text or is_last:
+                raise
 
 
 def validate_downgrade(
@@ -257,21 +271,25 @@ def _check_version(value: str) -> str:
 
 
 def _leader_endpoint(caller: Caller, deadline: float) -> Flow[str]:
-    """Find the leader's endpoint, falling back to the last endpoint without checking it.
+    """Find the leader's endpoint, or else one that responds, which may be a proxy.
 
-    If that endpoint is not the leader either, it rejects the request. Each endpoint gets an equal
-    share of the remaining time, so an unresponsive member cannot use up the whole timeout.
+    Each endpoint gets an equal share of the remaining time, so an unresponsive member cannot use up
+    the whole timeout.
     """
     endpoints = yield from member_urls(caller.channel, caller.now() + caller.left(deadline) / 2)
-    for index, endpoint in enumerate(endpoints[:-1]):
-        share = caller.left(deadline) / (len(endpoints) - index)
+    fallback = endpoints[-1]
+    for index, endpoint in enumerate(endpoints):
+        if endpoint == fallback:  # no other one has responded
+            break
+        share = caller.left(deadline) / (len(endpoints) + 1 - index)
         try:
             found = yield from status(caller, endpoint, timeout=share)
         except CallError:
             continue
         if found.leader == found.header.member_id:
             return endpoint
-    return endpoints[-1]
+        fallback = endpoint
+    return fallback
 
 
 def _alarms_of(response: pb.AlarmResponse) -> tuple[Alarm, ...]:

@@ -115,7 +115,7 @@ class Maintenance(ServiceBase[SyncCore]):
         Args:
             target: The new leader or its ID.
             endpoint: The current leader's endpoint. Only the leader accepts this request. None
-                searches the client's endpoints for the leader.
+                searches the client's endpoints for the leader, even behind a proxy.
             timeout: Total timeout in seconds. None uses the client's ``timeout``.
 
         Raises:
