@@ -129,9 +129,21 @@ class CloseCandidates(NamedTuple):
     endpoint: Endpoint
 
 
+class CheckStreams(NamedTuple):
+    """Action: from now on, let each new watch stream ask its member for a sign of life.
+
+    A stream without a response reports :class:`CallOverdue`, and moves if another one gets one.
+
+    Args:
+        interval_seconds: The time between two checks of a stream. Zero disables them.
+    """
+
+    interval_seconds: float
+
+
 Action: TypeAlias = Connect | Disconnect | Drain | Probe | SetBalancerTimer
 
 RequestAwareAction: TypeAlias = (
-    Action | CheckQuorum | FindLeader | WakeCalls | OpenCandidate | CloseCandidates
+    Action | CheckQuorum | FindLeader | WakeCalls | OpenCandidate | CloseCandidates | CheckStreams
 )
 """The actions of a :class:`RequestAwareBalancer`."""

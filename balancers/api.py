@@ -43,6 +43,7 @@ from typing import Literal, NamedTuple, Protocol, TypeAlias
 from .actions import (
     Action,
     CheckQuorum,
+    CheckStreams,
     CloseCandidates,
     Connect,
     Disconnect,
@@ -93,6 +94,7 @@ __all__ = [
     "CallWaiting",
     "CandidateConnected",
     "CheckQuorum",
+    "CheckStreams",
     "CloseCandidates",
     "Connect",
     "Connected",
@@ -222,6 +224,10 @@ class Balancer(Protocol):
             The status of each endpoint.
         """
         ...
+
+
+class Omitted(float):
+    """A default value that can be told apart from the same number passed explicitly."""
 
 
 MonotonicReads: TypeAlias = Literal["off", "best_effort", "strict"]

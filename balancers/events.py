@@ -154,7 +154,7 @@ class HandshakeCompleted(NamedTuple):
 
 
 class CallOverdue(NamedTuple):
-    """Event: a call that is safe to retry is still waiting for this endpoint. It may repeat."""
+    """Event: a stream or a call that is safe to retry waits for this endpoint. It may repeat."""
 
     endpoint: Endpoint
     is_bulky: bool = False
@@ -162,7 +162,7 @@ class CallOverdue(NamedTuple):
 
 
 class GoingAway(NamedTuple):
-    """Event: a connection with streams got a GOAWAY. They stay on it until a :class:`Drain`."""
+    """Event: a member with streams has sent GOAWAY. They stay on it until a :class:`Drain`."""
 
     endpoint: Endpoint
 

@@ -15,7 +15,7 @@ from typing import Any, Final, Protocol, TypeAlias, cast
 from tenacity.wait import wait_base
 
 from ..balancers.adapter import is_request_aware
-from ..balancers.api import Balancer
+from ..balancers.api import Balancer, Omitted
 from ..balancers.health_aware import HealthAware, HealthAwareOptions
 from ..balancers.pinned_multi import PinnedMulti
 from ..balancers.pinned_single import PinnedSingle
@@ -92,11 +92,7 @@ def as_wait_strategy(rule: RetryRule) -> Wait:
     )
 
 
-class _Omitted(float):
-    """A default value that can be told apart from the same number passed explicitly."""
-
-
-_SHARE_OF_TABLE: Final = _Omitted(1.0)
+_SHARE_OF_TABLE: Final = Omitted(1.0)
 
 
 @dataclass(frozen=True, repr=False)
@@ -131,7 +127,7 @@ class BalancingPolicy:
             raise ConfigError("table", f"must be an ErrorTable; got {self.table!r}")
         if missing := [cause.name for cause in Cause if cause not in self.table.rows]:
             raise ConfigError("table", f"has no row for {', '.join(missing)}")
-        if isinstance(self.first_attempt_share, _Omitted):
+        if isinstance(self.first_attempt_share, Omitted):
             object.__setattr__(self, "first_attempt_share", self.table.first_attempt_share)
         share = self.first_attempt_share
         if isinstance(share, bool) or not isinstance(share, int | float) or not 0 < share <= 1:

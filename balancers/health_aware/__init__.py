@@ -13,7 +13,7 @@ that defines it.
 - latency.py has the latency estimates.
 - selection.py chooses among eligible members by zone, latency and load.
 - leader.py sends writes to the leader, and holds them while the leader is in doubt.
-- stream_checks.py moves streams off members that fall behind.
+- stream_checks.py checks the members that have streams or overdue calls.
 - options.py has the options and the tuning constants.
 """
 

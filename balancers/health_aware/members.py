@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from math import inf
 
-from ..api import Endpoint, EndpointsChanged, RequestKind
+from ..api import Endpoint, EndpointsChanged, PickInfo, RequestKind
 from ..timing import ClusterLatency, overdue_after
 from .health import MemberHealth
 from .latency import Latencies
@@ -27,7 +27,9 @@ class Member:
         self.in_flight = 0
         """Picks without a ``done``. If the endpoint was removed and added again, ``done`` may also
         arrive for an older pick. Invariant: never negative."""
-        self._last_kind: RequestKind | None = None
+        self.last_request = PickInfo(RequestKind.STREAM)
+        """The latest request that the member was picked for."""
+        self.picked_at = -inf
         self.waiting_since = inf
         """The start of the current period with requests in flight but no responses."""
         self.confirmed_at = -inf
@@ -69,7 +71,7 @@ class Member:
     @property
     def awaits_write(self) -> bool:
         """Whether the latest request is a write, and may still be in flight."""
-        return self.in_flight > 0 and self._last_kind is RequestKind.WRITE
+        return self.in_flight > 0 and self.last_request.kind is RequestKind.WRITE
 
     @property
     def serves_locally(self) -> bool:
@@ -100,8 +102,8 @@ class Member:
     def set_streams(self, streams: int) -> None:
         self.streams = streams
 
-    def on_pick(self, kind: RequestKind, now: float) -> None:
-        self._last_kind = kind
+    def on_pick(self, request: PickInfo, now: float) -> None:
+        self.last_request, self.picked_at = request, now
         self.in_flight += 1
         if self.waiting_since > now:
             self.waiting_since = now

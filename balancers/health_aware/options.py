@@ -77,8 +77,12 @@ QUICK_CANDIDATES: Final = 6
 random, all of them land on the faulty one in 1 of 729 cases."""
 REDIAL_GROWTH: Final = 1.5
 """The factor by which the delay of each further candidate grows."""
-MIN_MOVE_SECONDS: Final = 1.0
-"""The minimum interval between moves after GOAWAY. Proxies send one every so many requests."""
+CANDIDATE_SPACING: Final = 8
+"""The factor by which each further member that the client is connected to delays the candidates.
+If several members are silent, an election is more likely than a lack of connections."""
+QUORUM_CHECK_SECONDS: Final = 20.0
+"""The default interval between quorum checks for streams. One costs etcd as much as six checks on
+the stream itself."""
 
 # The leader
 

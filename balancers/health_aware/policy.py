@@ -12,11 +12,13 @@ from ..api import (
     CallOverdue,
     CallWaiting,
     CandidateConnected,
+    CheckStreams,
     Connect,
     Connected,
     Disconnect,
     Disconnected,
     DoneInfo,
+    Drain,
     Endpoint,
     EndpointsChanged,
     EndpointStatus,
@@ -61,6 +63,7 @@ class Policy:
 
     def __init__(self, random: Random, options: HealthAwareOptions) -> None:
         self._is_leader_aware = options.leader_aware
+        self._stream_check_seconds = float(options.stream_check_interval)
         self.members = members = Members(options)
         self._startup = Startup(random, options, members)
         self._prober = prober = Prober(random, options, members)
@@ -125,12 +128,13 @@ class Policy:
                 actions += self._startup.request_stalled(now)
                 if is_bulky and not self.members.latency.is_overloaded(now):
                     self._redialer.replace(member, now)
-                actions += self._redialer.stalled(member, now)
+                actions += self._stream_checks.call_overdue(member, now)
+            case EndpointsChanged():
+                actions = [CheckStreams(self._stream_check_seconds)]
             case Connected(endpoint) if endpoint in known:
                 actions = self._redialer.confirm(now)
-            case GoingAway(endpoint) | Disconnected(endpoint) if member := known.get(endpoint):
-                # grpcio reports a GOAWAY as a lost connection
-                actions = self._stream_checks.going_away(member, now)
+            case GoingAway(endpoint) if endpoint in known:
+                actions = [Drain(endpoint)]  # a member waits for its streams before it stops
             case QuorumChecked(endpoint, report) if member := known.get(endpoint):
                 actions = self._quorum_checked(member, report, now)
             case CandidateConnected(endpoint, identity) if member := known.get(endpoint):
@@ -199,7 +203,7 @@ class Policy:
                 member = self._selector.choose(kind, now)
             if member is None and (member := self._choose_otherwise(request, now, tried)) is None:
                 return None
-        member.on_pick(kind, now)
+        member.on_pick(request, now)
         if (
             leader.doubt_at == inf
             and kind is not _SERIALIZABLE

@@ -1,13 +1,13 @@
 """Failover behind a load balancer, where only a new connection can reach another member.
 
-Rule 1: candidates. If all endpoints lead to one member, and that member is silent or rejects
-requests, the client opens *candidate* connections. The driver switches to the first that passes a
-quorum check. If the existing connection reaches a quorum first, the candidates are closed.
+Rule 1: candidates. While no connection reaches a quorum, the client opens *candidate* connections.
+The driver switches to the first that passes a quorum check. If an existing connection reaches a
+quorum first, the candidates are closed.
 
 Rule 2: pace. A candidate may land on the same member, so the first few follow each other quickly.
 Later ones are rarer and wait longer, especially while members accept them. A candidate that has
 reached another member gets the time for an election before the next one, so that an election does
-not cause a reconnect storm.
+not cause a reconnect storm. For the same reason, each further connected member slows the pace.
 
 Rule 3: memory. A member behind a congested link passes a check on every new connection. If the
 client has to move again soon, its first few candidates therefore count only at a third member.
@@ -27,6 +27,7 @@ from ..api import CloseCandidates, OpenCandidate, RequestAwareAction
 from ..timing import MEMORY_SECONDS
 from .members import Member, Members
 from .options import (
+    CANDIDATE_SPACING,
     ELECTION_SECONDS,
     JITTER,
     LOW_BANDWIDTH_SECONDS,
@@ -71,16 +72,9 @@ class Redialer:
     def __repr__(self) -> str:
         return f"<Redialer {self.state.name}, {self._opened} candidates>"
 
-    @property
-    def is_needed(self) -> bool:
-        """Whether all endpoints lead to one member."""
-        return len({each.member_id or each.endpoint for each in self._members}) == 1
-
-    def stalled(self, member: Member, now: float) -> list[RequestAwareAction]:
-        """Check the member of an overdue call, unless it has just reached a quorum."""
-        if not self.is_needed or now < member.quorum_response_at + self._options.probe_timeout:
-            return []
-        return self._search.check(member, now) + self.step(now)
+    def _count_members(self) -> int:
+        """Return the number of members that the connections reach, or else of the endpoints."""
+        return len({e.member_id or e.endpoint for e in self._members.fallback or self._members})
 
     def write_timed_out(
         self, member: Member, sent_at: float, now: float, *, is_bulky: bool
@@ -91,8 +85,8 @@ class Redialer:
             self.replace(member, now)
 
     def replace(self, member: Member, now: float) -> None:
-        """Start looking for another member, whatever the checks say."""
-        if self.is_needed and member.member_id and now >= self._replace_allowed_at:
+        """Start looking for another member, whatever the checks say, unless one is connected."""
+        if self._count_members() == 1 and member.member_id and now >= self._replace_allowed_at:
             self._begin(now, now)
             self.state = RedialState.REPLACING
             self._replace_allowed_at = now + self._search.timeout(now)
@@ -109,14 +103,20 @@ class Redialer:
     def step(self, now: float) -> list[RequestAwareAction]:
         """Open a candidate if one is due. Call this while a request or stream is not served."""
         members = self._members
-        if not self.is_needed:
-            self._stop_replacing()
-            return []
         pool, timeout = members.fallback or list(members), self._search.timeout(now)
+        if not pool:
+            return []
+        if (connected := self._count_members()) > 1:
+            self._stop_replacing()
+        spacing = self._options.silence * CANDIDATE_SPACING ** (connected - 1)
+        interval = max(members.search_interval(now), min(spacing, self._options.probe_interval))
         has_lapsed = now > self.due_at + timeout
         if self.state is RedialState.IDLE or has_lapsed:
             started_at = min(now, *(self._search.pending_since(each, now) for each in pool))
-            self._begin(started_at, started_at + members.search_interval(now))
+            self._begin(started_at, started_at + interval)
+        # A lost connection brings the next candidate forward
+        if not self._opened:
+            self.due_at = min(self.due_at, self._started_at + interval)
         if now < self.due_at:
             return []
         if self.state is RedialState.REPLACING and self._opened >= QUICK_CANDIDATES:
@@ -125,7 +125,7 @@ class Redialer:
         self._opened += 1
         member = pool[self._opened % len(pool)]
         delay = max(
-            members.search_interval(now),
+            interval,
             self._backoff(self._opened, self._options.probe_timeout),
             self._backoff(self._accepted, self._options.probe_interval),
         )

@@ -1,21 +1,22 @@
-"""Checks of the members that serve a client's streams.
+"""Quorum checks of the members that serve a client's streams, or that keep a call waiting.
 
-A watch on a hung, partitioned or lagging member looks like a watch without events. A quorum check
-tells them apart.
+A watch on a partitioned or lagging member looks like a watch without events. A quorum check tells
+them apart. It is expensive, so by default the streams' own checks look for hung members, and etcd
+ends the streams of a member without a leader.
 
-Rule 1: cost. A client checks one member (the *host*) per interval. A successful request that needs
-a quorum replaces the check.
+Rule 1: cost. A client checks one member (the *host*) per interval, and any member that owes an
+overdue response. A successful request that needs a quorum replaces the check.
 
 Rule 2: moving. While the host is silent, the client searches for another member that passes a
-check. The streams move only if there is such a healthy peer and the host still does not respond.
-During an election or an overload, all members are slow, and nothing moves.
+check. The host is ejected, and its streams move, only if there is such a healthy peer and the host
+still does not respond. During an election or an overload, all members are slow, and nothing moves.
 
 Rule 3: backoff. The interval and the timeout follow from the faster of the last two checks. One
 slow check therefore changes little, and one fast check ends most of the backoff. So do fast writes
 to any member.
 
-Rule 4: consolidation. Several hosts take turns, which delays the detection. So after a fast check,
-the streams on the other members move to that host.
+Rule 4: consolidation. Several hosts take turns, which delays the detection. So after a fast
+routine check, the streams on the other members move to that host.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from enum import Enum, auto
 from math import inf
 from random import Random
 
-from ..api import Drain, RequestAwareAction
+from ..api import Drain, Omitted, RequestAwareAction
 from ..timing import LATENCY_MULTIPLE, MEMORY_SECONDS, Estimate, overdue_after
 from .detector import FailureDetector
 from .members import Member, Members
@@ -32,7 +33,7 @@ from .options import (
     GRACE_SECONDS,
     JITTER,
     MAX_MILD_BACKOFF,
-    MIN_MOVE_SECONDS,
+    QUORUM_CHECK_SECONDS,
     SLOWDOWN_MULTIPLE,
     HealthAwareOptions,
 )
@@ -72,13 +73,15 @@ class StreamChecks:
         self.due_at = inf
         """When :meth:`advance` must run next, unless an event comes first."""
         self._check_at = -inf
-        self._last_goaway = "", -inf
+        seconds = options.stream_check_interval
+        self._base_seconds = QUORUM_CHECK_SECONDS if isinstance(seconds, Omitted) else seconds
         self._consolidated: set[Member] = set()
         """The hosts that the client has tried to consolidate since it last had only one."""
         self._consolidated_streams = 0
         """The number of streams at the last try, which has succeeded once a host has that many."""
         self._host: Member | None = None
         """The member that is being checked."""
+        self._is_routine = False
         self.state = StreamState.IDLE
         self._started_at = self._suspect_at = inf
         self._last_check = Estimate(MEMORY_SECONDS)
@@ -87,14 +90,14 @@ class StreamChecks:
     def __repr__(self) -> str:
         return f"<StreamChecks {self.state.name}>"
 
-    def going_away(self, member: Member, now: float) -> list[RequestAwareAction]:
-        """Move the streams off a draining connection, since a member waits for them to stop."""
-        endpoint, moved_at = self._last_goaway
-        is_repeated = endpoint == member.endpoint and now < moved_at + MIN_MOVE_SECONDS
-        if not member.streams or is_repeated:
+    def call_overdue(self, member: Member, now: float) -> list[RequestAwareAction]:
+        """Check a member, unless it has just reached a quorum, or the call is retried anyway."""
+        has_peer = not all(each is member or each.is_late(now) for each in self._members.rotation)
+        is_retried = has_peer and (member.health.is_out or member.last_request.is_small)
+        is_recent = now < member.quorum_response_at + self._options.probe_timeout
+        if self._host or (is_retried and not member.streams) or is_recent:
             return []
-        self._last_goaway = member.endpoint, now
-        return [Drain(member.endpoint)]
+        return self._start(member, now, is_routine=False) if member.health.is_connected else []
 
     def advance(self, now: float) -> list[RequestAwareAction]:
         """Take the next step after a timer or any other event."""
@@ -104,8 +107,8 @@ class StreamChecks:
         if (host := self._host) is not None:
             if host.confirmed_at >= self._started_at:
                 self._confirmed(host, now)
-                actions = self._consolidate(host, now)
-            elif host.streams and host in self._members.fallback:
+                actions = self._consolidate(host, now) if self._is_routine else []
+            elif (host.streams or host.in_flight) and host in self._members.fallback:
                 return self._await_host(host, now)
             self._host, self.state = None, StreamState.IDLE
         return [*actions, *self._start_when_due(now)]
@@ -115,7 +118,8 @@ class StreamChecks:
         seconds = host.quorum_response_at - host.confirmed_at
         self._latency.sustain(min(seconds, self._members.best_write_latency(now)), now)
         self._last_check.set(seconds, now)
-        self._check_at = max(host.confirmed_at + self._interval(now), now)
+        if host.streams:
+            self._check_at = max(host.confirmed_at + self._interval(now), now)
 
     def _consolidate(self, host: Member, now: float) -> list[RequestAwareAction]:
         """Move the other streams to a host. A subclass may spread them, so try each host once."""
@@ -132,7 +136,7 @@ class StreamChecks:
         return []
 
     def _start_when_due(self, now: float) -> list[RequestAwareAction]:
-        interval = self._options.stream_check_interval
+        interval = self._base_seconds
         hosts = [each for each in self._members.fallback if each.streams]
         if not hosts or not interval:
             self.due_at = inf
@@ -146,17 +150,19 @@ class StreamChecks:
         if now < self._check_at:
             self.due_at = self._check_at
             return []
+        return self._start(host, now, is_routine=True)
+
+    def _start(self, host: Member, now: float, *, is_routine: bool) -> list[RequestAwareAction]:
         if now >= self._latency.expires_at:  # the first check must not count alone
             self._latency.sustain(self._members.latency.get(now), now)
         actions = self._search.check(host, now)
         self._host, self._started_at = host, self._search.pending_since(host, now)
-        self.due_at = self._suspect_at = self._started_at + self._overdue_after(now)
-        self.state = StreamState.CHECKING
+        self.due_at = self._suspect_at = max(self._started_at + self._overdue_after(now), now)
+        self.state, self._is_routine = StreamState.CHECKING, is_routine
         return [*actions, *self._await_host(host, now)]
 
     def _await_host(self, host: Member, now: float) -> list[RequestAwareAction]:
         """Wait for the host's response, and move the streams soon after a peer has responded."""
-        self._check_at = now
         if self.state is StreamState.CHECKING and now >= self._suspect_at:
             self.state, self.due_at = StreamState.SEARCHING, inf
         has_peer = any(each.confirmed_at >= self._suspect_at for each in self._members.fallback)
@@ -165,9 +171,11 @@ class StreamChecks:
         if now < self.due_at:
             return []
         self._host, self.state = None, StreamState.IDLE
-        self.due_at = self._check_at = now + self._interval(now)
-        actions = self._detector.eject(host, "no response to a stream check", now)
-        return [*(actions or [Drain(host.endpoint)]), *self._prober.probe(host, now)]
+        self._check_at = now + self._interval(now)
+        check = "stream" if host.streams else "quorum"
+        actions = self._detector.eject(host, f"no response to a {check} check", now)
+        actions = [*(actions or [Drain(host.endpoint)]), *self._prober.probe(host, now)]
+        return [*actions, *self._start_when_due(now)]
 
     def _overdue_after(self, now: float) -> float:
         """Return the seconds after which the host counts as silent."""
@@ -175,7 +183,7 @@ class StreamChecks:
         return max(self._options.silence, rising, SLOWDOWN_MULTIPLE * self._latency.get(now))
 
     def _interval(self, now: float) -> float:
-        base, latency = self._options.stream_check_interval, self._latency.get(now)
+        base, latency = self._base_seconds, self._latency.get(now)
         mild = min(base + LATENCY_MULTIPLE * latency, MAX_MILD_BACKOFF * base)
         severe = min(SLOWDOWN_MULTIPLE * latency, self._options.probe_interval)
         return max(mild, severe) * self._random.uniform(1.0, 1.0 + JITTER)

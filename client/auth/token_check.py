@@ -19,6 +19,7 @@ from weakref import WeakKeyDictionary
 
 from ...protos.etcdserverpb import TxnRequest, TxnResponse
 from ...protos.rpcs import KV_TXN
+from ..error_handler.attempt_timeouts import PROXY_TRIES
 from ..error_handler.classification import TOKEN_REJECTIONS, is_unanswered
 from ..runtime.dispatcher import Dispatcher
 from ..runtime.flow import (
@@ -119,10 +120,11 @@ class TokenChecks:
             if self.awaited.pop(connection, None) or connection in token.rejected_by:
                 self._dispatcher.announce()
 
-        flow = with_metadata(self._check(connection, token), self._metadata)
+        tries = PROXY_TRIES if connection.has_proxy else 1
+        flow = with_metadata(self._check(connection, token, tries), self._metadata)
         self._dispatcher.spawn(flow, end, failed=lambda _: None)
 
-    def _check(self, connection: Stub, token: Token) -> Flow[None]:
+    def _check(self, connection: Stub, token: Token, tries: int) -> Flow[None]:
         """Send an empty transaction, which a member serves locally after it has checked a token."""
         empty = Send(connection, KV_TXN, TxnRequest(), CHECK_SECONDS, token.metadata)
         try:
@@ -131,7 +133,10 @@ class TokenChecks:
             outcome = failed.with_traceback(None)
         if type(request := outcome) is InFlight:
             try:
-                if (yield from self._hangs(connection, request)):
+                hangs = yield from self._hangs(connection, request)
+                if hangs and tries > 1:  # a proxy may have sent only the first to a hung member
+                    return (yield from self._check(connection, token, tries - 1))
+                if hangs:
                     token.rejected_by.add(connection)
                     self._login.renew_if_rejected(connection)  # before it hangs on other members
                     self._on_hang()

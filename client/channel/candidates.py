@@ -57,7 +57,7 @@ class Candidates(NamedTuple):
         candidate, clock = requests.subchannel, self.dispatcher.clock
         deadline = clock() + requests.seconds
         identity = yield from identify(requests)
-        if isinstance(identity, str) or identity.is_learner:
+        if isinstance(identity, str) or identity.is_learner or candidate.info.lacks_etcd:
             return None
         if self.guard.cluster_id not in (0, identity.cluster_id):
             return None

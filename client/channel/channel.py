@@ -91,6 +91,7 @@ class Channel:
         )
         self._candidates = Candidates(self, self.pool, *parts)
         self._balancer_timer_at = inf
+        self.stream_check_seconds = 0.0
         self._held: set[object] = set()
         """The calls whose writes the balancer is holding."""
         self._total_held = 0
@@ -154,12 +155,14 @@ class Channel:
 
     def done(self, subchannel: Subchannel, outcome: DoneInfo, now: float) -> None:
         """Report the outcome of a call that :meth:`pick` found a subchannel for."""
-        failure = outcome.failure
+        failure, header = outcome.failure, outcome.header
         with self.dispatcher.lock:
             subchannel.record.calls += 1
             subchannel.in_flight -= 1
             if not subchannel.in_flight:
                 subchannel.touch(self._idle_clock())
+            if header is not None and header.member_id != subchannel.member_id:
+                subchannel.observe_member(header.member_id)
             if failure is None and outcome.request.is_small:
                 if self._measures_latency:
                     self.latency.set(outcome.seconds, now)
@@ -313,6 +316,8 @@ class Channel:
                     self._candidates.open(url, seconds)
                 case api.CloseCandidates(url):
                     self._candidates.close(url)
+                case api.CheckStreams(seconds):
+                    self.stream_check_seconds = seconds
                 case api.WakeCalls():
                     self.dispatcher.announce()
                 case api.SetBalancerTimer(moment):

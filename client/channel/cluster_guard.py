@@ -16,6 +16,9 @@ endpoint still reports that one.
 
 Rule 4: pin. A configured ID never changes.
 
+Rule 5: other servers. An endpoint without etcd's API is excluded once another has etcd. It serves
+only if no other one is left to try, so that calls fail at once with its error.
+
 A lone endpoint is always a majority, so it needs no check unless the ID is pinned. Its responses
 reveal the ID.
 """
@@ -44,6 +47,7 @@ RECHECK_SECONDS: Final = 2.0
 """The time in which a connection must repeat its ID when another cluster first appears."""
 
 NO_ID: Final = "does not report a cluster ID, but cluster_id is set"
+NO_ETCD: Final = "does not serve etcd's API; it is another service, or a proxy without a route"
 
 
 class Trust(Enum):
@@ -96,6 +100,7 @@ class ClusterGuard:
         self._trust = Trust.UNDECIDED
         self._was_confirmed = False
         """Whether the history's ID had a majority."""
+        self._has_met_etcd = False
         self._overturned_id = 0
         self._lists: dict[int, MemberList | None] = {}
         """The member list of each candidate, or None while it is being read."""
@@ -156,7 +161,7 @@ class ClusterGuard:
         """Start over if the application has removed every endpoint of the current cluster."""
         remaining = {self._last_report(each) for each in subchannels}
         if not self._is_pinned and not (self.cluster_id and self.cluster_id in remaining):
-            self.cluster_id, self._trust = 0, Trust.UNDECIDED
+            self.cluster_id, self._trust, self._has_met_etcd = 0, Trust.UNDECIDED, False
 
     def elect(
         self, subchannels: Sequence[Subchannel], now: float, reported: int, has_waited: bool
@@ -190,8 +195,15 @@ class ClusterGuard:
         admitted last, so that no waiting call finds only a learner.
         """
         identified = [(each, each.identity) for each in subchannels if each.identity is not None]
+        self._has_met_etcd |= any(identity.member_id for _, identity in identified)
+        is_dialing = any(
+            _is_connecting(each) and each.state not in (State.IDLE, State.EXCLUDED)
+            for each in subchannels
+        )
         for subchannel, (found, *_) in sorted(identified, key=lambda pair: pair[1].is_learner):
             problem, record = self._problem(found) if self.is_enabled else "", subchannel.record
+            if problem == "" and subchannel.info.lacks_etcd:
+                problem = NO_ETCD if self._has_met_etcd else None if is_dialing else ""
             if problem and problem != record.reason and found and self.cluster_id:
                 self._log(events.wrong_cluster, subchannel.url, found, self.cluster_id)
             if problem and (problem != record.reason or record.backoff.due is None):

@@ -31,10 +31,16 @@ class EarlyCall(NamedTuple):
     url: str
     callables: Mapping[Rpc[Any, Any], Callable[..., Any]]
     sent_at: float
+    has_proxy: bool = False
 
 
 class MessageStream(Protocol):
     """An open stream. Iterating over it yields the responses."""
+
+    @property
+    def missing_bytes(self) -> int:
+        """The rest of a message that has begun to arrive, or 0 if the transport cannot tell."""
+        ...
 
     def send(self, message: Any) -> None:
         """Send a request without blocking."""

@@ -56,6 +56,8 @@ silently. etcd allows no pings on a connection without streams, so only a call c
 call would use up its whole timeout and, if it is a write, have an unknown outcome. Such idle limits
 are commonly a minute or more, while a new connection costs milliseconds."""
 
+REVIEW_SECONDS: Final = 1.0
+"""The time in which a new connection can show that the member behind a GOAWAY is still serving."""
 
 CONNECTION_LOST: Final = "the connection was lost"
 CHECKING: Final = "waiting for the cluster ID check"
@@ -121,6 +123,7 @@ class Pool:
     def redial(self, old: Subchannel) -> None:
         """Replace a subchannel with a new connection attempt."""
         self.replace(old, new := old.successor(), State.DRAINING)
+        new.predecessor = old if old.has_movable_streams else old.predecessor
         self._begin(new)
         self._dispatcher.defer(self._open, new)
 
@@ -369,6 +372,8 @@ class Pool:
         if is_up and not subchannel.info.is_learner:
             self._checks.tokens.connected(subchannel, is_first=not record.backoff.has_ever_failed)
         with self._dispatcher.lock:
+            if subchannel.predecessor is not None:
+                self._review_streams(subchannel, subchannel.predecessor, is_up=is_up)
             is_new = is_up and subchannel.state in (State.DIALING, State.FAILED)
             must_identify = is_new and self.checks_identity
             if subchannel.state is State.CANDIDATE and not is_up:
@@ -378,8 +383,6 @@ class Pool:
             ):
                 return
             elif is_draining:
-                if any(each.can_move for each in subchannel.registrations):
-                    self._listener.report(api.GoingAway(subchannel.url))
                 self.redial(subchannel)
             elif not is_up:
                 self._fail(subchannel, state, reason)
@@ -395,6 +398,25 @@ class Pool:
         if must_identify:
             self._identify(subchannel, early_call)
         self._dispatcher.publish()
+
+    def _review_streams(self, new: Subchannel, old: Subchannel, *, is_up: bool) -> None:
+        """Report a GOAWAY once the next attempt has ended, unless it came from a proxy.
+
+        Proxies send one every so many requests. A member that is stopping accepts no connection.
+        """
+
+        def then(result: api.Identity | str) -> None:
+            if isinstance(result, str) or not (new.has_proxy or result.member_id == old.member_id):
+                with self._dispatcher.lock:
+                    self._listener.report(api.GoingAway(old.url))
+                self._dispatcher.publish()
+
+        new.predecessor = None
+        if old.has_movable_streams and not (is_up and new.has_proxy):
+            if is_up and old.member_id:
+                self._dispatcher.defer(self._checks.start, identify, new, then, str, REVIEW_SECONDS)
+            else:
+                self._listener.report(api.GoingAway(old.url))
 
     def accepts(self, subchannel: Subchannel, cluster_id: int) -> bool:
         """Check the cluster ID of a response, and return whether the response may be used.

@@ -16,6 +16,8 @@ class ServerInfo:
     identity: Identity | None = None
     """The cluster and member ID, once the connection has reported them."""
     is_learner: bool = False
+    lacks_etcd: bool = False
+    """Whether the server implements neither Txn nor Status."""
     version: str | None = None
     is_grpc_proxy: bool = False
     rejects_member_list: bool = False

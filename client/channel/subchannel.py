@@ -86,6 +86,13 @@ class EndpointRecord:
     failures: int = 0
     health: Health | None = None
     """The result of the last probe."""
+    has_proxy: bool = False
+    """Whether one connection has reached several members, so a proxy balances each request."""
+
+    @property
+    def has_served(self) -> bool:
+        """Whether etcd has ever responded at this endpoint."""
+        return self.calls > self.failures or bool(self.identity.member_id)
 
     def set_health(self, health: Health | None) -> None:
         self.health = health
@@ -113,6 +120,10 @@ class Subchannel:
         self.handle: Any = None
         """The transport's :class:`.Connection`, or None if there is none."""
         self.callables = Callables(self)
+        self.member_id = 0
+        """The member that responded last, or 0."""
+        self.predecessor: Subchannel | None = None
+        """The connection that this one replaces, until the pool has decided about its streams."""
         self.in_flight = 0
         """The number of picks that have not been reported as done."""
         self.idle_since = inf
@@ -135,6 +146,11 @@ class Subchannel:
     def learn(self, **findings: Any) -> None:
         """Replace the description of the server."""
         self.info = replace(self.info, **findings)
+
+    def observe_member(self, member_id: int) -> None:
+        """Record the member ID of a response."""
+        self.record.has_proxy |= 0 != member_id != self.member_id != 0
+        self.member_id = member_id or self.member_id
 
     def touch(self, now: float) -> None:
         """Record that the connection was just in use."""
@@ -164,6 +180,14 @@ class Subchannel:
     def is_busy(self) -> bool:
         """Whether the subchannel has calls or streams in flight."""
         return bool(self.in_flight or self.registrations)
+
+    @property
+    def has_proxy(self) -> bool:
+        return self.record.has_proxy
+
+    @property
+    def has_movable_streams(self) -> bool:
+        return any(each.can_move for each in self.registrations)
 
     @property
     def connection(self) -> Connection:

@@ -4,9 +4,10 @@ An overdue attempt keeps running, so a wrong guess costs an extra request but ne
 
 Rule 1: the first retry waits long enough for a healthy member to respond.
 Rule 2: the other endpoints follow at the same interval, or sooner if they would not all get a turn.
-Rule 3: a member serves a waiting read when it can, but may have dropped a proposal. Only
-proposals are therefore sent again on a connection that already has an attempt, at doubling
-intervals.
+Rule 3: a member serves a waiting read when it can, but may have dropped a proposal. So a proposal
+is also sent again on a connection that has an attempt, at doubling intervals. So is any call on a
+connection to a proxy, which first counts as ``PROXY_TRIES`` endpoints. Those retries go in pairs,
+because a round robin could otherwise fall into step with the client and repeat its choice.
 Rule 4: retries prolong an overload. Slow responses delay them, and futile races drain a budget.
 Rule 5: every copy of a bulky proposal crosses the peer links, ahead of all later writes. It gets
 one raced retry, and none soon after a first attempt has beaten its copy. Only a new connection
@@ -39,6 +40,8 @@ LOGIN_SECONDS: Final = 5.0
 """The limit of that time for a login, because other calls may be waiting for it."""
 MIN_TURN_SHARE: Final = 0.25
 """The share of the usual interval that each untried endpoint gets at least, if time is short."""
+PROXY_TRIES: Final = 5
+"""If a proxy chooses among three members at random, 0.4% of the calls reach only the faulty one."""
 REFILL_SECONDS: Final = 30.0
 """The time in which the budget regains one futile retry. A prompt response refills it."""
 MAX_OWED_RETRIES: Final = 4
@@ -55,6 +58,8 @@ class RaceInfo(NamedTuple):
     """Whether it goes through the Raft log."""
     is_bulky: bool = False
     """Whether it is a large write."""
+    is_proxied: bool = False
+    """Whether a retry on the same connection may reach another member."""
 
     @classmethod
     def of(
@@ -125,7 +130,9 @@ class AttemptTimeouts:
             now: Monotonic time in seconds.
             left: The number of further attempts, on connections that the channel has left.
         """
-        if not (unused or call.is_proposal):
+        if call.is_proxied:
+            unused, endpoints = max(unused, PROXY_TRIES - len(sent_at)), endpoints + PROXY_TRIES
+        elif not (unused or call.is_proposal):
             return inf
         if call.is_bulky and (len(sent_at) + left > 1 or now < self._bulky_at):
             return inf
@@ -135,7 +142,8 @@ class AttemptTimeouts:
             due_at = last + max(delay, last - first)
         else:
             latest = first + call.timeout - (unused + 1) * MIN_TURN_SHARE * delay
-            due_at = max(first + delay, min(last + delay, latest))
+            share = MIN_TURN_SHARE if call.is_proxied and len(sent_at) % 2 == 0 else 1.0
+            due_at = max(first + delay, min(last + share * delay, latest))
         if call.is_proposal and len(sent_at) == 1:
             return due_at  # without a retry, a dropped proposal fails even on a healthy cluster
         return max(due_at, self._refilled_at - REFILL_SECONDS)

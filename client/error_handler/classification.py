@@ -6,6 +6,7 @@ server produced it. It is the same for every balancing policy.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -19,6 +20,7 @@ from ...protos import errors as table
 from ...protos.errors import Code
 from ...protos.refusal_effects import POSSIBLY_APPLIED_BY
 from ...protos.rpc import Rpc
+from ...protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE_STREAM
 from .. import errors
 from ..runtime.flow import CLOSED_BEFORE_SEND, DEADLINE_TEXT, AttemptFailed
 from .size_limits import Oversized, oversized
@@ -118,10 +120,11 @@ _RESET: Final = "Received RST_STREAM with error code "
 _REFUSED_STREAM: Final = f"{_RESET}7"
 """The server closed the stream before processing it (RFC 9113, 8.7)."""
 
-_NO_SUCH_PAGE: Final = tuple(
-    f"received http2 header with status: {status}" for status in (401, 403, 404, 405, 415)
-)
+_HTTP_STATUS: Final = re.compile(r"http2 header with status: (\d{3})")
+_NO_SUCH_PAGE: Final = (401, 403, 404, 405, 415)
 """The responses of web servers to a request for an unknown page."""
+_TOO_LARGE: Final = 413
+_DATA_SERVICES: Final = ("/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/")
 
 _CAUSE_OF_TEXT: Final[Mapping[str, Cause]] = {
     table.NO_LEADER.text: Cause.NO_LEADER,
@@ -220,6 +223,7 @@ def classify(
     time_left: bool,
     rpc: Rpc[Any, Any] | None = None,
     request: Message | None = None,
+    has_served: bool = False,
 ) -> AttemptError:
     """Classify a failed attempt.
 
@@ -228,6 +232,7 @@ def classify(
         time_left: Whether the call's own deadline is still ahead.
         rpc: The RPC, or None if no rejection has a special meaning for it.
         request: The request, whose size shows which message a size limit has stopped.
+        has_served: Whether etcd has responded at this endpoint before.
     """
     if not time_left and _reports_deadline(failed):
         return AttemptError(
@@ -235,6 +240,9 @@ def classify(
         )
     if failed.delivery is not None and failed.delivery is not Delivery.ANSWERED:
         return _classify_by_delivery(failed.code, failed.text, failed.delivery)
+    if has_served and rpc is not None and has_lost_route(failed, rpc):
+        text = f"the proxy has no route to etcd: {failed.text or failed.code.name}"
+        return AttemptError(Cause.NOT_SENT, Failure.NOT_SENT, Code.UNAVAILABLE, text)
     row = table.BY_TEXT.get(failed.text)
     code = failed.code if row is None else row.code
     if row is not None:
@@ -242,10 +250,13 @@ def classify(
     elif message := oversized(failed.text, request, is_tested=failed.is_request_too_large):
         # A retry would only repeat it
         return AttemptError(Cause.REFUSED, Failure.REFUSED, code, failed.text, message)
+    elif http_status(failed.text) == _TOO_LARGE:
+        code = Code.RESOURCE_EXHAUSTED
+        return AttemptError(Cause.REFUSED, Failure.REFUSED, code, failed.text, Oversized.REQUEST)
     elif code is Code.UNAVAILABLE:
         was_unread = failed.delivery is None and _was_not_read(failed.text)
         cause = Cause.NOT_SENT if was_unread else Cause.BROKEN
-    elif failed.text.lower().startswith(_NO_SUCH_PAGE):
+    elif http_status(failed.text) in _NO_SUCH_PAGE:
         cause = Cause.REFUSED
     elif _unwrapped(failed.text).startswith(_RESET):  # grpc derives the code from a reset stream
         cause = _CAUSE_OF_CODE.get(code, Cause.UNKNOWN_ERROR)
@@ -253,6 +264,24 @@ def classify(
         cause = _CAUSE_OF_CODE.get(code, Cause.REFUSED)
     failure = Failure.TIMED_OUT if failed.text in _TIMEOUT_TEXTS else _FAILURE_OF_CAUSE[cause]
     return AttemptError(cause, failure, code, failed.text)
+
+
+def http_status(text: str) -> int:
+    """Return the HTTP status of an error page, as both transports word it, or 0."""
+    found = _HTTP_STATUS.search(text)
+    return int(found[1]) if found else 0
+
+
+def has_lost_route(failed: AttemptFailed, rpc: Rpc[Any, Any]) -> bool:
+    """Check for a proxy's 404, which Envoy sends as Unimplemented without a message.
+
+    A proxy may deliberately lack routes for administration, or for RPCs that are new.
+    """
+    is_missing = failed.code is Code.UNIMPLEMENTED and not failed.text
+    is_basic = rpc.path.startswith(_DATA_SERVICES) and rpc is not KV_RANGE_STREAM
+    return (is_missing or http_status(failed.text) == 404) and (
+        is_basic or rpc is AUTH_AUTHENTICATE
+    )
 
 
 def _reports_deadline(failed: AttemptFailed) -> bool:
@@ -369,7 +398,7 @@ def error_class(failure: AttemptError) -> type[errors.CallError]:
     if failure.oversized is not None:
         is_request = failure.oversized is Oversized.REQUEST
         return errors.RequestTooLarge if is_request else errors.ReplyTooLarge
-    if "http2 header with status" in failure.text:
+    if http_status(failure.text) and failure.cause is not Cause.NOT_SENT:
         return errors.OutcomeUnknown if failure.may_have_been_applied else errors.NotEtcd
     if by_cause := _ERROR_OF_CAUSE.get(failure.cause):
         return by_cause
@@ -380,6 +409,9 @@ def error_class(failure: AttemptError) -> type[errors.CallError]:
 
 MAY_HAVE_BEEN_APPLIED: Final = "the write may have been applied, or may still be"
 ASK_DOCTOR: Final = "'pinwheel doctor' shows whether the cluster has a quorum"
+RAISE_PROXY_LIMIT: Final = (
+    "the request exceeds a proxy's size limit; raise it, such as nginx's client_max_body_size"
+)
 
 
 def advice(failure: AttemptError, *, is_write: bool) -> str:
@@ -388,6 +420,8 @@ def advice(failure: AttemptError, *, is_write: bool) -> str:
     parts = [MAY_HAVE_BEEN_APPLIED] if is_write and is_ambiguous else []
     if failure.failure is Failure.TIMED_OUT or failure.cause is Cause.NO_LEADER:
         parts.append(ASK_DOCTOR)
+    if http_status(failure.text) == _TOO_LARGE:
+        parts.append(RAISE_PROXY_LIMIT)
     return "; ".join(parts)
 
 

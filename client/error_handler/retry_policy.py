@@ -93,6 +93,7 @@ class RetryState(RetryCallState):
     """tenacity's view of one call. Its times are on the client's clock."""
 
     endpoints = 1
+    min_seconds = 0.0
     awaits_leader = False
     """Whether a retry is likely to succeed as soon as a member with a leader is available."""
 
@@ -113,9 +114,10 @@ class RetryState(RetryCallState):
         self.attempt_number, self.endpoints = attempts, endpoints
         self.outcome = Future.construct(attempts, error, has_exception=True)
         self.outcome_timestamp = now
-        self.upcoming_sleep = delay = self._wait(self)
+        delay = self._wait(self)
         if not delay >= 0:
             raise ValueError(f"a wait strategy must return 0 or more seconds; got {delay!r}")
+        self.upcoming_sleep = delay = max(delay, self.min_seconds)
         stop = self._policy.stop
         if self._stop_in_time(self) or (stop is not None and stop(self)):
             return None

@@ -89,6 +89,8 @@ class CallState:
         if failure is None or failure.cause is Cause.NOT_SENT:
             error_type: type[CallError] = NotSent
             text = _HELD if is_held else "nothing was sent: no endpoint could be reached"
+            if failure is not None and not reasons:  # connected, as to a proxy
+                text = f"{text}; last error: {failure.text}"
             code, hint = Code.UNAVAILABLE, ""
         else:
             error_type, text, code = error_class(failure), failure.text, failure.code

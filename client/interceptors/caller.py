@@ -385,7 +385,9 @@ class Caller:
             The failure to report to ``channel.done``, and the error for the stream's users.
         """
         state = CallState(rpc, Idempotency.IDEMPOTENT, started, math.inf)
-        failure = classify(failed, time_left=False)
+        failure = classify(
+            failed, time_left=False, rpc=rpc, has_served=subchannel.record.has_served
+        )
         state.add(subchannel, failure)
         if token is not None and failure.text in TOKEN_REJECTIONS:
             self.reject(token, subchannel.url, failure.text)

@@ -235,7 +235,7 @@ class Race:
         if not self._has_permit or call.deadline - now < MIN_ATTEMPT_SECONDS:
             return now + RECHECK_SECONDS
         attempt = copy(call)
-        attempt.excluded = None if self._info.is_proposal else used
+        attempt.excluded = None if self._info.is_proposal or self._is_proxied(used) else used
         self._start(attempt)
         return now
 
@@ -252,8 +252,21 @@ class Race:
         due_at = now  # the channel has left these members, which is evidence enough
         if sent_at:
             unused, left = channel.count_ready(besides=used), len(used) - len(sent_at)
+            info = info._replace(is_proxied=self._is_proxied(used))
             due_at = self._timeouts.retry_at(info, sent_at, channel.size, unused, now, left)
         return max(due_at, advanced_at + delay)
+
+    def _is_proxied(self, used: list[Subchannel]) -> bool:
+        """Return whether a connection that has an attempt may take a retry to another member.
+
+        Until a proxy is known, the sign is a small read that a much later request has overtaken.
+        """
+        channel, info = self._channel, self._info
+        if any(each.has_proxy for each in used):
+            return True
+        if info.is_proposal or info.is_expensive or channel.count_ready(besides=used):
+            return False
+        return channel.latency.was_prompt_since(self._racers[0].sent_at + STALL_SECONDS)
 
     def _start_hedge(self, used: list[Subchannel], now: float) -> bool:
         """Start the call's only hedge if the budget allows it, and return whether it did."""

@@ -115,6 +115,9 @@ class RetryInterceptor(Interceptor):
         failure, attempts = state.last, state.attempts + running
         assert failure is not None
         retry_state.awaits_leader = failure is OVERDUE or failure.cause in _AWAITS_LEADER
+        # A proxy without a route responds at once, and the pinned policies have no backoff
+        is_repeated = failure.cause is Cause.NOT_SENT and attempts > self._channel.size
+        retry_state.min_seconds = MIN_POLL_SECONDS if is_repeated else 0.0
         delay = retry_state.next_delay(state.error(now, {}), attempts, self._channel.size, now)
         if delay is not None:
             url, cause = state.last_endpoint or "", failure.cause.label

@@ -59,7 +59,10 @@ class AttemptTracker:
         """Classify a failed attempt, and record it with the error handler's decision."""
         state = self._described_state(call)
         has_time = call.deadline - now > MIN_ATTEMPT_SECONDS
-        failure = classify(failed, time_left=has_time, rpc=call.rpc, request=call.request)
+        has_served = call.subchannel.record.has_served
+        failure = classify(
+            failed, time_left=has_time, rpc=call.rpc, request=call.request, has_served=has_served
+        )
         state.add(call.subchannel, failure)
         state.decision = self.table.judge(
             failure, call.rpc, state.kind, has_password=self.channel.login.source is not None

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
+from ....balancers.timing import overdue_after
+from ....protos.errors import Code
 from ....protos.rpc import Rpc
-from ....protos.rpcs import LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
+from ....protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
 from ...auth.login import Login
 from ...auth.token import Token
 from ...auth.token_check import TokenChecks
-from ...error_handler.classification import is_unanswered
+from ...error_handler.classification import has_lost_route, is_unanswered
 from ...runtime import events
 from ...runtime.dispatcher import Dispatcher
-from ...runtime.flow import AttemptFailed, Flow, Metadata, T, with_metadata
+from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Step, T, with_metadata, wrap_steps
 from ..failure_reason import cause
 from ..history import History
 from ..subchannel import Subchannel
@@ -22,7 +25,11 @@ from .requests import ReadableKey, Requests
 CHECK_TIMEOUT_SECONDS: Final = 30.0
 """The timeout of a check. A member that is busy accepting a fleet's connections responds late, and
 reconnecting would add to its load. Keepalive pings detect a dead member sooner."""
-
+QUICK_TRIES: Final = 4
+"""The tries with a short timeout that precede a check's request behind a proxy. Otherwise, one hung
+member would make the whole connection look dead."""
+QUICK_SECONDS: Final = 0.1
+MAX_QUICK_SECONDS: Final = 1.0
 
 _PROXY_LIMITATIONS: Final = {
     LEASE_LEASE_KEEP_ALIVE.path: "renews leases without the user's token (etcd requires it "
@@ -48,6 +55,7 @@ class Checks:
         self.metadata = metadata
         """The client's ``metadata`` setting, which every check carries."""
         self.tokens = TokenChecks(login, dispatcher, metadata, history.suspect)
+        self._last_seconds = 0.0
         self._asked_if_proxy: set[str] = set()
 
     def start(
@@ -59,8 +67,34 @@ class Checks:
         seconds: float = CHECK_TIMEOUT_SECONDS,
     ) -> None:
         """Run a check, and pass its result to ``then``. ``failed`` builds it if it cannot start."""
-        flow = self.tokens.guard(check(Requests(subchannel, seconds, *self._shared)))
+        flow = check(Requests(subchannel, seconds, *self._shared))
+        flow = self.tokens.guard(wrap_steps(flow, partial(self._execute, subchannel)))
         self._dispatcher.spawn(with_metadata(flow, self.metadata), then, lambda e: failed(cause(e)))
+
+    def _execute(self, subchannel: Subchannel, step: Step) -> Flow[Any]:
+        """Send a check's request, and note which member has responded."""
+        if type(step) is not Send or step.rpc is AUTH_AUTHENTICATE or step.overdue_after:
+            return (yield step)
+        seconds = min(overdue_after(self._last_seconds, QUICK_SECONDS), MAX_QUICK_SECONDS)
+        tries = QUICK_TRIES if subchannel.has_proxy else 0
+        while True:
+            started = self._dispatcher.clock()
+            try:
+                response = yield step._replace(timeout_seconds=seconds) if tries else step
+                break
+            except AttemptFailed as failed:
+                if subchannel.record.has_served and has_lost_route(failed, step.rpc):
+                    with self._dispatcher.lock:  # those rejections were the same error page
+                        subchannel.learn(status_denied_for=None, rejects_member_list=False)
+                    raise AttemptFailed(Code.UNAVAILABLE, failed.text or failed.code.name) from None
+                if not (tries and is_unanswered(failed)):
+                    raise
+            step, tries = step._replace(subchannel=subchannel), tries - 1  # not an EarlyCall again
+        with self._dispatcher.lock:
+            self._last_seconds = self._dispatcher.clock() - started
+            if header := getattr(response, "header", None):
+                subchannel.observe_member(header.member_id)
+        return response
 
     def warn_if_grpc_proxy(self, subchannel: Subchannel, token: Token) -> None:
         """Find out, once for each endpoint, whether a stream with a token passes grpc-proxy."""

@@ -7,10 +7,11 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ....balancers.api import Identity
+from ....protos.errors import Code
 from ....protos.rpcs import KV_TXN
 from ...auth.sources import Password
 from ...auth.token_check import RESPONSE_SECONDS, ROUND_TRIPS
-from ...error_handler.classification import TOKEN_REJECTIONS, is_unanswered
+from ...error_handler.classification import TOKEN_REJECTIONS, http_status, is_unanswered
 from ...errors import CallError
 from ...runtime.flow import AttemptFailed, Flow
 from ..connection import EarlyCall
@@ -51,6 +52,7 @@ def identify(requests: Requests, early_call: EarlyCall | None = None) -> Flow[Id
     if was_learner := subchannel.info.is_learner:
         yield from requests.login.await_briefly()
     started = early_call.sent_at if early_call else clock()
+    lacks_etcd = False
     for uses_status in (was_learner, not was_learner):
         try:
             if uses_status:
@@ -63,6 +65,7 @@ def identify(requests: Requests, early_call: EarlyCall | None = None) -> Flow[Id
                 return failed.text or failed.code.name
             if is_from_learner(failed):
                 requests.learn(is_learner=True)
+            lacks_etcd = failed.code is Code.UNIMPLEMENTED or http_status(failed.text) in (405, 415)
             if failed.text not in TOKEN_REJECTIONS:
                 continue
             response = yield from _ask_as_user(requests, clock() - started)
@@ -72,7 +75,8 @@ def identify(requests: Requests, early_call: EarlyCall | None = None) -> Flow[Id
     if subchannel.info.is_learner:
         requests.login.renew_if_rejected(subchannel)
         return "a learner that does not report its cluster ID"
-    return Identity(seconds=clock() - started)  # not etcd, so calls fail with the server's error
+    requests.learn(lacks_etcd=lacks_etcd)
+    return Identity(seconds=clock() - started)
 
 
 def _ask_as_user(requests: Requests, round_trip: float) -> Flow[Any]:

@@ -3,9 +3,10 @@
 import asyncio
 
 import pytest
+from tenacity import wait_fixed
 
-from etcd_pinwheel import ClientClosed
-from tests.support.faults.simulated import followers, simulated, warm
+from etcd_pinwheel import ClientClosed, RetryPolicy
+from tests.support.faults.simulated import PROMPT, followers, simulated, warm
 from tests.support.waiting import eventually_async
 
 pytestmark = simulated
@@ -33,6 +34,18 @@ async def test_first_lock_that_is_granted_during_close_leaves_no_timer(cluster, 
         await opening
     await asyncio.sleep(0.01)
     assert cluster.app.resources() == before
+
+
+async def test_closing_ends_a_call_that_is_backing_off(cluster, connect, policy):
+    proxy = cluster.grpc_balancer()
+    etcd = await warm(connect(proxy.endpoint, balancer=policy))
+    proxy.error_status = 503
+    patient = etcd.with_options(retry_policy=RetryPolicy(wait=wait_fixed(20)))
+    get = asyncio.create_task(patient.get("k", timeout=60))
+    await asyncio.sleep(1)
+    await etcd.close()
+    with pytest.raises(ClientClosed):
+        await asyncio.wait_for(get, PROMPT)
 
 
 @pytest.mark.parametrize("fsync_seconds", [0, 1.5], ids=["before the new watch", "after it"])

@@ -553,7 +553,7 @@ BUGS = {
     "streams_ignore_goaway": Bug(
         "liveness.stop",
         all_of(balances, suffers("restart")),
-        returning("balancers.health_aware.stream_checks.StreamChecks.going_away", []),
+        returning("client.channel.pool.Pool._review_streams"),
     ),
     "writes_never_follow_a_new_leader": Bug(
         "recovery.call",

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from etcd_pinwheel import NotSent
+from etcd_pinwheel import NotSent, RequestTooLarge
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.client.intermediaries import SOON, Tunnel, running
@@ -104,6 +104,15 @@ def test_calls_go_on_while_a_proxy_closes_its_connections(between: str, connect:
 def test_the_cluster_id_check_passes_through_a_proxy(between, server, connect):
     cluster_id = connect([server.endpoint]).put("k", "v").header.cluster_id
     assert connect([between], cluster_id=cluster_id).get("k").text == "v"
+
+
+@pytest.mark.parametrize("between", ["nginx"], indirect=True)
+@pytest.mark.parametrize("idle_seconds", [60])
+def test_a_request_above_the_limit_of_nginx_is_rejected_as_too_large(between, connect):
+    client = connect([between], timeout=SOON)
+    with pytest.raises(RequestTooLarge, match="client_max_body_size"):
+        client.put("k", bytes(1_200_000))
+    assert client.get("k") is None
 
 
 @pytest.mark.timing

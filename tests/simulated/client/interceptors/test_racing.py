@@ -240,6 +240,14 @@ async def test_calls_avoid_connections_that_still_carry_a_large_duplicate(
         await asyncio.sleep(15)
 
 
+async def test_an_expensive_read_does_not_wait_for_a_hung_follower(cluster, connect):
+    near = followers(cluster)[0]
+    client = await warm(connect(**preferring(cluster, near), timeout=30))
+    near.pause()
+    async with asyncio.timeout(2):
+        await client.get_prefix("k")
+
+
 async def test_an_expensive_read_is_raced_early_once_its_member_is_ejected(cluster, connect):
     near = followers(cluster)[0]
     client = await warm(connect(**preferring(cluster, near), timeout=40))

@@ -1,0 +1,201 @@
+"""Clients behind a proxy that balances each request."""
+
+import asyncio
+from contextlib import suppress
+
+import pytest
+
+from etcd_pinwheel import CallError, Client, NotEtcd, NotSent, RequestTooLarge, TimedOut
+from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from tests.support.faults.simulated import (
+    PROMPT,
+    RECONNECT,
+    Load,
+    followers,
+    simulated,
+    warm,
+)
+from tests.support.secured.simulated import ALICE, ROOT, enable_auth
+
+pytestmark = [
+    simulated,
+    pytest.mark.filterwarnings("ignore::etcd_pinwheel.InsecurePasswordWarning"),
+]
+
+
+@pytest.fixture
+def proxy(cluster):
+    return cluster.grpc_balancer()
+
+
+# A hung member
+
+
+@pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
+@pytest.mark.parametrize("is_new", [False, True], ids=["connected", "new"])
+async def test_gets_are_retried_until_they_reach_a_working_member(
+    cluster, connect, proxy, login, is_new
+):
+    if login:
+        await enable_auth(cluster)
+    client = connect(proxy.endpoint, **login)
+    if not is_new:
+        await client.get("a")
+    followers(cluster)[0].pause()
+    successes = 0
+    for _ in range(150):
+        with suppress(CallError):
+            await client.get("a")
+            successes += 1
+        await asyncio.sleep(0.02)
+    assert successes >= 147
+
+
+@pytest.mark.parametrize("login", [{}, ROOT], ids=["anonymous", "password"])
+@pytest.mark.parametrize("call", ["get", "put"])
+async def test_retries_do_not_fall_into_step_with_a_round_robin(
+    cluster, connect, proxy, login, call
+):
+    if login:
+        await enable_auth(cluster)
+    proxy.is_round_robin = True
+    client = connect(proxy.endpoint, retry="exactly_once", **login)
+    for _ in range(3):
+        await client.put("a")
+    followers(cluster)[0].pause()
+    for _ in range(30):
+        await getattr(client, call)("a", timeout=2.5)
+
+
+async def test_a_patient_read_is_retried_until_the_proxy_chooses_another_member(
+    cluster, connect, proxy
+):
+    client, hung = connect(proxy.endpoint), followers(cluster)[0]
+    for _ in range(10):
+        await client.get("k")
+    hung.pause()
+    proxy.backends = [hung]
+    asyncio.get_running_loop().call_later(8, setattr, proxy, "backends", [cluster.leader()])
+    await client.get("k", timeout=30)
+
+
+def test_the_gets_of_a_blocking_client_are_retried_too(cluster, proxy):
+    with Client(proxy.endpoint) as client:
+        client.get("k")
+        followers(cluster)[0].pause()
+        successes = 0
+        for _ in range(100):
+            with suppress(CallError):
+                client.get("k")
+                successes += 1
+        assert successes >= 98
+
+
+async def test_only_an_exactly_once_write_survives_a_hung_member(cluster, connect, proxy):
+    client = connect(proxy.endpoint)
+    for _ in range(10):
+        await client.get("k")
+    followers(cluster)[0].pause()
+    for _ in range(20):
+        await client.put("once", "v", retry="exactly_once", timeout=30)
+    assert (await client.get("once")).version == 20
+    with pytest.raises(TimedOut):  # noqa: PT012
+        for _ in range(20):
+            await client.put("k", "v")
+
+
+# Error pages
+
+
+async def test_a_lost_route_ends_no_watch_lease_or_claim(connect, direct, proxy, policy):
+    client = connect(proxy.endpoint, balancer=policy)
+    async with (
+        client.watch("k") as watch,
+        client.lock("door", ttl=15) as lock,
+        direct.lock("taken", ttl=60) as taken,
+    ):
+        waiting = asyncio.create_task(client.lock("taken", ttl=15).open())
+        await asyncio.sleep(PROMPT)
+        proxy.error_status = 404
+        proxy.kill()
+        await direct.put("k", "during")
+        put = asyncio.create_task(client.put("k", "after", timeout=10))
+        await asyncio.sleep(3)
+        proxy.error_status = None
+        assert [(await watch.next_event(5)).text for _ in range(2)] == ["during", "after"]
+        await put
+        assert not await lock.lost.wait(15)
+        await taken.release()
+        await (await asyncio.wait_for(waiting, RECONNECT)).release()
+
+
+async def test_a_route_that_stays_lost_is_named(cluster, connect, proxy, policy):
+    client = await warm(connect(proxy.endpoint, balancer=policy))
+    proxy.error_status = 404
+    with pytest.raises(NotSent, match="status: 404"):
+        await client.put("k", "v")
+    assert not any(each.name == "connection_replaced" for each in cluster.timeline)
+
+
+async def test_a_first_connection_to_an_error_page_fails_at_once(connect, proxy, policy):
+    proxy.error_status = 404
+    async with asyncio.timeout(PROMPT):
+        with pytest.raises(NotEtcd):
+            await connect(proxy.endpoint, balancer=policy).get("k")
+
+
+@pytest.mark.parametrize("has_served", [False, True])
+async def test_an_endpoint_without_etcd_fails_no_call_and_can_return(
+    cluster, connect, proxy, has_served
+):
+    client = connect([proxy.endpoint, *cluster.endpoints[:2]])
+    if has_served:
+        await warm(client)
+    proxy.error_status = 404
+    async with Load(client) as load:
+        await load.progress(100)
+    assert not load.errors
+    assert not client.endpoints[f"http://{proxy.endpoint}"].status.eligible
+    proxy.error_status = None
+    await asyncio.sleep(25)
+    assert client.endpoints[f"http://{proxy.endpoint}"].status.eligible
+
+
+async def test_status_413_names_the_size_limit(connect, proxy):
+    proxy.max_request_bytes = 10_000
+    client = connect(proxy.endpoint)
+    with pytest.raises(RequestTooLarge, match="proxy's size limit"):
+        await client.put("k", bytes(20_000))
+    assert await client.get("k") is None
+
+
+# Connection and stream limits
+
+
+async def test_a_routine_goaway_moves_no_watch(connect, proxy, monkeypatch):
+    proxy.max_requests = 20
+    client, losses, on_loss = connect(proxy.endpoint), [], WatchMachine._on_loss
+    monkeypatch.setattr(WatchMachine, "_on_loss", lambda *a: losses.append(a) or on_loss(*a))
+    async with Load(client) as load:
+        await asyncio.sleep(10)
+    assert (load.errors, losses) == ({}, [])
+
+
+async def test_a_stream_timeout_loses_no_event_and_no_lease(connect, proxy, policy):
+    proxy.stream_timeout_seconds = 2
+    client = connect(proxy.endpoint, balancer=policy)
+    async with client.lease(5) as lease, Load(client, 0.2) as load:
+        assert not await lease.lost.wait(15)
+    assert not load.errors
+
+
+# Administration
+
+
+@pytest.mark.parametrize("route", ["grpc_balancer", "load_balancer"])
+async def test_move_leader_finds_the_leader(cluster, connect, route):
+    client = connect(getattr(cluster, route)().endpoint)
+    for _ in range(6):
+        target = followers(cluster)[0]
+        await client.maintenance.move_leader(target.id)
+        assert cluster.leader() is target
