@@ -180,7 +180,9 @@ class FailureDetector:
     def _found_unhealthy(
         self, member: Member, report: Health, problem: str, now: float
     ) -> list[Action]:
-        actions = self.eject(member, problem, now)
+        # Streams notice a silent member by themselves, and tell it from a slow cluster
+        is_checked = member.streams and self._options.stream_check_interval
+        actions = self.eject(member, problem, now, drains=report.answered or not is_checked)
         return [*actions, *self._prober.found_unhealthy(member, report, now)]
 
     # Transitions
@@ -202,11 +204,13 @@ class FailureDetector:
         serving = len(self._members.rotation)
         return member.health.in_rotation and serving > 1 and connected - serving < limit
 
-    def eject(self, member: Member, reason: str, now: float) -> list[Action]:
+    def eject(
+        self, member: Member, reason: str, now: float, *, drains: bool = True
+    ) -> list[Action]:
         """Take a member out of the rotation, and drain its streams if another one can take them."""
         member.health.leave(Trigger.FAILED, reason, now)
         self._members.rebuild_pools()
-        drains = self._members.rotation and member.health.claim_drain()
+        drains = drains and bool(self._members.rotation) and member.health.claim_drain()
         return [Drain(member.endpoint)] if drains else []
 
     def _may_restore(self, member: Member, sent_at: float, now: float) -> bool:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, fields
 from math import isfinite
 from typing import Any, Final, get_args
 
-from ..api import MonotonicReads
+from ..api import MonotonicReads, Omitted
 
 # Latency
 
@@ -97,6 +97,8 @@ BUSY_GAP_SECONDS: Final = 1.0
 SPILL_SECONDS: Final = 300.0
 """The time in which it regains its whole share anyway. A fleet must not return all at once."""
 
+_PROBE_SECONDS: Final = Omitted(20.0)
+_STREAM_CHECK_SECONDS: Final = Omitted(2.25)
 _MAY_BE_ZERO: Final = ("hedge_ratio", "stream_check_interval")
 _FRACTIONS: Final = ("hedge_ratio", "max_ejected_share")
 
@@ -138,13 +140,14 @@ class HealthAwareOptions:
             the client has already seen. ``"best_effort"`` returns the newest data and logs a
             warning, and ``"strict"`` raises :class:`StaleRead`. ``"off"`` does not check revisions.
         stream_check_interval: Minimum seconds between the checks of the members that serve the
-            client's streams. Zero disables the checks.
+            client's streams. Zero disables the checks. If it is set, each check includes a quorum
+            check. By default, those are 20 seconds apart, which costs far less.
 
     Raises:
         ValueError: An option has the wrong type or is out of range.
     """
 
-    probe_interval: float = 20.0
+    probe_interval: float = _PROBE_SECONDS
     probe_timeout: float = 1.0
     reprobe_first: float = 0.25
     reprobe_max: float = 2.0
@@ -162,7 +165,7 @@ class HealthAwareOptions:
     latency_window: float = 0.001
     hedge_ratio: float = 0.05
     monotonic_reads: MonotonicReads = "best_effort"
-    stream_check_interval: float = 1.0
+    stream_check_interval: float = _STREAM_CHECK_SECONDS
 
     def __post_init__(self) -> None:
         for option in fields(self):

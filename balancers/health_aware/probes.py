@@ -1,6 +1,7 @@
 """The schedule and the budget of probes.
 
-An ejected member is probed about as often as it would receive calls.
+An ejected member is probed about as often as it would receive calls. By default, a client that
+makes no calls probes the others half as often, because idle fleets are large.
 
 If almost nothing succeeds, the cause is an overload or the client itself, and probes would prolong
 it. Routine probes are therefore postponed while responses are slow. Timed-out calls and probes
@@ -14,7 +15,7 @@ from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ..api import Action, Connect, Disconnect, Drain, Health, Probe
+from ..api import Action, Connect, Disconnect, Drain, Health, Omitted, Probe
 from ..budget import Budget
 from .members import Member, Members
 from .options import MAX_SKIPPED_INTERVALS, PROBE_JITTER, REPROBE_TIMEOUT_FACTOR, HealthAwareOptions
@@ -130,15 +131,20 @@ class Prober:
     def probe_due(self, now: float) -> list[Action]:
         """Send the probes that are due, or postpone them."""
         actions: list[Action] = []
-        interval = self._options.probe_interval
+        interval, members = self._options.probe_interval, self._members
+        is_overloaded = members.latency.is_overloaded(now)
+        is_idle = isinstance(interval, Omitted) and all(
+            e.picked_at + interval < now for e in members
+        )
         for member, schedule in self.schedules.items():
             if schedule.probe_at > now:
                 continue
             health, next_at = member.health, member.quorum_response_at + interval
             skipped_until = min(next_at, schedule.full_probe_at + MAX_SKIPPED_INTERVALS * interval)
             if not health.is_out and not health.open_failures and now < skipped_until:
-                schedule.probe_at = next_at  # a recent call proved more than a probe would
-            elif not schedule.is_postponed and self._members.latency.is_overloaded(now):
+                # A recent call proved more than a probe would
+                schedule.probe_at, schedule.is_postponed = next_at, False
+            elif not schedule.is_postponed and (is_overloaded or (is_idle and not health.is_out)):
                 schedule.is_postponed = True  # only once, in case the members are always this slow
                 delay = self._options.reprobe_max if health.is_out else interval
                 schedule.probe_at = now + self._jittered(delay)

@@ -48,9 +48,11 @@ TARGETS: Final = (
     Target(faults.STALE_PARTITION, measures.BACKWARD_READS, _NONE),
     *(
         Target(
-            fault, measures.WORST_EVENT_DELAY, Expectation("at most 2 s", high=2.0, every_run=True)
+            fault,
+            measures.WORST_EVENT_DELAY,
+            Expectation(f"at most {seconds:g} s", high=seconds, every_run=True),
         )
-        for fault in (faults.IDLE_HANG, faults.IDLE_PARTITION, faults.IDLE_LAG)
+        for fault, seconds in ((faults.IDLE_HANG, 3.5), (faults.IDLE_PARTITION, 6.0))
     ),
 )
 FAULT_NAMES: Final = tuple(dict.fromkeys(target.fault.name for target in TARGETS))

@@ -17,7 +17,7 @@ from ..metadata import override
 from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.flow import CLOSED_BEFORE_SEND, CLOSED_UNDER_STREAM, AttemptFailed, Metadata
-from .stream import CancelStream
+from .stream import CancelStream, StreamView
 
 UNANSWERED: Final = AttemptFailed(Code.DEADLINE_EXCEEDED, "stream not answered")
 
@@ -27,6 +27,8 @@ class StreamAttempt:
 
     stream: Any = None
     """The transport's :class:`.MessageStream`, or None until it is opened."""
+    number = 0
+    """The pump's number for the stream. The main stream has 0."""
 
     def __init__(
         self, caller: Caller, rpc: Rpc[Any, Any], clock: Callable[[], float] = monotonic
@@ -56,6 +58,19 @@ class StreamAttempt:
     def is_served(self) -> bool:
         """Whether it is open, and has had a response."""
         return self.stream is not None and not self._owes_report
+
+    def view(self) -> StreamView:
+        """Describe the stream's surroundings."""
+        channel, subchannel = self._caller.channel, self._subchannel
+        missing_bytes = 0 if self.stream is None else self.stream.missing_bytes
+        has_proxy = subchannel is not None and subchannel.has_proxy
+        seconds = channel.stream_check_seconds
+        return StreamView(seconds, channel.history.revision, missing_bytes, has_proxy)
+
+    def report_overdue(self) -> None:
+        """Tell the balancer that the stream owes a response."""
+        if self._subchannel is not None:
+            self._caller.channel.call_overdue(self._subchannel, is_bulky=False)
 
     def cancel(self) -> None:
         """Cancel the stream, if there is one yet."""

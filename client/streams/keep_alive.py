@@ -11,13 +11,11 @@ timers do not, so deadlines are checked every second.
 Rule 2: order. Due leases wait in a backlog, and the earliest deadline is sent first. They use the
 main stream, and extra streams while that cannot keep up (see renewal_streams.py).
 
-Rule 3: silence. A stream that owes a response and is silent for a sixth of the shortest TTL is
-canceled. The main stream is reopened, on another endpoint if possible, and all leases are renewed.
-This detects a half-open connection while there is still time to retry, instead of when TCP gives up
-after 15 minutes. A slow stream that keeps responding is never canceled, but a lease that has waited
-on it for a sixth of its TTL is due again, for another stream. After two silent main streams,
-the link may only be slow. An extra stream with twice the limit then races the next ones. If it
-responds late, all streams get that limit until a response is fast again.
+Rule 3: silence. A stream is overdue if it owes a response and is silent for a sixth of the shortest
+TTL, or twice as long after a late response. That detects a hung member while there is still time to
+retry. An overdue extra stream is canceled. The main stream may only be slow, so it stays open while
+*rival* streams race it, on other endpoints if possible. The first to respond is the main stream
+from then on. A lease that has waited on any stream for a sixth of its TTL is due again.
 
 Rule 4: probes. An extra stream may be on a hung member, or held back by a limit on concurrent
 streams. Until it responds, it gets only one request, for a lease that stays in the backlog.
@@ -44,7 +42,7 @@ from ...protos.rpcs import LEASE_LEASE_KEEP_ALIVE
 from ..auth.session import READ_INTERVAL_SECONDS
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import PermissionDenied, Unauthenticated
-from .renewal_streams import RenewalStream, Request, StreamDemand
+from .renewal_streams import GRACE_SECONDS, RenewalStream, Request, StreamDemand
 from .stream import (
     SUSPECT_RESTORE,
     Actions,
@@ -52,7 +50,6 @@ from .stream import (
     Notify,
     OnExtraStream,
     OpenStream,
-    Phase,
     SendMessage,
     StreamMachine,
 )
@@ -61,6 +58,9 @@ _NEVER: Final = float("inf")
 MIN_RESPONSE_SECONDS: Final = 0.5
 MAX_RESPONSE_SECONDS: Final = 30.0
 UNKNOWN_TTL_RESPONSE_SECONDS: Final = 2.0
+RIVALS_PER_TIMEOUT: Final = 4
+"""That makes twelve before a lease's deadline, since a proxy may send each to the same member."""
+MAX_OPEN_RIVALS: Final = 8
 CHECK_SECONDS: Final = 1.0
 """The interval between deadline checks, which bounds how late a loss is noticed after sleep."""
 
@@ -239,8 +239,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         """The response timeouts of all renewals."""
         self._timeout_seconds = _NEVER
         """The shortest of them, which applies to every stream."""
-        self._silent_streams = 0
-        """The number of main streams that were canceled as silent since the last response."""
+        self._rivals: list[_Stream] = []
+        """The streams that race the main one, oldest first. Those that have ended stay listed."""
         self._is_slow = False
         self._silence_check_at = _NEVER
         """No stream times out before this. Responses do not move it, which saves timer updates."""
@@ -300,6 +300,8 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
 
     def extra_received(self, number: int, message: LeaseKeepAliveResponse, now: float) -> _Actions:
         if stream := self._streams.get(number):
+            if stream in self._rivals:
+                self._replace_main(stream, now)
             self._on_response(stream, message, now)
         return self._settle(now)
 
@@ -317,9 +319,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         main = self._streams[0]
         main.is_open = True
         if not (self._denied and isinstance(self.last_error, PermissionDenied)):  # a reconnection
-            for renewal in self._all_renewals():
-                if renewal.lease_id not in self._denied:
-                    self._make_due(renewal, now)
+            self._make_all_due(now)
         self._dispatch(now)
         if not main.requests:
             self._probe(main, now)
@@ -351,9 +351,12 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
             else:
                 self._plan(renewal, now)
         if self._silence_check_at <= now:
-            self._cancel_silent_streams(now)
-        if len(self._streams) > 1 and self._demand.review_at <= now:
+            self._check_silence(now)
+        if len(self._streams) > 1 and not self._rivals and self._demand.review_at <= now:
             self._shrink(self._demand.review(now))
+
+    def _on_idle(self) -> None:
+        self._streams[0] = RenewalStream(0)
 
     def _on_close(self, error: Exception) -> None:
         for renewal in self._all_renewals():
@@ -369,10 +372,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     def _settle(self, now: float) -> _Actions:
         self._dispatch(now)
         self._silence_check_at = max(self._silence_check_at, now)
-        actions = super()._settle(now)
-        if self.phase is not Phase.OPEN and self._streams[0].is_open:  # canceled as unused
-            self._streams[0] = RenewalStream(0)
-        return actions
+        return super()._settle(now)
 
     # Scheduling
 
@@ -392,6 +392,11 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     def _make_due(self, renewal: Renewal, now: float) -> None:
         renewal.next_send = now
         self._plan(renewal, now)
+
+    def _make_all_due(self, now: float) -> None:
+        for renewal in self._all_renewals():
+            if renewal.lease_id not in self._denied:
+                self._make_due(renewal, now)
 
     def _postpone(self, renewal: Renewal, now: float) -> None:
         """Take the renewal out of the backlog for one response timeout."""
@@ -416,6 +421,7 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         self._do(Notify(renewal))
         if not self._renewals:
             self._schedule.clear()
+            self._rivals.clear()
             for stream in self._extra_streams():
                 self._cancel(stream)
 
@@ -481,10 +487,9 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         request = stream.responded(message.ID, now)
         if request is not None:
             self._demand.record_response(busy_seconds)
-            if self._silent_streams or self._is_slow:
+            if not stream.number and (self._rivals or self._is_slow):
                 self._is_slow = now - request.sent_at > self._timeout_seconds
-                self._silent_streams = 0
-                self._schedule_silence_check()
+                self._end_race()
         if stream.is_retiring and not stream.in_flight:
             self._cancel(stream)
         self._denied.pop(message.ID, None)
@@ -520,15 +525,16 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
     # Failures
 
     def _check_at(self, stream: _Stream) -> float:
-        is_patient = self._is_slow or (stream.number and self._silent_streams >= 2)
-        return stream.check_at(self._timeout_seconds * (2 if is_patient else 1))
+        is_raced = self._rivals and not stream.number
+        factor = 1 / RIVALS_PER_TIMEOUT if is_raced else 2 if self._is_slow else 1
+        return _NEVER if stream in self._rivals else stream.check_at(factor * self._timeout_seconds)
 
     def _schedule_silence_check(self) -> None:
         self._silence_check_at = min(map(self._check_at, self._streams.values()))
 
-    def _cancel_silent_streams(self, now: float) -> None:
+    def _check_silence(self, now: float) -> None:
         for stream in list(self._streams.values()):
-            if self._check_at(stream) > now:
+            if self._check_at(stream) > now or stream.number not in self._streams:
                 continue
             if stream.suspected_at == _NEVER:
                 stream.suspected_at = now
@@ -536,12 +542,33 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 self._cancel(stream)
                 self._on_failure(stream, None, now)
             else:
-                text = "no response to the keep-alive request"
-                self._abandon_stream(self._unanswered(text, LEASE_LEASE_KEEP_ALIVE), now)
-                self._silent_streams += 1
-                if self._silent_streams >= 2 and self._renewals and len(self._streams) == 1:
-                    self._demand.start_period(now)
-                    self._open_extra()
+                self._race(stream, now)
+        self._schedule_silence_check()
+
+    def _race(self, main: _Stream, now: float) -> None:
+        """Open another rival of the overdue main stream."""
+        text = "no response to the keep-alive request"
+        self.last_error = self._unanswered(text, LEASE_LEASE_KEEP_ALIVE)
+        main.suspected_at = now + self._timeout_seconds / RIVALS_PER_TIMEOUT - GRACE_SECONDS
+        for other in self._extra_streams():  # they may have the same fault, unnoticed so far
+            other.is_responsive = False
+        if len(self._rivals) >= MAX_OPEN_RIVALS:
+            self._cancel(self._rivals.pop(0))
+        if self._renewals:
+            self._rivals.append(self._open_extra(is_rival=True))
+
+    def _replace_main(self, rival: _Stream, now: float) -> None:
+        self._promote(rival.number, now)
+        silent, self._streams[0] = self._streams[0], self._streams.pop(rival.number)
+        self._rivals.remove(rival)
+        rival.number = 0
+        self._end_race()
+        self._on_failure(silent, self.last_error, now)
+        self._make_all_due(now)
+
+    def _end_race(self) -> None:
+        while self._rivals:
+            self._cancel(self._rivals.pop())
         self._schedule_silence_check()
 
     def _on_failure(self, stream: _Stream, error: Exception | None, now: float) -> None:
@@ -603,10 +630,11 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
         for _ in range(min(missing, len(self._backlog))):
             self._open_extra()
 
-    def _open_extra(self) -> None:
+    def _open_extra(self, *, is_rival: bool = False) -> _Stream:
         number = next(self._numbers)
         self._streams[number] = RenewalStream(number)
-        self._do(OnExtraStream(number, OpenStream()))
+        self._do(OnExtraStream(number, OpenStream(is_rival)))
+        return self._streams[number]
 
     def _shrink(self, needed: int) -> None:
         """Close the streams beyond ``needed``, each after its last response."""
@@ -617,5 +645,5 @@ class KeepAliveMachine(StreamMachine[LeaseKeepAliveRequest, LeaseKeepAliveRespon
                 self._cancel(stream)
 
     def _cancel(self, stream: _Stream) -> None:
-        del self._streams[stream.number]
-        self._do(OnExtraStream(stream.number, CancelStream()))
+        if self._streams.pop(stream.number, None):
+            self._do(OnExtraStream(stream.number, CancelStream()))

@@ -9,7 +9,7 @@ A periodic notification shares a queue with the watch's events, so it proves tha
 have arrived. The response to a progress request proves this only since etcd 3.4.25 and 3.5.8. Older
 versions respond with the store's current revision, ahead of events that are queued or not yet read
 for a lagging watch (etcd issue 15220). The client therefore reads the member's version first. It
-sends no background requests to an older member, and its responses do not advance any position.
+sends an older member only the requests of heartbeat.py, whose responses advance no position.
 
 A response proves nothing about a watch that was created after the request, even if it arrives after
 that watch's created response.
@@ -147,8 +147,18 @@ class ProgressRequests:
                 return None
             self._is_reading_version = True
             return ReadVersion(stream)
-        self._is_refresh_due = False
-        self._is_background = not self.is_wanted
+        return self._request(now, is_background=not self.is_wanted)
+
+    def heartbeat(self, now: float) -> SendMessage[WatchRequest] | None:
+        """Return a background request for any version, unless a request is outstanding."""
+        if self._in_order:  # it takes the place of the next one
+            self.refresh_at = None
+            self.schedule_refresh(now)
+        return self._request(now, is_background=True) if self.overdue_at is None else None
+
+    def _request(self, now: float, *, is_background: bool) -> SendMessage[WatchRequest]:
+        self._is_refresh_due = self._is_refresh_due and not self._in_order
+        self._is_background = is_background
         self.overdue_at = now + PROGRESS_RETRY_SECONDS
         self.sent += 1
         return SendMessage(WatchRequest(progress_request=WatchProgressRequest()))

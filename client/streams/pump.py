@@ -5,7 +5,7 @@ stream.py has the machine's side. The drivers are drivers/pump.py in aio and syn
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Generic, Literal, TypeAlias, TypeVar
 
@@ -28,11 +28,13 @@ from .stream import (
     Notify,
     OnExtraStream,
     OpenStream,
+    PromoteStream,
     Q,
     R,
     RangeSummary,
     ReadRevision,
     ReadVersion,
+    RefreshRevision,
     SendMessage,
     SetTimer,
     StreamMachine,
@@ -111,15 +113,21 @@ class Pump(Generic[Q, R]):
                 case SetTimer(moment):
                     self._wake_at(moment)
                 case OpenStream():
-                    self._open()
+                    self._start(0, action)
                 case CancelStream():
                     self._cancel(action)
                 case OnExtraStream(number, SendMessage(message)):
                     self._send(message, number)
-                case OnExtraStream(number, OpenStream()):
-                    self._open(number)
+                case OnExtraStream(number, OpenStream() as opening):
+                    self._start(number, opening)
                 case OnExtraStream(number, CancelStream() as how):
                     self._cancel(how, number)
+                case PromoteStream(number):
+                    self._cancel(CancelStream(unanswered=True))
+                    main = self._attempts[0] = self._attempts.pop(number)
+                    main.number, self._last_endpoint = 0, main.endpoint
+                case RefreshRevision(key):
+                    callbacks += self._spawn(read_revision(self.caller, key), lambda *_: (), None)
                 case ReadRevision(key):
                     flow = read_revision(self.caller, key)
                     callbacks += self._spawn(flow, self.machine.revision_read, None)
@@ -160,36 +168,48 @@ class Pump(Generic[Q, R]):
     def _on_timer(self) -> None:
         """Tell the machine that its timer fired."""
         try:
-            self.update(self.machine.on_timer)
+            self.update(self._timer_fired)
         except Exception as bug:  # fail the stream's users instead of letting them hang
             self.close(bug)
             raise
 
-    def _opened(self, number: int, now: float) -> Actions[Q]:
-        """Tell the machine that a stream is writable."""
-        return self.machine.extra_opened(number, now) if number else self.machine.opened(now)
+    def _timer_fired(self, now: float) -> Actions[Q]:
+        if main := self._attempts.get(0):
+            self.machine.view = main.view()
+        return self.machine.on_timer(now)
 
-    def _received(self, number: int, message: R, now: float) -> Actions[Q]:
+    def _opened(self, attempt: StreamAttempt, now: float) -> Actions[Q]:
+        """Tell the machine that a stream is writable."""
+        if attempt.number:
+            return self.machine.extra_opened(attempt.number, now)
+        self.machine.view = attempt.view()
+        return self.machine.opened(now)
+
+    def _received(self, attempt: StreamAttempt, message: R, now: float) -> Actions[Q]:
         """Pass a stream's message to the machine."""
-        if number:
-            return self.machine.extra_received(number, message, now)
+        if attempt.number:
+            return self.machine.extra_received(attempt.number, message, now)
         return self.machine.received(message, now)
 
-    def _on_stream_end(self, number: int, error: Exception | None, now: float) -> Actions[Q]:
+    def _on_stream_end(
+        self, attempt: StreamAttempt, error: Exception | None, now: float
+    ) -> Actions[Q]:
         """Tell the machine that a stream has ended."""
-        self._attempts.pop(number, None)
-        if number:
-            return self.machine.on_extra_stream_end(number, error, now)
+        self._attempts.pop(attempt.number, None)
+        if attempt.number:
+            return self.machine.on_extra_stream_end(attempt.number, error, now)
         return self.machine.on_stream_end(error, now)
 
-    def _place(self, attempt: StreamAttempt, number: int) -> Flow[Subchannel]:
+    def _place(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> Flow[Subchannel]:
         """Pick a stream's endpoint. The main stream avoids the one that it had to leave."""
+        for each in overdue:
+            each.report_overdue()
         # The machine retries by itself, and needs the rejection to explain a lost lease
         login = self.caller.stream_token(self._rpc, awaits_rotation=False)
         attempt.token = yield from self._guarded("interceptor", login)
-        tried = [self._last_endpoint] if self._last_endpoint and not number else []
+        avoided = [each.endpoint for each in overdue] if attempt.number else [self._last_endpoint]
         subchannel = yield from self._guarded(
-            "balancer", self.caller.pick_for_stream(self._rpc, tried=tried)
+            "balancer", self.caller.pick_for_stream(self._rpc, tried=[*filter(None, avoided)])
         )
         if attempt.token is not None and attempt.token.metadata:
             self.caller.channel.checks.warn_if_grpc_proxy(subchannel, attempt.token)
@@ -224,7 +244,14 @@ class Pump(Generic[Q, R]):
     def _wake_at(self, moment: float | None) -> None:
         raise NotImplementedError
 
-    def _open(self, number: int = 0) -> None:
+    def _start(self, number: int, how: OpenStream) -> None:
+        overdue = list(self._attempts.values()) if how.is_rival else []
+        attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
+        attempt.number = number
+        self._open(attempt, overdue)
+
+    def _open(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
+        """Start a thread or task that runs :meth:`_place`, and then reads the stream."""
         raise NotImplementedError
 
     def _cancel(self, how: CancelStream, number: int = 0) -> None:

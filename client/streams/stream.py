@@ -5,7 +5,8 @@ sync) reports one event at a time, and executes the returned actions in order::
 
     pump -> machine     opened, received, on_stream_end, on_timer, and the users' requests
     machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, ReadRevision,
-                        CheckPermission, SummarizeRange, ReadVersion, OnExtraStream
+                        CheckPermission, SummarizeRange, ReadVersion, OnExtraStream,
+                        PromoteStream, RefreshRevision
 
 Rule 2: OpenStream is followed by ``opened`` and later ``on_stream_end``, or by the latter alone.
 After CancelStream, the pump reports no further events for that stream.
@@ -15,7 +16,7 @@ runtime/clock.py).
 
 Rule 4: A machine may use numbered extra streams besides its main stream. Rule 2 applies to each of
 them, with the events ``extra_opened``, ``extra_received`` and ``on_extra_stream_end``. They are
-never reopened, and their numbers are never reused.
+never reopened, and their numbers are never reused. An extra stream can replace the main one.
 
 The phases of the main stream::
 
@@ -35,20 +36,24 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from math import inf
 from random import Random
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final, Generic, NamedTuple, TypeAlias, TypeVar
 
 from ...protos.errors import Code
 from ...protos.etcdserverpb import ResponseHeader
 from ...protos.rpc import Rpc
 from ..error_handler.backoff import BackoffSequence
-from ..errors import TimedOut
+from ..errors import NoLeader, TimedOut
 
 Q = TypeVar("Q")
 R = TypeVar("R")
 
 STABLE_SECONDS: Final = 1.0
 """A stream that served for this long counts as healthy, and resets the backoff when it breaks."""
+LEADERLESS_SECONDS: Final = 0.15
+"""The longest delay soon after a member has ended a stream for lack of a leader. Behind a load
+balancer, these rejections drive the search for another member."""
 
 
 class Phase(Enum):
@@ -67,6 +72,9 @@ class Phase(Enum):
 @dataclass(frozen=True, slots=True)
 class OpenStream:
     """Open the stream, on a different endpoint than last time if possible."""
+
+    is_rival: bool = False
+    """Whether it races the other streams, which are overdue. It avoids their endpoints."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +104,13 @@ class OnExtraStream(Generic[Q]):
 
 
 @dataclass(frozen=True, slots=True)
+class PromoteStream:
+    """Cancel the main stream as unanswered, and continue with this extra stream in its place."""
+
+    number: int
+
+
+@dataclass(frozen=True, slots=True)
 class SetTimer:
     """Call ``on_timer`` at this time, replacing the previous timer. None cancels the timer."""
 
@@ -119,6 +134,13 @@ class ReadRevision:
 
     key: bytes
     """A key that the user may read."""
+
+
+@dataclass(frozen=True, slots=True)
+class RefreshRevision:
+    """Read the store's revision linearizably, so that a later :class:`StreamView` has it."""
+
+    key: bytes
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,6 +193,8 @@ Action: TypeAlias = (
     | SendMessage[Q]
     | CancelStream
     | OnExtraStream[Q]
+    | PromoteStream
+    | RefreshRevision
     | SetTimer
     | Notify
     | ReadRevision
@@ -179,6 +203,19 @@ Action: TypeAlias = (
     | ReadVersion
 )
 Actions: TypeAlias = Sequence[Action[Q]]
+
+
+class StreamView(NamedTuple):
+    """The pump's knowledge of the main stream's surroundings, for heartbeat.py."""
+
+    check_seconds: float = 0.0
+    """The interval at which the balancer wants the stream checked, or 0 for never."""
+    revision: int = 0
+    """The highest revision that the client has seen."""
+    missing_bytes: int = 0
+    """The rest of a message that is arriving, if the transport reports that."""
+    has_proxy: bool = False
+    """Whether a proxy may send other requests to other members."""
 
 
 class StreamMachine(Generic[Q, R]):
@@ -193,7 +230,11 @@ class StreamMachine(Generic[Q, R]):
         self.linger_seconds = linger_seconds
         self.diagnose: Callable[[], str] = lambda: ""
         """Returns a known reason why the stream is not served, if any. The pump sets it."""
+        self.view = StreamView()
+        """The pump sets it before ``opened`` and ``on_timer``."""
         self._backoff = BackoffSequence(random)
+        self._lost_at = -inf
+        """When the last healthy stream ended."""
         self._actions: list[Action[Q]] = []
         self._requests = 0
         """The number of messages sent on the latest stream."""
@@ -293,6 +334,10 @@ class StreamMachine(Generic[Q, R]):
         """Process the deadlines that have passed."""
         raise NotImplementedError
 
+    def _on_idle(self) -> None:
+        """Discard the state of a stream that was canceled as unused."""
+        raise NotImplementedError
+
     def _on_close(self, error: Exception) -> None:
         raise NotImplementedError
 
@@ -322,6 +367,11 @@ class StreamMachine(Generic[Q, R]):
     def _abandon_stream(self, error: Exception, now: float) -> None:
         """Cancel an unresponsive stream so that it reopens on another endpoint."""
         self._reopen(CancelStream(unanswered=True), error, now)
+
+    def _promote(self, number: int, now: float) -> None:
+        """Replace the main stream with an extra one that has responded."""
+        self._do(PromoteStream(number))
+        self.phase, self._requests, self._served_since = Phase.OPEN, 1, now
 
     def _reopen(self, cancel: CancelStream, error: Exception | None, now: float) -> None:
         """Cancel the stream and schedule a new one."""
@@ -359,14 +409,19 @@ class StreamMachine(Generic[Q, R]):
             self._idle_since = None
             self._do(CancelStream())
             self.phase = Phase.IDLE
+            self._on_idle()
 
     def _lose(self, error: Exception | None, now: float) -> None:
         if self._served_since is not None and now - self._served_since >= STABLE_SECONDS:
             self._backoff.reset()
+            self._lost_at = now
         self._served_since = self._idle_since = None
         self.last_error = error
         self.phase = Phase.WAITING
-        self._reopen_at = now + self._backoff.next_seconds()
+        delay = self._backoff.next_seconds()
+        if isinstance(error, NoLeader):
+            delay = min(delay, max(LEADERLESS_SECONDS, (now - self._lost_at) / 4))
+        self._reopen_at = now + delay
         self._on_loss(error, now)
 
     def _set_timer(self) -> None:
@@ -383,5 +438,6 @@ class StreamMachine(Generic[Q, R]):
             self._do(SetTimer(wake_at))
 
     def _drain(self) -> Actions[Q]:
-        actions, self._actions = self._actions, []
+        actions = self._actions.copy()
+        self._actions.clear()  # the parts of a machine share the list
         return actions

@@ -13,6 +13,8 @@ accept assigned IDs at all. Each stream therefore starts with one request at a t
 
 A stream with a single watch does not get that far by itself, so it sends *probes*: watches without
 events that are canceled at once.
+
+A *ping* (heartbeat.py) is a create request too. It is always alone in flight.
 """
 
 from __future__ import annotations
@@ -60,6 +62,7 @@ class Creations:
         """Whether the last server to get an assigned ID ignored it, or None if none has got one.
         This outlasts the stream."""
         self._probes = 0
+        self._is_pinging = False
 
     def __bool__(self) -> bool:
         return bool(self._new or self._resuming or self._in_flight)
@@ -87,7 +90,14 @@ class Creations:
         """Start over, because a new stream may lead to a different kind of server."""
         self._ids = count(FIRST_ASSIGNED_ID)
         self._mode = _Mode.STARTING if may_pipeline else _Mode.SERIAL
-        self._probes = 0
+        self._probes, self._is_pinging = 0, False
+
+    def try_start_ping(self) -> bool:
+        """Return whether to send a ping. A request in flight makes it unnecessary."""
+        if self._in_flight or self._is_pinging:
+            return False
+        self._is_pinging = True
+        return True
 
     def try_start_probe(self) -> bool:
         """Return whether to send a create request just to find out the kind of server."""
@@ -123,17 +133,20 @@ class Creations:
         limit = MAX_IN_FLIGHT if self._mode is _Mode.PIPELINED else 1
         if not queue or len(self._in_flight) >= limit:
             return None
+        if self.deadline is None:
+            self.deadline = now + CREATE_TIMEOUT_SECONDS
+        if self._is_pinging:
+            return None
         watcher, _ = queue.popitem(last=False)
         assigns = self._mode in (_Mode.PROBING, _Mode.PIPELINED)
         watch_id = next(self._ids) if assigns else AUTO_ID
         self._in_flight[watch_id] = watcher
-        if self.deadline is None:
-            self.deadline = now + CREATE_TIMEOUT_SECONDS
         return watcher, watch_id
 
     def finish(self, response: WatchResponse, now: float) -> Watcher | None:
-        """Remove and return the watch that a created response is for."""
+        """Remove and return the watch that a created response is for, or None for a ping."""
         if not self._in_flight:
+            self._is_pinging, self.deadline = False, None
             return None
         has_requested_id = response.watch_id in self._in_flight
         watch_id = response.watch_id if has_requested_id else next(iter(self._in_flight))

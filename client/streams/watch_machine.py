@@ -1,14 +1,8 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
 See watcher.py for the rules that prevent gaps, watch_creations.py for the pipelining of create
-requests, private_range.py and silence.py for grpc-proxy, and stream.py for the stream's lifecycle.
-
-A watch whose buffer is full is *paused*: it is canceled on the server, and re-created at its
-position once half of the buffer has been consumed. A slow or abandoned consumer therefore uses
-bounded memory on the client and none on the server. It also does not delay the stream's other
-watches, as it would if the pump stopped reading. No events are lost unless the remaining history is
-compacted during the pause. The watch then raises :class:`~.errors.Compacted` after its buffered
-events.
+requests, watch_buffers.py for slow consumers, heartbeat.py for hung members, private_range.py and
+silence.py for grpc-proxy, and stream.py for the stream's lifecycle.
 
 A stream keeps the token that it was opened with, but tokens expire. A watch that is rejected for an
 expired token is created on a new stream with a new token. etcd 3.5 reports an expired token as
@@ -25,7 +19,6 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
-from ...ordered_set import OrderedSet
 from ...protos.etcdserverpb import (
     ResponseHeader,
     WatchCancelRequest,
@@ -44,6 +37,7 @@ from ..errors import (
     ReplyTooLarge,
     Unauthenticated,
 )
+from .heartbeat import PING, Heartbeat
 from .history import HistoryCheck
 from .private_range import NONCE_BYTES
 from .progress import ProgressRequests
@@ -54,12 +48,14 @@ from .stream import (
     CancelStream,
     CheckPermission,
     Notify,
+    OnExtraStream,
     Phase,
     SendMessage,
     StreamMachine,
     Summaries,
     SummarizeRange,
 )
+from .watch_buffers import Buffers
 from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations
 from .watch_errors import (
     cancellation_error,
@@ -78,8 +74,6 @@ MAX_OVERSIZED_RETRIES: Final = 3
 happens only while its stream is busy, so a new stream is likely to get them in fragments."""
 OVERSIZED_RESET_SECONDS: Final = 10.0
 """A stream that served all of its watches for this long is past the oversized response."""
-STREAM_BUFFER_BYTES: Final = 256 * 1024 * 1024
-"""While the watches of a stream together buffer this much, each is limited to an equal share."""
 _NEVER: Final = float("inf")
 
 
@@ -112,14 +106,11 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """The time at which the current stream first had no watch left to create."""
         self._creations = Creations()
         self._live: dict[int, Watcher] = {}
-        self._paused: OrderedSet[Watcher] = OrderedSet()
-        self._pausing: dict[int, Watcher] = {}
-        """Paused watches with large events, by their former ID, until the server confirms."""
-        self._buffered_bytes = 0
-        """The size of the unread events of all watches that have not ended."""
+        self._buffers = Buffers(self._live)
         self._cancelled: set[int] = set()
         """IDs that were canceled on the server, but whose events may still arrive."""
         self._progress = ProgressRequests(random)
+        self._heartbeat = Heartbeat(random, self._creations, self._progress, self._actions)
         self._history = HistoryCheck()
         self._silences = SilenceChecks()
         self._outage_check_at = _NEVER
@@ -149,7 +140,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """Remove and return a watch's oldest revisions; see :meth:`.Watcher.take`."""
         batch = watcher.take(events)
         if batch is not None and watcher.state is not WatcherState.ENDED:
-            self._buffered_bytes -= batch.size_bytes
+            self._buffers.size_bytes -= batch.size_bytes
         if watcher.state is not WatcherState.PAUSED or not self._try_resume(watcher, now):
             return batch, ()
         return batch, self._settle(now)
@@ -217,20 +208,39 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._request_progress(now)
         return self._settle(now)
 
+    # Events of the heartbeat's rivals
+
+    def extra_opened(self, number: int, now: float) -> Actions[WatchRequest]:
+        return [OnExtraStream(number, SendMessage(PING))]
+
+    def extra_received(
+        self, number: int, message: WatchResponse, now: float
+    ) -> Actions[WatchRequest]:
+        self._heartbeat.rival_responded(number, message.header, now)
+        return self._settle(now)
+
+    def on_extra_stream_end(
+        self, number: int, error: Exception | None, now: float
+    ) -> Actions[WatchRequest]:
+        self._heartbeat.rival_ended(number)
+        return self._settle(now)
+
     # StreamMachine hooks
 
     def _wanted(self) -> bool:
-        return bool(self._creations or self._live or self._denied or self._pausing)
+        return bool(self._creations or self._live or self._denied or self._buffers.pausing)
 
     def _on_open(self, now: float) -> None:
         self._opened += 1
         self._cancelled.clear()
         self._progress.reset()
+        self._heartbeat.start(self.view.check_seconds, now)
         # A backlog of created responses makes etcd more likely to skip fragmentation
         self._creations.stream_opened(may_pipeline=not self._oversized)
         self._create_next(now)
 
     def _on_message(self, message: WatchResponse, now: float) -> None:
+        self._heartbeat.heard(message, now)
         if message.created:
             self._on_created(message, now)
         elif message.canceled:
@@ -243,6 +253,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._cancel_on_server(message.watch_id)
 
     def _on_loss(self, error: Exception | None, now: float) -> None:
+        self._heartbeat.stop()
         orphans = self._creations.stream_lost()
         if was_not_processed(error, self._requests):
             for watcher in orphans:
@@ -257,8 +268,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             if watcher.state is not WatcherState.ENDED:
                 watcher.state = WatcherState.QUEUED
                 self._creations.add(watcher, is_new=not watcher.created)
-        while self._pausing:
-            self._try_resume(self._pausing.popitem()[1], now)
+        while self._buffers.pausing:
+            self._try_resume(self._buffers.pausing.popitem()[1], now)
         waiting = self._creations.watchers
         for watcher in waiting:
             watcher.is_unblocking = False
@@ -296,6 +307,21 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
                     self._end(watcher, stalled(watcher))
         if self.phase is Phase.OPEN:
             self._on_progress_timers(now)
+        if self._heartbeat.due_at <= now:
+            self._on_heartbeat(now)
+
+    def _on_heartbeat(self, now: float) -> None:
+        watcher = next(iter(self._live.values()), None)
+        if watcher and self._creations.try_start_probe():  # it serves as the question
+            self._probe(watcher, now)
+        if not self._wanted():
+            self._heartbeat.rest(now)
+        elif rival := self._heartbeat.advance(self.view, watcher, now):
+            self._promote(rival, now)
+            self.last_error = self._unanswered("no response on the stream", WATCH_WATCH)
+            self._on_loss(self.last_error, now)
+            self._on_open(now)
+            self._heartbeat.rest(now)  # the rival has just passed
 
     def _on_progress_timers(self, now: float) -> None:
         is_refreshing = self._progress.start_refresh_if_due(now, has_watches=bool(self._live))
@@ -307,12 +333,16 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         else:
             self._request_progress(now)
 
+    def _on_idle(self) -> None:
+        self._heartbeat.stop()
+
     def _on_close(self, error: Exception) -> None:
-        for watcher in [*self._not_served(), *self._live.values(), *self._paused]:
+        self._heartbeat.stop()
+        for watcher in [*self._not_served(), *self._live.values(), *self._buffers.paused]:
             self._end(watcher, error)
 
     def _next_time(self) -> float | None:
-        earliest = self._outage_check_at
+        earliest = min(self._outage_check_at, self._heartbeat.due_at)
         times = [self._creations.deadline, self._history.retry_at, self._silences.due_at]
         if self.phase is Phase.OPEN:
             times += self._progress.refresh_at, self._progress.overdue_at
@@ -371,7 +401,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_canceled(self, response: WatchResponse, now: float) -> None:
         self._cancelled.discard(response.watch_id)
-        if paused := self._pausing.pop(response.watch_id, None):
+        if paused := self._buffers.pausing.pop(response.watch_id, None):
             self._try_resume(paused, now)
         watcher = self._live.pop(response.watch_id, None)
         if watcher is None:
@@ -461,11 +491,11 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             bytes_before, was_far_behind = watcher.buffered_bytes, watcher.is_far_behind(header)
             # One response of history can exceed the limit on events. A pause would make the server
             # read the next one twice, so a consumer gets the chance to keep up.
-            may_exceed = was_far_behind and not watcher.is_full(self._max_bytes(watcher))
+            may_exceed = was_far_behind and not watcher.is_full(self._buffers.limit_for(watcher))
             if watcher.append(events, header, response.ByteSize(), complete=complete):
-                self._buffered_bytes += watcher.buffered_bytes - bytes_before
+                self._buffers.size_bytes += watcher.buffered_bytes - bytes_before
                 self._do(Notify(watcher))
-                if watcher.is_full(self._max_bytes(watcher), ignores_count=may_exceed):
+                if watcher.is_full(self._buffers.limit_for(watcher), ignores_count=may_exceed):
                     self._pause(watcher)
                 elif was_far_behind and self._may_be_merged(watcher, header):
                     self._recreate(watcher, now)
@@ -551,27 +581,17 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._enqueue(watcher, now)
 
     def _pause(self, watcher: Watcher) -> None:
-        if watcher.has_large_events:
-            self._pausing[watcher.watch_id] = watcher
+        self._buffers.pause(watcher)
         self._cancel_live(watcher)
         watcher.interrupt()
         watcher.state = WatcherState.PAUSED
-        self._paused.add(watcher)
 
     def _try_resume(self, watcher: Watcher, now: float) -> bool:
-        """Re-create a paused watch if it has room, and return whether it was re-created.
-
-        etcd finishes a response before it confirms a cancellation. If the watch were re-created
-        while the stream is still busy with that response, its backlog might not be fragmented.
-        """
-        if watcher not in self._paused or not watcher.has_room(self._max_bytes(watcher)):
-            return False
-        if watcher in self._pausing.values():
-            return False
-        self._paused.discard(watcher)
-        self._mark_down(watcher, now)
-        self._enqueue(watcher, now)
-        return True
+        """Re-create a paused watch if it has room, and return whether it was re-created."""
+        if has_room := self._buffers.try_resume(watcher):
+            self._mark_down(watcher, now)
+            self._enqueue(watcher, now)
+        return has_room
 
     def _check_history(self) -> None:
         if read := self._history.try_start_read():
@@ -582,10 +602,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _end(self, watcher: Watcher, error: Exception | None) -> None:
         """End a watch, and cancel it on the server now or when its create response arrives."""
         if watcher.state is not WatcherState.ENDED:
-            self._buffered_bytes -= watcher.buffered_bytes
+            self._buffers.size_bytes -= watcher.buffered_bytes
         self._creations.discard(watcher)
         self._cancel_live(watcher)
-        self._paused.discard(watcher)
+        self._buffers.paused.discard(watcher)
         self._denied.pop(watcher, None)
         self._history.discard(watcher)
         self._silences.discard(watcher)
@@ -594,13 +614,6 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._do(Notify(watcher))
         if isinstance(error, HistoryLost):
             self._do(SUSPECT_RESTORE)
-
-    def _max_bytes(self, watcher: Watcher) -> int:
-        """Return the current byte limit of a live or paused watch."""
-        if self._buffered_bytes < max(STREAM_BUFFER_BYTES, watcher.buffer_bytes):
-            return watcher.buffer_bytes
-        share = STREAM_BUFFER_BYTES // (len(self._live) + len(self._paused))
-        return min(watcher.buffer_bytes, share)
 
     def _mark_down(self, watcher: Watcher, now: float) -> None:
         """Record the start of a watch's outage."""

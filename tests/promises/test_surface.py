@@ -54,6 +54,8 @@ CORRECTED = {
     "etcd_pinwheel.balancers.HealthAwareOptions.(): latency_memory was 10.0 by default, is 2.0": (
         "a member that was slow once was avoided for too long"
     ),
+    "etcd_pinwheel.balancers.HealthAwareOptions.(): stream_check_interval was 1.0 by default, "
+    "is 2.25": "idle clients cost etcd five times the CPU of round_robin",
     **{
         f"etcd_pinwheel.{name}.class: is no Generic any more": "its parameters were private classes"
         for kind in ("Leadership", "Lease", "Lock", "Watch")

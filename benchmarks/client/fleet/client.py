@@ -161,7 +161,9 @@ class SimulatedClient:
     ) -> None:
         self._clock = clock
         self._random = random
-        self._balancer = as_request_aware(policy.balancer(random, {}))
+        # The checks on a stream are not modeled, so the watches rely on frequent quorum checks
+        options = {"stream_check_interval": 1.0} if watches else {}
+        self._balancer = as_request_aware(policy.balancer(random, options))
         self._safeguards = self._balancer.safeguards
         self._hedges = HedgePolicy(self._safeguards.hedge_ratio)
         self._cluster = cluster

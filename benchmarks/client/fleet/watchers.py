@@ -1,4 +1,4 @@
-"""The load of ``health_aware``'s stream checks, in fleets whose clients hold an idle watch."""
+"""The load of ``stream_check_interval=1``, in fleets whose clients hold an idle watch."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextvars import Context
 from functools import partial
 from typing import Any
@@ -72,22 +72,21 @@ class AsyncPump(Pump[Q, R]):
         self._timer = None
         self._on_timer()
 
-    def _open(self, number: int = 0) -> None:
-        attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
+    def _open(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
         # The stream is shared, so it must not inherit the context of the request that opens it
         task = asyncio.get_running_loop().create_task(
-            self._serve(attempt, number), name=self._rpc.name, context=Context()
+            self._serve(attempt, overdue), name=self._rpc.name, context=Context()
         )
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     # The task of a stream
 
-    async def _serve(self, attempt: StreamAttempt, number: int) -> None:
+    async def _serve(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
         """Open a stream and read it until it ends. Runs in a dedicated task."""
         error: Exception | None
         try:
-            error = await self._open_and_read(attempt, number)
+            error = await self._open_and_read(attempt, overdue)
         except ClientClosed as closed:
             self.close(closed)
             error = closed
@@ -96,18 +95,20 @@ class AsyncPump(Pump[Q, R]):
         except Exception as bug:  # a bug: report it to all users instead of hanging
             self.close(bug)
             raise
-        self._pass_on(attempt, partial(self._on_stream_end, number, error))
+        self._pass_on(attempt, partial(self._on_stream_end, attempt, error))
 
-    async def _open_and_read(self, attempt: StreamAttempt, number: int) -> EtcdError | None:
+    async def _open_and_read(
+        self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]
+    ) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
-        subchannel = await self._run(self._place(attempt, number))
+        subchannel = await self._run(self._place(attempt, overdue))
         failed: AttemptFailed | None = None
         try:
             attempt.attach(subchannel, attempt.move)
-            if not number:
+            if not attempt.number:
                 self._last_endpoint = attempt.endpoint
             attempt.stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
-            await self._read(attempt, number)
+            await self._read(attempt)
         except AttemptFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
         finally:
@@ -116,13 +117,13 @@ class AsyncPump(Pump[Q, R]):
             ended = attempt.finish(failed)
         return ended
 
-    async def _read(self, attempt: StreamAttempt, number: int) -> None:
+    async def _read(self, attempt: StreamAttempt) -> None:
         if attempt.cancelled_here:
             return
-        self._pass_on(attempt, partial(self._opened, number))
+        self._pass_on(attempt, partial(self._opened, attempt))
         async for message in attempt.stream:
             attempt.answered(message)
-            self._pass_on(attempt, partial(self._received, number, message))
+            self._pass_on(attempt, partial(self._received, attempt, message))
 
     def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:
         """Pass an event to the machine, unless it has dropped this attempt."""

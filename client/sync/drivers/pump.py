@@ -7,7 +7,7 @@ threads end when no watch or lease has used the stream for a while.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -48,8 +48,8 @@ class SyncPump(Pump[Q, R]):
         self._run = runtime.run
         self._timers = timers
         self._threads: list[threading.Thread] = []
-        self._unstarted: list[tuple[StreamAttempt, int, NotSent]] = []
-        """The streams for which no thread could be started, with their numbers and errors."""
+        self._unstarted: list[tuple[StreamAttempt, NotSent]] = []
+        """The streams for which no thread could be started, with their errors."""
 
     # For the users of the machine
 
@@ -60,8 +60,8 @@ class SyncPump(Pump[Q, R]):
             unstarted, self._unstarted = self._unstarted, []
         for callback in callbacks:
             call_back(callback)
-        for attempt, number, error in unstarted:
-            self._pass_on(attempt, partial(self._on_stream_end, number, error))
+        for attempt, error in unstarted:
+            self._pass_on(attempt, partial(self._on_stream_end, attempt, error))
 
     def condition(self) -> Condition:
         """Return a condition for waiting on the machine's state, with the machine's lock."""
@@ -81,11 +81,10 @@ class SyncPump(Pump[Q, R]):
         with suppress(RuntimeError, MemoryError):  # a stream's thread then serves the timers
             self._timers.set(self._on_timer, moment)
 
-    def _open(self, number: int = 0) -> None:
+    def _open(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
         uwsgi.check_threads()
-        attempt = self._attempts[number] = StreamAttempt(self.caller, self._rpc)
         thread = ClientThread(
-            lambda: self._serve(attempt, number), self._rpc.name, self._environment
+            lambda: self._serve(attempt, overdue), self._rpc.name, self._environment
         )
         # Pruned here, because a thread that removed itself could no longer be joined
         self._threads = [thread, *(each for each in self._threads if each.is_alive())]
@@ -94,15 +93,15 @@ class SyncPump(Pump[Q, R]):
         except (RuntimeError, MemoryError) as error:
             self._threads.remove(thread)
             failure = NotSent(f"{error}", code=Code.UNAVAILABLE, rpc=self._rpc.path)
-            self._unstarted.append((attempt, number, failure))
+            self._unstarted.append((attempt, failure))
 
     # The thread of a stream
 
-    def _serve(self, attempt: StreamAttempt, number: int) -> None:
+    def _serve(self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]) -> None:
         """Open a stream and read it to its end. Runs on a dedicated thread."""
         error: Exception | None
         try:
-            error = self._open_and_read(attempt, number)
+            error = self._open_and_read(attempt, overdue)
         except ClientClosed as closed:
             self.close(closed)
             error = closed
@@ -111,19 +110,21 @@ class SyncPump(Pump[Q, R]):
         except Exception as bug:  # a bug: report it to all users instead of hanging
             self.close(bug)
             raise
-        self._pass_on(attempt, partial(self._on_stream_end, number, error))
+        self._pass_on(attempt, partial(self._on_stream_end, attempt, error))
         self._timers.stand_in()
 
-    def _open_and_read(self, attempt: StreamAttempt, number: int) -> EtcdError | None:
+    def _open_and_read(
+        self, attempt: StreamAttempt, overdue: Sequence[StreamAttempt]
+    ) -> EtcdError | None:
         """Open the stream and read it until it ends; return why it ended."""
-        subchannel = self._run(self._place(attempt, number))
+        subchannel = self._run(self._place(attempt, overdue))
         failed: AttemptFailed | None = None
         try:
             attempt.attach(subchannel, attempt.move)
-            if not number:
+            if not attempt.number:
                 self._last_endpoint = attempt.endpoint
             stream = subchannel.connection.stream(self._rpc, self._metadata_for(attempt))
-            self._read(attempt, number, stream)
+            self._read(attempt, stream)
         except AttemptFailed as error:
             failed = None if attempt.cancelled_here else error.with_traceback(None)
         finally:
@@ -131,16 +132,16 @@ class SyncPump(Pump[Q, R]):
             ended = attempt.finish(failed)
         return ended
 
-    def _read(self, attempt: StreamAttempt, number: int, stream: Any) -> None:
+    def _read(self, attempt: StreamAttempt, stream: Any) -> None:
         with self.lock:
             attempt.stream = stream
             if attempt.cancelled_here:
                 stream.cancel()
                 return
-        self._pass_on(attempt, partial(self._opened, number))
+        self._pass_on(attempt, partial(self._opened, attempt))
         for message in stream:
             attempt.answered(message)
-            self._pass_on(attempt, partial(self._received, number, message))
+            self._pass_on(attempt, partial(self._received, attempt, message))
 
     def _pass_on(self, attempt: StreamAttempt, event: Callable[[float], Actions[Q]]) -> None:
         """Pass an event to the machine, unless it has dropped this attempt."""

@@ -210,6 +210,8 @@ async def _ends_within(call: Any, seconds: float) -> bool:
 class GrpcioStream:
     """A grpc.aio stream. A grpc.aio task takes its requests from a queue."""
 
+    missing_bytes = 0
+
     def __init__(
         self, call: Any, metadata: Metadata, timeout_seconds: float | None, only: Any
     ) -> None:

@@ -192,6 +192,8 @@ def _response(future: Any) -> Any:
 class GrpcioStream:
     """A grpcio stream. A grpcio thread takes its requests from a queue."""
 
+    missing_bytes = 0
+
     def __init__(
         self,
         call: Any,

@@ -264,6 +264,10 @@ class Http2Stream:
         wire.http2.start(call)
         wire.flush_soon()
 
+    @property
+    def missing_bytes(self) -> int:
+        return self._call.missing_bytes
+
     def send(self, message: Any) -> None:
         self._call.send(message.SerializeToString())
         self._wire.flush_soon()

@@ -201,6 +201,11 @@ class StreamCall(GrpcCall):
         """Notify the consumer that a message is available."""
         raise NotImplementedError
 
+    @property
+    def missing_bytes(self) -> int:
+        """The rest of the message that is arriving."""
+        return 0 if self._reader is None else self._reader.missing_bytes
+
     def on_open(self) -> None:
         self._http2.outbox.send_headers(self, self._block)
         unsent, self._unsent = self._unsent, None
@@ -229,8 +234,7 @@ class StreamCall(GrpcCall):
 
     def on_data(self, data: bytes, ended: bool) -> None:
         super().on_data(data, ended)
-        missing_bytes = 0 if self._reader is None else self._reader.missing_bytes
-        window = self._http2.stream_window
+        missing_bytes, window = self.missing_bytes, self._http2.stream_window
         # A message may be completed beyond the window, unless a window's worth is already unread
         if not self._messages or (
             missing_bytes > window - self.held and sum(map(len, self._messages)) < window

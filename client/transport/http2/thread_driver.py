@@ -351,6 +351,10 @@ class Http2Stream:
         self._parse = rpc.reply.FromString
         shared.start(call)
 
+    @property
+    def missing_bytes(self) -> int:
+        return self._call.missing_bytes
+
     def send(self, message: Any) -> None:
         self._shared.send(partial(self._call.send, message.SerializeToString()))
 

@@ -14,6 +14,7 @@ from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     OnExtraStream,
     OpenStream,
+    PromoteStream,
     SendMessage,
     SetTimer,
 )
@@ -117,6 +118,10 @@ class Simulation:
                 case CancelStream(unanswered):
                     self.abandoned += unanswered
                     self.streams.pop(number, None)
+                case PromoteStream(rival):
+                    self.abandoned += 1
+                    self.streams[0] = self.streams.pop(rival)
+                    self.streams[0].number = 0
                 case _:
                     pass
 

@@ -78,7 +78,7 @@ class StorePump(AsyncPump[Any, Any]):
     def report(self, event: Callable[[float], Any]) -> None:
         self._loop.call_soon(self.update, event)
 
-    def _open(self) -> None:
+    def _start(self, number: int, how: Any) -> None:
         self.report(self.machine.opened)
 
     def _cancel(self, how: CancelStream) -> None:

@@ -104,6 +104,9 @@ class Member:
             self._respond(-1)
 
     def _create(self, request):
+        if request.start_revision < 0:
+            self._respond(-1, created=True, canceled=True, cancel_reason="invalid revision")
+            return
         if request.key in self.denied or (self.denies_ranges and request.range_end):
             reason = "etcdserver: permission denied"
             self._respond(-1, created=True, canceled=True, cancel_reason=reason)

@@ -135,6 +135,8 @@ class Fault(StrEnum):
 CLOSING_FAULTS = (Fault.KILLED, Fault.LEADER_KILLED, Fault.STOPPED)
 """The faults that close the client's connection."""
 SILENT_FAULTS = (Fault.PAUSED, Fault.BLACK_HOLE, Fault.PARTITIONED)
+WATCH_FAILOVER = {Fault.PAUSED: 3.5, Fault.BLACK_HOLE: 3.5, Fault.PARTITIONED: 6.0}
+"""The documented seconds in which an idle watch leaves a follower, with default settings."""
 
 
 async def recover(cluster):

@@ -17,7 +17,6 @@ from etcd_pinwheel.balancers import (
     FailedOver,
     Failure,
     FindLeader,
-    GoingAway,
     Health,
     Identity,
     OpenCandidate,
@@ -344,18 +343,9 @@ def test_a_leader_is_not_ejected_for_the_writes_that_it_rejects_during_a_transfe
 
 
 def watching():
-    client = Routing()
+    client = Routing(stream_check_interval=1.0)
     client.report(StreamsChanged(B, 1))
     return client
-
-
-def test_a_proxy_that_keeps_sending_goaway_does_not_keep_moving_streams():
-    client = watching()
-    for _ in range(20):
-        client.report(StreamsChanged(B, 1))
-        client.report(GoingAway(B))
-        client.run(0.04)
-    assert client.drained == [B]
 
 
 def test_streams_stay_on_a_member_that_responds_just_after_a_healthy_peer():
@@ -395,12 +385,13 @@ def stalled(seconds, on_candidate=lambda client: None):
     """Return the number of candidates that an overdue call on the only endpoint causes."""
     client = Routing([A])
     client.cluster.silent.add(A)
+    pick_at(client, A, RANGE)
     for _ in range(round(seconds / 0.05)):
         before = len(targets(client, OpenCandidate))
         client.report(CallOverdue(A))
+        client.run(0.05)
         if len(targets(client, OpenCandidate)) > before:
             on_candidate(client)
-        client.run(0.05)
     return len(targets(client, OpenCandidate))
 
 
@@ -439,6 +430,7 @@ def is_candidate_closed(client, member):
 def test_candidates_avoid_a_member_that_was_recently_left(seconds, reached, closed):
     client = Routing([A])
     client.cluster.silent.add(A)
+    pick_at(client, A, RANGE)
     assert not is_candidate_closed(client, B)
     client.report(Disconnected(A))
     client.report(Connected(A, Identity(1, id_of(B))))
@@ -449,6 +441,7 @@ def test_candidates_avoid_a_member_that_was_recently_left(seconds, reached, clos
 def test_a_slow_link_causes_no_candidates():
     client = Routing([A], round_trips={A: 0.6})
     client.load(READ, seconds=2, every=2)
+    pick_at(client, A, RANGE)
     client.report(CallOverdue(A))
     client.run(0.5)
     client.report(CallOverdue(A))

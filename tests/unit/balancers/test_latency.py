@@ -48,7 +48,7 @@ def slow_request(client, info, seconds):
 
 @pytest.mark.parametrize("info", [PickInfo(READ.kind), READ, WRITE], ids=["range", "get", "put"])
 def test_one_slow_request_does_not_delay_a_later_stream_failover(info):
-    client = Routing()
+    client = Routing(stream_check_interval=1.0)
     client.report(StreamsChanged(B, 1))
     slow_request(client, info, 3.0)
     client.cluster.silent.add(B)

@@ -8,8 +8,8 @@ from etcd_pinwheel.balancers import CheckQuorum, DoneInfo, Drain, Failure, Strea
 from tests.support.balancers.routing import READ, STREAM, WRITE, A, B, C, Routing
 
 
-def watching(*hosts, endpoints=(A, B, C), **options):
-    client = Routing(endpoints, **options)
+def watching(*hosts, endpoints=(A, B, C), stream_check_interval=1.0, **options):
+    client = Routing(endpoints, stream_check_interval=stream_check_interval, **options)
     for host in hosts or (B,):
         client.report(StreamsChanged(host, 1))
     return client

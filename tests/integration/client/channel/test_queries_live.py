@@ -26,7 +26,8 @@ pytestmark = [
 
 ROW = re.compile(r'^grpc_server_handled_total\{grpc_code="(\w+)",grpc_method="(\w+)".* (\d+)', re.M)
 WARNING = re.compile("cannot find a user|invalid auth token|failed to parse a JWT")
-FAST = {"balancer_options": {"probe_interval": 0.1, "probe_timeout": 10}, "timeout": 30}
+OPTIONS = {"probe_interval": 0.1, "probe_timeout": 10, "stream_check_interval": 1}
+FAST = {"balancer_options": OPTIONS, "timeout": 30}
 
 
 def handled(address):

@@ -11,9 +11,11 @@ from etcd_pinwheel.client.channel.checks import health
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
+    WATCH_FAILOVER,
     Fault,
     followers,
     simulated,
+    until,
     warm,
 )
 
@@ -55,6 +57,21 @@ async def test_a_call_completes_on_a_new_connection(cluster, connect, member, fr
 
 
 @faults
+@pytest.mark.parametrize("is_down", [True, False], ids=["down", "same_member"])
+async def test_a_second_load_balancer_does_not_prevent_failover(
+    cluster, connect, member, front, fault, is_down
+):
+    second = cluster.load_balancer("second")
+    second.backends = [member]
+    if is_down:
+        cluster.isolate(second, resets=True)
+    client = await warm(connect([front.endpoint, second.endpoint], retry="exactly_once"))
+    await fault.inject(cluster, member)
+    front.backends = second.backends = followers(cluster)[1:]
+    assert (await client.put("k", "v", timeout=3)).header.member_id != member.id
+
+
+@faults
 async def test_streams_move_although_candidates_land_on_the_same_member(
     cluster, connect, member, front, fault
 ):
@@ -64,10 +81,9 @@ async def test_streams_move_although_candidates_land_on_the_same_member(
         before = sockets(cluster)
         await fault.inject(cluster, member)
         await writer.put("w", "v")
-        await asyncio.sleep(1.5)
-        assert count(cluster, "forwarded") > 1
+        await until(lambda: count(cluster, "forwarded") > 2, WATCH_FAILOVER[fault])
         front.backends = [cluster.leader()]
-        assert (await watch.next_event(1.5)).value == b"v"
+        assert (await watch.next_event(1)).value == b"v"
         await asyncio.sleep(12)
         assert not lease.lost.is_set()
         assert sockets(cluster) == before
@@ -154,8 +170,7 @@ async def test_closing_the_client_closes_its_candidates(cluster, connect, member
     client = await warm(connect(front.endpoint))
     await client.watch("w").open()
     member.pause()
-    await asyncio.sleep(2)
-    assert count(cluster, "forwarded") > 1
+    await until(lambda: count(cluster, "forwarded") > 1, WATCH_FAILOVER[Fault.PAUSED])
     async with asyncio.timeout(PROMPT):
         await client.close()
     await asyncio.sleep(0.01)

@@ -20,6 +20,8 @@ from etcd_pinwheel.client.balancing import BUILT_IN
 from tests.support.faults.simulated import (
     PROMPT,
     SILENT_FAULTS,
+    WATCH_FAILOVER,
+    Fault,
     Load,
     followers,
     others,
@@ -94,7 +96,7 @@ async def test_requests_and_watches_leave_a_silent_member(cluster, etcd, direct,
         await watch.next_event(PROMPT)
         await fault.inject(cluster, member)
         await direct.put("k", "after")
-        assert (await watch.next_event(3)).text == "after"
+        assert (await watch.next_event(WATCH_FAILOVER[fault])).text == "after"
     async with Load(etcd) as load:
         await load.progress(10)
     assert not load.errors
@@ -211,7 +213,7 @@ async def test_a_watch_follows_the_only_record_away_from_a_hung_member(cluster, 
         dns.hosts[0].pause()
         dns.hosts = [cluster.leader()]
         await direct.put("k", "after")
-        assert (await watch.next_event(3)).text == "after"
+        assert (await watch.next_event(WATCH_FAILOVER[Fault.PAUSED])).text == "after"
 
 
 async def test_a_replaced_pod_is_found_while_the_others_work(cluster, etcd, dns):

@@ -42,6 +42,16 @@ async def test_a_lease_survives_a_round_trip_of_a_quarter_of_its_ttl(cluster, et
         assert not await lease.lost.wait(5 * TTL)
 
 
+@pytest.mark.parametrize("round_trip", [1.9, 2.4])
+async def test_a_lease_survives_while_renewals_are_answered_in_time(
+    cluster, connect, policy, round_trip
+):
+    async with connect(balancer=policy).lease(5) as lease:
+        await asyncio.sleep(1)
+        cluster.delay(cluster.app, cluster[0], round_trip / 2)
+        assert not await lease.lost.wait(30)
+
+
 async def test_a_lease_survives_connection_resets_and_a_restart(cluster, etcd):
     async with etcd.lease(TTL) as lease:
         await etcd.put("k", "v", lease=lease)

@@ -46,7 +46,7 @@ class ThreadsPump(SyncPump[Any, Any]):
     def __init__(self, machine: Machine, alarms: Timers) -> None:
         super().__init__(WORLD, CALL, LEASE_LEASE_KEEP_ALIVE, machine, alarms, ())
 
-    def _open(self) -> None:
+    def _start(self, *_: object) -> None:
         pass
 
 
@@ -56,7 +56,7 @@ class LoopPump(AsyncPump[Any, Any]):
     def __init__(self, machine: Machine) -> None:
         super().__init__(WORLD, CALL, LEASE_LEASE_KEEP_ALIVE, machine, ())
 
-    def _open(self) -> None:
+    def _start(self, *_: object) -> None:
         pass
 
 

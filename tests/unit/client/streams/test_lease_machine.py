@@ -19,6 +19,7 @@ from etcd_pinwheel.client.streams.stream import (
     OnExtraStream,
     OpenStream,
     Phase,
+    PromoteStream,
     SendMessage,
     SetTimer,
 )
@@ -139,22 +140,35 @@ def test_a_lease_is_lost_when_the_server_does_not_know_it(script: Script) -> Non
     assert other.loss is None
 
 
-def test_an_unanswered_renewal_ends_the_stream_in_time(script: Script) -> None:
-    """microsoft/etcd3#110: a half-open connection was detected only after the lease was lost."""
+def race(script: Script) -> Renewal:
+    """Leave a renewal from 104 s unanswered until the first rival is open, at 106.1 s."""
     renewal = script.keep(1, 12)
     script.respond(1, 12)
+    script.until(105.9)
     script.seen.clear()
-    script.sent.clear()
+    script.until(106.1)
+    assert OnExtraStream(1, OpenStream(is_rival=True)) in script.seen
+    script.do(script.machine.extra_opened(1, script.now))
+    return renewal
+
+
+def test_a_rival_replaces_a_silent_stream_in_time(script: Script) -> None:
+    """microsoft/etcd3#110: a half-open connection was detected only after the lease was lost."""
+    renewal = race(script)
+    response = LeaseKeepAliveResponse(ID=1, TTL=12)
+    assert PromoteStream(1) in script.machine.extra_received(1, response, script.now)
+    assert renewal.deadline == pytest.approx(106.1 + 12)
+
+
+def test_a_slow_stream_can_still_renew_while_it_is_raced(script: Script) -> None:
+    renewal = race(script)
     script.until(111.9)
-    assert script.seen.count(CancelStream(unanswered=True)) == 3
-    times = [time for time, _ in script.sent]
-    assert times[0] == 104.0
-    assert times[1] == pytest.approx(106.0, abs=0.1)
-    assert times[2] == pytest.approx(108.0, abs=0.2)
-    assert times[3] == pytest.approx(110.0, abs=0.3)
-    assert renewal.loss is None
+    assert CancelStream(unanswered=True) not in script.seen
     script.respond(1, 12)
-    assert renewal.deadline == pytest.approx(times[3] + 12)
+    assert renewal.deadline == 104 + 12
+    extra = [each for each in script.seen if isinstance(each, OnExtraStream)]
+    opened = {each.number for each in extra if isinstance(each.action, OpenStream)}
+    assert {each.number for each in extra if each.action == CancelStream()} == opened
 
 
 def test_a_lease_is_lost_exactly_at_its_deadline(script: Script) -> None:

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from etcd_pinwheel.client.errors import ClientClosed
-from etcd_pinwheel.client.streams.keep_alive import LossReason, Renewal
+from etcd_pinwheel.client.streams.keep_alive import MAX_OPEN_RIVALS, LossReason, Renewal
 from etcd_pinwheel.client.streams.renewal_streams import MAX_STREAMS
 from tests.support.client.serial_server import Simulation
 
@@ -121,14 +121,27 @@ def test_idle_extra_streams_on_a_hung_member_are_not_relied_on() -> None:
     assert simulation.renewals[0].deadline > simulation.now + 9
 
 
-def test_an_election_costs_no_lease_and_opens_no_stream_while_it_lasts() -> None:
+def test_an_election_costs_no_lease_and_opens_only_rivals_while_it_lasts() -> None:
     simulation = busy()
     peak = simulation.peak_streams
     simulation.paused_until = simulation.now + 2.5
     simulation.run(2.5)
-    assert simulation.peak_streams == peak
+    assert simulation.peak_streams <= peak + 2
     simulation.run(12.0)
     assert not simulation.losses
+
+
+@pytest.mark.parametrize("misses", [0, 5, 11])
+def test_a_lease_survives_although_a_proxy_keeps_choosing_the_hung_member(misses: int) -> None:
+    simulation = Simulation()
+    simulation.keep(1, 10)
+    simulation.run(1.0)
+    simulation.hang()
+    simulation.hangs = iter([True] * misses + [False]).__next__
+    simulation.run(30.0)
+    assert not simulation.losses
+    assert list(simulation.streams) == [0]
+    assert simulation.peak_streams <= 1 + MAX_OPEN_RIVALS
 
 
 def test_streams_that_a_limit_holds_back_cost_no_lease() -> None:

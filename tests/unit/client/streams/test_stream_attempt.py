@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcd_pinwheel.balancers.api import Failure, Health, Probed
-from etcd_pinwheel.balancers.health_aware import HealthAware
+from etcd_pinwheel.balancers.health_aware import HealthAware, HealthAwareOptions
 from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.subchannel import Subchannel
@@ -106,7 +106,7 @@ def test_an_unanswered_stream_is_reported_as_timed_out(
 
 def test_moving_the_stream_of_a_hanging_member_is_no_success() -> None:
     """Its stream, unanswered for 1.3 seconds, moves when the probe fails."""
-    balancer = HealthAware(Random(1))
+    balancer = HealthAware(Random(1), HealthAwareOptions(stream_check_interval=0))
     runtime = Probing()
     channel = connected_to(balancer, runtime)
     attempt = Attempt(channel)

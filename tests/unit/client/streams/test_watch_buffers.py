@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcd_pinwheel.client.streams import watch_machine
+from etcd_pinwheel.client.streams import watch_buffers
 from etcd_pinwheel.client.streams.watcher import LARGE_EVENT_BYTES, WatcherState
 from etcd_pinwheel.protos.etcdserverpb import WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
@@ -14,7 +14,7 @@ STREAM_BYTES = 40_000
 
 @pytest.fixture
 def script(monkeypatch):
-    monkeypatch.setattr(watch_machine, "STREAM_BUFFER_BYTES", STREAM_BYTES)
+    monkeypatch.setattr(watch_buffers, "STREAM_BUFFER_BYTES", STREAM_BYTES)
     return WatchScript()
 
 
@@ -120,7 +120,7 @@ def test_an_ended_watch_no_longer_counts(script):
     script.do(script.machine.remove(closed, script.now))
     assert script.taken(failed) == [2, 3]
     script.do(script.machine.remove(failed, script.now))
-    assert script.machine._buffered_bytes == 0
+    assert script.machine._buffers.size_bytes == 0
 
 
 def test_an_unconfirmed_cancellation_does_not_affect_the_next_stream(script):
