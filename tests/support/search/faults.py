@@ -265,7 +265,7 @@ async def restore(world, fault, members):
                 await _replace(world, member)
 
 
-# The applications' surroundings. Only plan.py's _combine draws these.
+# The applications' surroundings. Only the later ingredients of plan.py draw these.
 
 
 @kind(weight=0)
@@ -275,6 +275,17 @@ async def open_breakers(world, fault, _):
     await asyncio.sleep(fault.seconds)
     world.is_breaker_open = False
     world.unblocked_at = world.now
+
+
+@kind(weight=0, variants=("404", "404", "503"))
+async def restart_proxy(world, fault, _):
+    """Restart a gRPC balancer, which sends an error page until it has its routes again."""
+    if world.plan.has_grpc_balancer:
+        world.load_balancer.error_status, world.lacks_routes = int(fault.variant), True
+        world.load_balancer.kill()
+        await asyncio.sleep(fault.seconds)
+        world.load_balancer.error_status, world.lacks_routes = None, False
+        world.unblocked_at = world.now
 
 
 @kind(weight=0, amounts=(0.01, 15))

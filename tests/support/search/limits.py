@@ -2,6 +2,16 @@
 
 DETECTION_SECONDS = 3.0
 """The time that a client gets to adapt after the leader or the state of any member changes."""
+HUNG_WATCH_SECONDS = 3.5
+LEADERLESS_WATCH_SECONDS = 5.0
+LAGGING_WATCH_SECONDS = 30.0
+"""The times in which an idle watch leaves a member. A partitioned member gets 6 s, of which at
+least one passes before it knows that it has no leader."""
+WATCH_TRY_SECONDS = 1.0
+"""The addition for each new stream that a gRPC balancer sends to an unusable member."""
+MIN_CALL_TRIES = 3
+MIN_LEASE_TRIES = 8
+"""The tries that a gRPC balancer must have sent to unusable members to excuse a failure."""
 RECOVERY_SECONDS = 20.0
 """The time after the last repair by which every policy is back at its baseline. It is the default
 ``probe_interval``, and longer than a keepalive ping and a reconnect take."""

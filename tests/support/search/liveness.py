@@ -6,16 +6,27 @@ A rolling restart or leader transfer may fail only writes in flight. The exempti
   client's first failed call there.
 - ``WrongCluster`` is not a failure while the client cannot reach a majority of its cluster.
 - No member is usable while the password is stale or an interceptor raises, and for 2 s of backoff
-  afterward.
+  afterward. The same holds while a proxy has no routes.
+- A gRPC balancer may send every try to an unusable member, but the client must have made enough.
+  It also hides a member's GOAWAY from the client.
 """
 
 from math import inf
 
 from etcd_pinwheel import AnswerLost, WrongCluster
 
-from .ledger import SMALL
-from .limits import DETECTION_SECONDS, STOP_SECONDS
-from .oracle import MAX_WRITE_SECONDS, STUCK, UNREACHABLE
+from .ledger import LARGE, SMALL
+from .limits import (
+    DETECTION_SECONDS,
+    HUNG_WATCH_SECONDS,
+    LAGGING_WATCH_SECONDS,
+    LEADERLESS_WATCH_SECONDS,
+    MIN_CALL_TRIES,
+    MIN_LEASE_TRIES,
+    STOP_SECONDS,
+    WATCH_TRY_SECONDS,
+)
+from .oracle import LEADERLESS, MAX_WRITE_SECONDS, STUCK, UNREACHABLE, USABLE
 from .proxies import is_oversized
 from .recipes import TTL_SECONDS
 from .record import Violation
@@ -52,9 +63,26 @@ def _check_calls(record, app):
             is_avoidable = period and not _is_unforeseeable(call, period, failed)
         else:
             is_avoidable = period or any(_long_service(record, app, call.start, call.end))
-        if is_avoidable:
+        if is_avoidable and not _was_unlucky(record, call):
             states = ", ".join(record.oracle.periods(app, end=call.end)[-1].states.values())
             yield Violation("liveness.call", app, call.start, f"{call}; members: {states}")
+
+
+def _was_unlucky(record, call):
+    """Return whether a gRPC balancer has sent every try of a call to unusable members."""
+    tries = MIN_CALL_TRIES - (call.prefix == LARGE)
+    if call.is_write and call.is_unknown and call.app.retry == "safe":
+        tries = 1
+    return _misdirected(record, call.app, call.start, call.end) >= tries
+
+
+def _misdirected(record, app, start, end, method=""):
+    """Count the requests of an interval that a gRPC balancer has sent to an unusable member."""
+    return sum(
+        any(each.states.get(url) != USABLE for each in record.oracle.periods(app, at, at))
+        for at, path, url in record.apps[app].choices
+        if start <= at <= end and path.endswith(method)
+    )
 
 
 def _is_unforeseeable(call, period, failed):
@@ -78,14 +106,15 @@ def _long_service(record, app, start, end):
         first, last = max(start, period.start), min(end, period.end)
         is_long = last - first > DETECTION_SECONDS + MAX_WRITE_SECONDS
         if period.is_served and is_long and not may_reject:
-            yield first, last
+            yield first, last, period
 
 
 def _check_leases(record, app):
     for granted_at, lost_at, reason in record.apps[app].lost_leases:
         due_at = lost_at - TTL_SECONDS * 2 / 3
         had_time = any(_long_service(record, app, due_at, lost_at))
-        if had_time and not record.ledger.was_restored(granted_at, lost_at):
+        was_unlucky = _misdirected(record, app, due_at, lost_at, "KeepAlive") >= MIN_LEASE_TRIES
+        if had_time and not was_unlucky and not record.ledger.was_restored(granted_at, lost_at):
             yield Violation("liveness.lease", app, lost_at, f"lost a lease: {reason}")
 
 
@@ -95,9 +124,17 @@ def _check_watches(record, app, histories):
         for revision, committed_at, epoch_end in _commits(watched, histories):
             due_at = max(committed_at, watched.opened_at)
             until = min(arrivals.get(revision, inf), watched.end, epoch_end)
-            for start, end in _long_service(record, app, due_at, until):
-                text = f"an event was {end - start:.1f} s late"
-                yield Violation("liveness.watch", app, start, text)
+            for start, end, period in _long_service(record, app, due_at, until):
+                tries = _misdirected(record, app, start, end, "/Watch")
+                if end - start > _watch_limit(period) + tries * WATCH_TRY_SECONDS:
+                    text = f"an event was {end - start:.1f} s late"
+                    yield Violation("liveness.watch", app, start, text)
+
+
+def _watch_limit(period):
+    """Return the time that an idle watch may stay on any of a period's members."""
+    limits = {LEADERLESS: LEADERLESS_WATCH_SECONDS, STUCK: LAGGING_WATCH_SECONDS}
+    return max(limits.get(state, HUNG_WATCH_SECONDS) for state in period.states.values())
 
 
 def _commits(watched, histories):
@@ -119,7 +156,7 @@ def _check_maintenance(record):
 
     if record.plan.size == 1:
         return
-    for start, end, name in record.stops:
+    for start, end, name in () if record.plan.has_grpc_balancer else record.stops:
         if end - start > STOP_SECONDS and kinds(start, end) == ["restart"]:
             yield Violation("liveness.stop", None, start, f"{name} took {end - start:.1f} s")
     for call in record.calls:

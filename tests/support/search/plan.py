@@ -20,6 +20,9 @@ FIRST_COMBINED_SEED = 54_000
 """Earlier seeds draw none of the ingredients of ``_combine``, because tests record their plans."""
 FIRST_FEATURE_SEED = 1_000_000
 """Likewise, earlier seeds draw none of the ingredients of ``_add_features``."""
+FIRST_INGRESS_SEED = 3_000_000
+"""Likewise, earlier seeds draw no proxy that balances each request."""
+INGRESS_SHARE = 0.4
 FEATURE_SHARE = 0.17
 """The share of those plans that has a given workload of the features package."""
 _COMPANIONS = {
@@ -97,6 +100,10 @@ class Plan:
     awaits_token_indexes: bool = False
     namespace: str = ""
     proxy: str | None = None
+    goaway_after: int | None = None
+    """The number of requests after which a gRPC balancer sends GOAWAY."""
+    stream_timeout_seconds: float | None = None
+    """The age at which a gRPC balancer cuts a stream."""
     apps: tuple[App, ...] = ()
     faults: tuple[Fault, ...] = ()
 
@@ -114,7 +121,11 @@ class Plan:
 
     @property
     def has_load_balancer(self):
-        return self.access in ("load_balancer", "checked_load_balancer")
+        return self.access.endswith("_balancer")
+
+    @property
+    def has_grpc_balancer(self):
+        return self.access.endswith("grpc_balancer")
 
 
 class Dice:
@@ -165,6 +176,7 @@ def draw(seed):
         faults=_in_order(faults),
     )
     plan = _combine(plan) if seed >= FIRST_COMBINED_SEED else plan
+    plan = _add_ingress(plan) if seed >= FIRST_INGRESS_SEED else plan
     return _add_features(plan) if seed >= FIRST_FEATURE_SEED else plan
 
 
@@ -197,6 +209,23 @@ def _combine_app(dice, app):
     recipes = [each for each in COMBINED_RECIPES if not app.is_new and dice.chance(each, 0.15)]
     scope = dice.pick("scope", {"shared": 1, "setting": 1, "per_call": 1})
     return replace(app, recipes=(*app.recipes, *recipes), scope=scope)
+
+
+def _add_ingress(plan):
+    """Route some plans through a gRPC balancer, which may also restart."""
+    dice, faults = Dice(plan.seed, "ingress"), list(plan.faults)
+    if not dice.chance("ingress", INGRESS_SHARE):
+        return plan
+    if dice.chance("restart", 0.3):
+        restart = _draw_fault(Dice(plan.seed, "ingress", "fault"), plan.size, "restart_proxy")
+        faults[dice.random("replaced").randrange(len(faults))] = restart
+    return replace(
+        plan,
+        access=dice.pick("access", {"grpc_balancer": 2, "checked_grpc_balancer": 1}),
+        goaway_after=dice.pick("goaway", {None: 1, 20: 1, 100: 1}),
+        stream_timeout_seconds=dice.pick("timeout", {None: 2, 15.0: 1}),
+        faults=_in_order(faults),
+    )
 
 
 def _add_features(plan):

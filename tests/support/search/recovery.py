@@ -2,7 +2,7 @@
 
 Under ``health_aware``, calls recover after the detection time. After the recovery time, busy
 clients use every endpoint and write to the leader, and a watch leaves a newly silent member within
-the detection time. That failover is not timed behind a load balancer.
+its limit. That failover is not timed behind a load balancer.
 
 A violation is permanent if it still holds at the end of the run. Mere slowness is not.
 """
@@ -11,7 +11,13 @@ from functools import partial
 
 from .features import FEATURES
 from .ledger import SMALL
-from .limits import DETECTION_SECONDS, HEALTHY_CALL_SECONDS, MAX_DRILL_SECONDS, RECOVERY_SECONDS
+from .limits import (
+    DETECTION_SECONDS,
+    HEALTHY_CALL_SECONDS,
+    HUNG_WATCH_SECONDS,
+    MAX_DRILL_SECONDS,
+    RECOVERY_SECONDS,
+)
 from .proxies import is_oversized
 from .record import Violation
 
@@ -47,7 +53,7 @@ def _check_calls(record, app):
 
 def _check_recipes(record, app, last_revision):
     seen, end = record.apps[app], record.finished_at
-    if seen.failover_seconds and seen.failover_seconds > DETECTION_SECONDS:
+    if seen.failover_seconds and seen.failover_seconds > HUNG_WATCH_SECONDS:
         text = f"the watch left a silent member after {seen.failover_seconds:.1f} s"
         is_permanent = seen.failover_seconds >= MAX_DRILL_SECONDS
         yield Violation("recovery.detection", app, end, text, is_permanent)

@@ -54,8 +54,9 @@ class World:
         self.hosts = {app.name: cluster.add_host(app.name) for app in self.plan.apps}
         self.load_balancer = None
         if self.plan.has_load_balancer:
-            seconds = 1 if self.plan.access == "checked_load_balancer" else None
-            self.load_balancer = cluster.load_balancer(health_check_seconds=seconds)
+            add = self._add_grpc_balancer if self.plan.has_grpc_balancer else cluster.load_balancer
+            seconds = 1 if self.plan.access.startswith("checked") else None
+            self.load_balancer = add(health_check_seconds=seconds)
         self.fronts = [self.load_balancer] if self.load_balancer else list(self.hosts.values())
         """The hosts that connect to the members' client ports."""
         self.locks = defaultdict(asyncio.Lock)
@@ -65,13 +66,23 @@ class World:
         """The revision of the last put of each key, which transactions compare with."""
         self.closing = asyncio.Event()
         self.password = PASSWORD
-        self.is_password_stale = self.is_breaker_open = False
+        self.is_password_stale = self.is_breaker_open = self.lacks_routes = False
         self.unblocked_at = -inf
         self._request_ids = count()
         self._threads = TaskThreads(cluster)
         if self.plan.peer_latency_seconds:
             for pair in combinations(cluster, 2):
                 cluster.delay(*pair, self.plan.peer_latency_seconds)
+
+    def _add_grpc_balancer(self, **options):
+        proxy = self.cluster.grpc_balancer(**options)
+        proxy.max_requests = self.plan.goaway_after
+        proxy.stream_timeout_seconds = self.plan.stream_timeout_seconds
+        apps = {self.hosts[app.name].address: app for app in self.plan.apps}
+        proxy._on_choice = lambda address, path, member: self.record.apps[
+            apps[address]
+        ].choices.append((self.now, path, member.client_url))
+        return proxy
 
     @property
     def now(self):
@@ -89,7 +100,7 @@ class World:
         Nothing tells a client that these faults have ended, so it first sits out its backoff.
         """
         is_backing_off = self.now < self.unblocked_at + MAX_BACKOFF_SECONDS
-        return self.is_password_stale or self.is_breaker_open or is_backing_off
+        return self.is_password_stale or self.is_breaker_open or self.lacks_routes or is_backing_off
 
     def by_role(self, ranks):
         """Return members by rank, where the leader comes first."""
