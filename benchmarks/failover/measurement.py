@@ -174,7 +174,7 @@ class Measurement:
         job = self._base_job(f"{KEY_PREFIX}{number}/", client)
         if scenario.cluster.via is Via.DNS:
             job = replace(job, endpoints=[f"{DNS_NAME}:2379"], dns_name=DNS_NAME)
-        elif scenario.cluster.via is Via.LOAD_BALANCER:
+        elif self._testbed.load_balancer:
             job = replace(job, endpoints=[self._testbed.load_balancer])
         elif client.pins or not scenario.has_requests:
             job = replace(job, pin=job.members[0])

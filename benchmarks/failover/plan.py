@@ -17,7 +17,7 @@ from . import faults as catalog
 from . import schema
 from .clients import ClientSpec
 from .random_faults import DEFAULT_BASE, MAX_SCHEDULES, RANDOM, SCHEDULES, random_schedule
-from .scenario import Kind, Scenario
+from .scenario import Kind, Scenario, Via
 from .scenario_file import format_scenario, read_scenario
 
 EVERY_MS: Final = 40.0
@@ -189,12 +189,14 @@ def _check_claims(balancers: Sequence[str], others: Mapping[str, object]) -> Non
 
 
 def _check_mode(plan: Plan, scenario: Scenario) -> None:
-    """Reject what only live runs, or only the bundled server, can do."""
+    """Reject what only live runs, simulated runs or the bundled server can do."""
     if plan.binary is not None and scenario.has(Kind.SLOW_DISK):
         raise ConfigError(Kind.SLOW_DISK, "needs the bundled server; remove --etcd")
     if plan.is_simulated and scenario.has(Kind.ROLLING_DEFRAG):
         problem = "cannot be simulated, because it takes no virtual time; remove --simulate"
         raise ConfigError(Kind.ROLLING_DEFRAG, problem)
+    if not plan.is_simulated and scenario.cluster.via is Via.GRPC_BALANCER:
+        raise ConfigError("via", "grpc-balancer exists only in the simulation; add --simulate")
     if plan.is_simulated and any(c.settings.get("transport") == "grpcio" for c in plan.clients):
         raise ConfigError("transport", "grpcio cannot be simulated; remove it or --simulate")
     if plan.is_random and not scenario.has_requests:

@@ -29,6 +29,7 @@ class Via(StrEnum):
     DIRECT = "direct"
     DNS = "dns"
     LOAD_BALANCER = "load-balancer"
+    GRPC_BALANCER = "grpc-balancer"
 
 
 class Kind(StrEnum):
@@ -96,7 +97,11 @@ class Cluster:
 
     def __str__(self) -> str:
         features = " and ".join(["TLS"] * self.tls + ["authentication"] * self.auth)
-        route = {Via.DNS: " behind a DNS name", Via.LOAD_BALANCER: " behind a load balancer"}
+        route = {
+            Via.DNS: " behind a DNS name",
+            Via.LOAD_BALANCER: " behind a load balancer",
+            Via.GRPC_BALANCER: " behind a gRPC balancer",
+        }
         size = f"{self.members} member{'s' * (self.members > 1)}"
         return f"{size}{features and f' with {features}'}{route.get(self.via, '')}"
 

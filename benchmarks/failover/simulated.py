@@ -15,6 +15,7 @@ from ... import InsecurePasswordWarning, environment
 from ...server_stub.race import completes
 from ...server_stub.simulation.cluster import SimulatedCluster
 from ...server_stub.simulation.host import SimulatedHost
+from ...server_stub.simulation.load_balancer import SimulatedLoadBalancer
 from ...server_stub.simulation.runner import simulate
 from ...server_stub.simulation.timeline import Timeline
 from .clients import ClientSpec
@@ -69,8 +70,9 @@ class SimulatedTestbed(Testbed):
         self._members = {member.name: member for member in cluster}
         self._client_delays: dict[str, float] = {}
         super().__init__(scenario, self._members, {each.name: each.id for each in cluster}, tls={})
-        if scenario.cluster.via is Via.LOAD_BALANCER:
-            self._balancer = cluster.load_balancer()
+        if (via := scenario.cluster.via) in (Via.LOAD_BALANCER, Via.GRPC_BALANCER):
+            create = cluster.load_balancer if via is Via.LOAD_BALANCER else cluster.grpc_balancer
+            self._balancer: SimulatedLoadBalancer = create()
             self.load_balancer = self._balancer.endpoint
 
     @property

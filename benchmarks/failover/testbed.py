@@ -136,7 +136,7 @@ class Testbed(ABC):
 
     @abstractmethod
     def set_backends(self, members: Sequence[str]) -> None:
-        """Choose the members that get the load balancer's new connections."""
+        """Choose the members that get the load balancer's new connections or requests."""
 
     @abstractmethod
     async def leader(self, among: Collection[str]) -> str | None:

@@ -63,8 +63,9 @@ def bench() -> None:
 @click.option(
     "--via",
     metavar="ROUTE",
-    shell_complete=completing("direct", "dns", "load-balancer"),
-    help="Route to the members: direct, dns or load-balancer.  [default: direct]",
+    shell_complete=completing("direct", "dns", "load-balancer", "grpc-balancer"),
+    help="Route to the members: direct, dns, load-balancer, or grpc-balancer (needs --simulate)."
+    "  [default: direct]",
 )
 @click.option(
     "--rate",

@@ -50,6 +50,13 @@ def test_behind_one_address_only_health_aware_escapes_a_hung_member(via):
     assert (stuck, escaped < 5) == (100, True)
 
 
+def test_behind_a_grpc_balancer_only_health_aware_saves_the_reads():
+    clients = [ROUND_ROBIN, HEALTH_AWARE]
+    outcomes = run_all(faults.HANG.sustained(), clients, via="grpc-balancer", write_ratio=0)
+    unlucky, retried = measures.FAILURE_RATE.values(outcomes)
+    assert (15 < unlucky < 50, retried <= 2) == (True, True)
+
+
 def test_every_client_of_a_load_balancer_starts_on_the_member_that_will_fail():
     for outcome in run_all(faults.HANG_LOAD_BALANCER, [ROUND_ROBIN, HEALTH_AWARE], rate=50):
         assert serving(outcome, 0, 2) == {outcome.faulted}
