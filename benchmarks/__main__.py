@@ -24,6 +24,7 @@ SECTIONS: Final = {
         "client.transports": "The built-in HTTP/2 transport versus grpcio",
         "client.leases": "Leases lost when thousands are renewed through a follower",
         "client.watch_resumption": "Time to resume many watches after a connection reset",
+        "client.idle": "CPU time that idle clients cost etcd and themselves",
         "client.fleet": "Simulated load of 10,000 clients during faults",
         "client.registry": "Service discovery during a full cluster restart",
         "client.simulation": "Speed and accuracy of simulate()",
