@@ -50,7 +50,13 @@ def test_a_batch_larger_than_a_message(pair: Pair, open_watch: OpenWatch, fragme
     for number in range(5):
         put(pair, b"k%d" % number, BIG)
     watch = open_watch()
-    create(watch, start_revision=pair.base_revision + 1, fragment=fragment, **EVERYTHING)
+    # Past events are compared only unfragmented: etcd ignores `fragment` for events that happen to
+    # be ready before it has confirmed the watch's creation
+    create(watch, start_revision=pair.base_revision + 1, **EVERYTHING)
+    create(watch, fragment=fragment, prev_kv=True, **EVERYTHING)
+    pair.call(rpcs.KV_DELETE_RANGE, key=b"k", range_end=b"l")
+    watch.settle()
+    assert any(reply.fragment for reply in watch.etcd.replies) == fragment
     watch.end()
 
 
