@@ -1,10 +1,13 @@
 """The member, endpoint, alarm and move-leader commands."""
 
+from contextlib import closing
+
 import pytest
 
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.server_stub.local import LocalCluster, LocalMember
+from etcd_pinwheel.server_stub.local.load_balancer import LoadBalancer
 from tests.support.certificates import sign
 
 
@@ -47,6 +50,17 @@ def test_move_leader_requires_the_leaders_endpoint(pinwheel, cluster):
     (other, *_) = (each.endpoint for each in cluster if each is not leader)
     rejected = pinwheel(f"--endpoints={other}", "move-leader", "123")
     assert (rejected.code, "no leader endpoint given" in rejected.err) == (128, True)
+
+
+@pytest.mark.timing
+def test_move_leader_through_a_load_balancer(pinwheel, cluster):
+    leader = cluster.wait_for_leader()
+    followers = [each for each in cluster if each is not leader]
+    target = cluster.statuses()[followers[0].name].member_id
+    with closing(LoadBalancer([each.endpoint for each in (*followers, leader)])) as proxy:
+        moved = pinwheel(f"--endpoints={proxy.endpoint}", "move-leader", f"{target:x}")
+    assert moved.out.endswith(f" to {target:x}\n"), moved.err
+    assert cluster.wait_for_leader() is followers[0]
 
 
 def test_the_url_of_a_new_member_needs_its_flag(pinwheel):
