@@ -110,7 +110,8 @@ class HealthAwareOptions:
     Args:
         probe_interval: Seconds between routine probes of a member. A successful quorum call defers
             the probe. Calls detect problems sooner than probes do, and frequent probes from ten
-            thousand idle clients are a significant load (docs/benchmarks/fleet.md).
+            thousand idle clients are a significant load (docs/benchmarks/fleet.md). If the option
+            is omitted, a client that makes no calls probes half as often.
         probe_timeout: Timeout for each request of a probe, in seconds.
         reprobe_first: Initial backoff between probes of an ejected member, in seconds. It doubles
             after each failed probe.
