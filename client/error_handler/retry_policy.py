@@ -94,6 +94,7 @@ class RetryState(RetryCallState):
 
     endpoints = 1
     min_seconds = 0.0
+    """The minimum delay, unless the application has chosen the wait strategy."""
     awaits_leader = False
     """Whether a retry is likely to succeed as soon as a member with a leader is available."""
 
@@ -117,7 +118,7 @@ class RetryState(RetryCallState):
         delay = self._wait(self)
         if not delay >= 0:
             raise ValueError(f"a wait strategy must return 0 or more seconds; got {delay!r}")
-        self.upcoming_sleep = delay = max(delay, self.min_seconds)
+        self.upcoming_sleep = delay = delay if self._policy.wait else max(delay, self.min_seconds)
         stop = self._policy.stop
         if self._stop_in_time(self) or (stop is not None and stop(self)):
             return None

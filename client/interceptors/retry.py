@@ -12,9 +12,9 @@ from ...http2.delivery import Delivery
 from ...protos.rpcs import AUTH_AUTHENTICATE
 from ..channel.targets import MIN_POLL_SECONDS
 from ..error_handler.advice import advice_on
-from ..error_handler.classification import OVERDUE, Cause
+from ..error_handler.classification import OVERDUE, Cause, http_status
 from ..error_handler.decision import RetryDecision
-from ..error_handler.retry_limiter import RetryLimiter
+from ..error_handler.retry_limiter import MAX_POLL_SECONDS, RetryLimiter
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS, RetryPolicy, RetryState, Wait
 from ..errors import Refused
 from ..runtime import events
@@ -115,9 +115,10 @@ class RetryInterceptor(Interceptor):
         failure, attempts = state.last, state.attempts + running
         assert failure is not None
         retry_state.awaits_leader = failure is OVERDUE or failure.cause in _AWAITS_LEADER
-        # A proxy without a route responds at once, and the pinned policies have no backoff
-        is_repeated = failure.cause is Cause.NOT_SENT and attempts > self._channel.size
-        retry_state.min_seconds = MIN_POLL_SECONDS if is_repeated else 0.0
+        # A proxy without a working member responds at once, and the pinned policies have no backoff
+        is_instant = failure.cause is Cause.NOT_SENT or http_status(failure.text)
+        repeats = attempts - self._channel.size if is_instant else 0
+        retry_state.min_seconds = min(repeats * MIN_POLL_SECONDS, MAX_POLL_SECONDS)
         delay = retry_state.next_delay(state.error(now, {}), attempts, self._channel.size, now)
         if delay is not None:
             url, cause = state.last_endpoint or "", failure.cause.label

@@ -4,8 +4,17 @@ import asyncio
 from contextlib import suppress
 
 import pytest
+from tenacity import stop_after_attempt, wait_fixed
 
-from etcd_pinwheel import CallError, Client, NotEtcd, NotSent, RequestTooLarge, TimedOut
+from etcd_pinwheel import (
+    CallError,
+    Client,
+    NotEtcd,
+    NotSent,
+    RequestTooLarge,
+    RetryPolicy,
+    TimedOut,
+)
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
 from tests.support.faults.simulated import (
     PROMPT,
@@ -135,6 +144,29 @@ async def test_a_route_that_stays_lost_is_named(cluster, connect, proxy, policy)
     with pytest.raises(NotSent, match="status: 404"):
         await client.put("k", "v")
     assert not any(each.name == "connection_replaced" for each in cluster.timeline)
+
+
+@pytest.mark.parametrize("status", [404, 502, 503])
+async def test_retries_do_not_flood_a_failing_proxy(connect, proxy, policy, status):
+    client = await warm(connect(proxy.endpoint, balancer=policy))
+    proxy.error_status = status
+    with pytest.raises(CallError) as raised:
+        await client.get("k", timeout=1)
+    assert 1 < raised.value.attempts < 20
+
+
+async def test_an_explicit_wait_applies_to_error_pages(connect, proxy):
+    delays = []
+    retries = RetryPolicy(
+        wait=wait_fixed(0),
+        stop=stop_after_attempt(4),
+        before_sleep=lambda state: delays.append(state.upcoming_sleep),
+    )
+    client = await warm(connect(proxy.endpoint, balancer="round_robin", retry_policy=retries))
+    proxy.error_status = 404
+    with pytest.raises(NotSent):
+        await client.put("k", "v")
+    assert delays == [0, 0, 0]
 
 
 async def test_a_first_connection_to_an_error_page_fails_at_once(connect, proxy, policy):
