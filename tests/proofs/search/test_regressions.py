@@ -366,6 +366,8 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(89292, id="rejected_gateway_header_passes_for_a_quorum"),
         pytest.param(89297, id="gateway_header_doubles_the_login_on_slow_links"),
         pytest.param(89600, id="outage_between_token_rejections_ends_a_watch"),
+        pytest.param(3100154, id="pinned_retries_flood_a_proxy"),
+        pytest.param(3100160, id="nack_continues_in_the_background"),
     ],
 )
 def test_whole_plan_breaks_no_rule(seed):

@@ -187,6 +187,8 @@ def _jobs_are_taken_by_priority_and_age(record, note):
 
 
 @checks("safety.dead_letter", failing_job)
-def _last_attempt_moves_the_job(_, note):
+def _last_attempt_moves_the_job(record, note):
     payload, failed = note.subject
-    return not failed and f"the {payload} job is not in the dead-letter queue"
+    # During a fault, nack() may return while the move continues in the background
+    is_calm = record.was_calm(note.app, note.start, note.end)
+    return not failed and is_calm and f"the {payload} job is not in the dead-letter queue"
