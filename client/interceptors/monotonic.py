@@ -15,10 +15,11 @@ from ...balancers.api import Consistency, PickInfo, RequestKind
 from ...balancers.timing import overdue_after
 from ...protos.errors import FUTURE_REVISION, Code
 from ...protos.rpcs import KV_RANGE, KV_TXN
+from ..channel.subchannel import State
 from ..error_handler.attempt_timeouts import EARLY_SECONDS
 from ..error_handler.request_kinds import STREAM, consistency_of, is_unsafe_to_cancel, pick_info_of
 from ..error_handler.retry_policy import MIN_ATTEMPT_SECONDS
-from ..errors import StaleRead
+from ..errors import NotSent, StaleRead
 from ..metadata import override
 from ..runtime import events
 from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, Flow
@@ -147,9 +148,18 @@ class NewerData:
         return newest
 
     def _read_linearizably(self) -> Flow[Any]:
+        response = yield from self._try_linearizably(may_wait=False)
+        # A proxy's GOAWAY closes the connection, but leaves the endpoint available
+        if response is None and self._call.subchannel.state is not State.READY:
+            return (yield from self._try_linearizably(may_wait=True))
+        return response
+
+    def _try_linearizably(self, *, may_wait: bool) -> Flow[Any]:
         call = self._call
         request = PickInfo(RequestKind.LINEARIZABLE_READ, self._request.is_small)
         attempt = self._tracker.optional_attempt(call, request, [])
+        if may_wait:
+            attempt.excluded = None
         attempt.request = _linearizable(call)
         attempt.headers = override(call.headers, REQUIRE_LEADER)
         # A transaction that only compares is always served locally
@@ -157,7 +167,7 @@ class NewerData:
             return None
         try:
             response = yield from self._send(attempt)
-        except NoOtherEndpoint:
+        except (NoOtherEndpoint, NotSent):
             return None
         if response is not None:
             call.subchannel, call.endpoint = attempt.subchannel, attempt.endpoint

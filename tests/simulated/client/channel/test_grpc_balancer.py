@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import suppress
+from itertools import combinations
 
 import pytest
 from tenacity import stop_after_attempt, wait_fixed
@@ -211,6 +212,18 @@ async def test_a_routine_goaway_moves_no_watch(connect, proxy, monkeypatch):
     async with Load(client) as load:
         await asyncio.sleep(10)
     assert (load.errors, losses) == ({}, [])
+
+
+@pytest.mark.parametrize("readers", [1, 3])
+async def test_a_routine_goaway_causes_no_stale_read(cluster, connect, proxy, readers):
+    proxy.max_requests = 7
+    for pair in combinations(cluster, 2):
+        cluster.delay(*pair, 0.03)
+    client = connect(proxy.endpoint, balancer_options={"monotonic_reads": "strict"})
+    for number in range(100):
+        await client.put("k", str(number))
+        reads = await asyncio.gather(*(client.get("k", serializable=True) for _ in range(readers)))
+        assert {each.text for each in reads} == {str(number)}
 
 
 async def test_a_stream_timeout_loses_no_event_and_no_lease(connect, proxy, policy):
