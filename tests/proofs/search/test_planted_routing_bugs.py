@@ -15,6 +15,8 @@ CALM = Plan(0, access="zones", apps=(APP,))
 PARTITION = replace(CALM, faults=(Fault("partition_peers", 2, 20, (1,), "two_way"),))
 EVERY_ZONE = tuple(replace(APP, name=f"c{n}", interval_seconds=2, zone=n) for n in range(3))
 HANG = replace(CALM, apps=EVERY_ZONE, faults=(Fault("pause", 2, 20, (1,)),))
+# A lease's keep-alive requests would reveal the hung member in time
+WATCH_HANG = replace(HANG, apps=tuple(replace(app, recipes=("watch",)) for app in EVERY_ZONE))
 SLOW = replace(CALM, faults=(Fault("latency", 2, 10, (0, 1, 2), "clients", 0.4),))
 
 
@@ -42,7 +44,11 @@ def broken_rules(plan):
     ("plan", "weaken", "rules"),
     [
         (PARTITION, without_health_checks, {"liveness.call", "recovery.leader"}),
-        (HANG, with_options(stream_check_interval=0), {"liveness.watch", "recovery.detection"}),
+        (
+            WATCH_HANG,
+            with_options(stream_check_interval=0),
+            {"liveness.watch", "recovery.detection"},
+        ),
         (HANG, without_failover, {"liveness.lease"}),
         (SLOW, with_short_timeout, {"regret.calls"}),
     ],
