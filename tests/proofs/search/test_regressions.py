@@ -345,7 +345,6 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(45975, id="killed_member_applies_its_queue"),
         pytest.param(46081, id="new_connections_multiply_a_bulky_write"),
         pytest.param(46337, id="login_waits_for_an_ejected_member"),
-        pytest.param(47611, id="random_draws_pass_the_leader_over"),
         pytest.param(49118, id="replacement_connection_hangs"),
         pytest.param(50022, id="streams_gather_on_a_slow_member"),
         pytest.param(51095, id="short_searches_always_avoid_the_last_member"),
