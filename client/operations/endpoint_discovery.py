@@ -40,7 +40,7 @@ from ..interceptors.caller import Caller
 from ..metadata import override
 from ..runtime import events
 from ..runtime.clock import monotonic
-from ..runtime.flow import AttemptFailed, AwaitChange, Flow, LookUp, Send
+from ..runtime.flow import AttemptFailed, AwaitChange, Flow, LookUp, Send, Sleep
 from . import members
 from .members import Member
 
@@ -275,8 +275,7 @@ class Discovery:
                 has_tried = True
             has_failed = False
             if has_tried:
-                until_next = self._clock() + ENDPOINT_SECONDS * self._random.uniform(0.5, 1.0)
-                yield from channel.dispatcher.wait_for(lambda: False, until_next)
+                yield Sleep(ENDPOINT_SECONDS * self._random.uniform(0.5, 1.0))
             else:
                 yield AwaitChange(seen, left)
 
