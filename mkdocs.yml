@@ -44,7 +44,10 @@ plugins:
         python:
           paths: [src]
           options:
-            extensions: [docs/reference/docstrings.py, docs/reference/named_tuples.py]
+            extensions:
+              - docs/reference/docstrings.py
+              - docs/reference/lazy_dataclasses.py
+              - docs/reference/named_tuples.py
             docstring_style: google
             filters: ["!^_"]
             heading_level: 2
