@@ -4,6 +4,9 @@ A balancer is a plain object that does no I/O. Its driver supplies the connectio
 the random number generator.
 """
 
+from typing import TYPE_CHECKING
+
+from ..lazy import lazy_attributes
 from .api import (
     Action,
     Balancer,
@@ -53,10 +56,25 @@ from .api import (
     WakeCalls,
     Woken,
 )
-from .health_aware import HealthAware, HealthAwareOptions
-from .pinned_multi import PinnedMulti
-from .pinned_single import PinnedSingle
-from .round_robin import RoundRobin
+
+if TYPE_CHECKING:
+    from .health_aware import HealthAware, HealthAwareOptions
+    from .pinned_multi import PinnedMulti
+    from .pinned_single import PinnedSingle
+    from .round_robin import RoundRobin
+else:
+    _POLICIES = ("health_aware", "pinned_multi", "pinned_single", "round_robin")
+    __getattr__, __dir__ = lazy_attributes(
+        __name__,
+        {
+            "HealthAware": ".health_aware",
+            "HealthAwareOptions": ".health_aware",
+            "PinnedMulti": ".pinned_multi",
+            "PinnedSingle": ".pinned_single",
+            "RoundRobin": ".round_robin",
+            **{name: f".{name}" for name in _POLICIES},
+        },
+    )
 
 __all__ = [
     "Action",

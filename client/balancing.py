@@ -8,18 +8,15 @@ point in the group ``etcd_pinwheel.balancers``. See docs/load-balancing/custom.m
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias, cast
 
 from tenacity.wait import wait_base
 
+from .. import balancers
 from ..balancers.adapter import is_request_aware
 from ..balancers.api import Balancer, Omitted
-from ..balancers.health_aware import HealthAware, HealthAwareOptions
-from ..balancers.pinned_multi import PinnedMulti
-from ..balancers.pinned_single import PinnedSingle
-from ..balancers.round_robin import RoundRobin
+from ..lazy_dataclass import dataclass
 from .error_handler.backoff import Backoff, FailoverPace, NoBackoff, QuorumBackoff
 from .error_handler.classification import Cause
 from .error_handler.decision import (
@@ -168,21 +165,21 @@ _REQUEST_AWARE_CONTRACT: Final = ("update_for", "done_for", "standings")
 
 def _pinned_multi(random: Random, options: Mapping[str, Any]) -> Balancer:
     _check_names("pinned_multi", options, "on_error")
-    return PinnedMulti(random, **options)
+    return balancers.PinnedMulti(random, **options)
 
 
 def _pinned_single(random: Random, options: Mapping[str, Any]) -> Balancer:
     _check_names("pinned_single", options, "dial_timeout_seconds")
-    return PinnedSingle(**options)
+    return balancers.PinnedSingle(**options)
 
 
 def _round_robin(random: Random, options: Mapping[str, Any]) -> Balancer:
     _check_names("round_robin", options)
-    return RoundRobin(random)
+    return balancers.RoundRobin(random)
 
 
 def _health_aware(random: Random, options: Mapping[str, Any]) -> Balancer:
-    return HealthAware(random, HealthAwareOptions.of(options))
+    return balancers.HealthAware(random, balancers.HealthAwareOptions.of(options))
 
 
 def _check_names(policy: str, options: Mapping[str, Any], *known: str) -> None:

@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import field, fields, replace
 from numbers import Number
 from typing import (
     TYPE_CHECKING,
@@ -22,9 +22,9 @@ from typing import (
     get_args,
 )
 
+from ..lazy_dataclass import dataclass
 from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_async, is_text, is_token
 from .config_sources.precedence import PASSWORD_SETTINGS, collect, merge
-from .config_sources.proxy import parse_proxy
 from .config_sources.schema import (
     DEFAULT_POLICY,
     DURATIONS,
@@ -196,6 +196,8 @@ class Config:
         if self.transport == "http2" and self.grpc_options:
             raise ConfigError("grpc_options", "requires the transport 'grpcio'")
         if self.proxy is not None:
+            from .config_sources.proxy import parse_proxy
+
             parse_proxy(self.proxy)
         for name, method in _SWITCHES.items():
             value = getattr(self, name)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, overload
 
+from ..lazy_dataclass import dataclass
 from ..protos import etcdserverpb as pb
 from ..protos import mvccpb
 

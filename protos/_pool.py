@@ -7,7 +7,7 @@ rather than generated modules: those check the runtime's version against protoc'
 
 from __future__ import annotations
 
-from pkgutil import get_data
+import os
 from typing import Any
 
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
@@ -17,8 +17,8 @@ from google.protobuf.message_factory import GetMessageClass
 
 
 def _load() -> tuple[DescriptorPool, dict[str, str]]:
-    package = __name__.rpartition(".")[0]
-    data = get_data(package, "descriptors.binpb") or b""  # also in a zip file
+    loader: Any = __spec__.loader  # it also reads from a zip file, and pkgutil is slow to import
+    data = loader.get_data(os.path.join(os.path.dirname(__file__), "descriptors.binpb"))
     compiled = FileDescriptorSet.FromString(data)
     pool = DescriptorPool()
     for file in compiled.file:

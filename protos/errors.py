@@ -10,9 +10,8 @@ server/etcdserver/api/v3rpc/util.go, and probes of a real etcd 3.5.1.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import IntEnum
-from typing import Final
+from typing import Final, NamedTuple
 
 
 class Code(IntEnum):
@@ -44,8 +43,7 @@ class Code(IntEnum):
         return "".join(map(str.capitalize, self.name.split("_")))
 
 
-@dataclass(frozen=True, slots=True)
-class Refusal:
+class Refusal(NamedTuple):
     """One row of the table."""
 
     code: Code

@@ -51,11 +51,13 @@ def is_login_failure(error: Exception) -> bool:
 
 
 class Login:
-    """The token that a client's calls, streams and checks share. ``source`` is None without one."""
+    """The token that a client's calls, streams and checks share."""
 
-    def __init__(self, source: Source | None, dispatcher: Dispatcher) -> None:
+    def __init__(self, source: Source, dispatcher: Dispatcher) -> None:
         self.source = source
-        self.session = Session(can_rotate=source is not None and source.is_external)
+        self.username = source.username if isinstance(source, Password) else None
+        """The user of the password, or None for a pre-issued token."""
+        self.session = Session(can_rotate=source.is_external)
         self._dispatcher = dispatcher
         self._clock = dispatcher.clock
         self._spare: WeakKeyDictionary[Stub, tuple[Any, float]] = WeakKeyDictionary()
@@ -95,7 +97,6 @@ class Login:
     def _share(self, invoke: Invoke, deadline: float) -> Flow[None]:
         """Start or join a login, and wait for its end. Raise its error if that ends the call."""
         session, source, now = self.session, self.source, self._clock()
-        assert source is not None
         has_time = deadline - now >= MIN_WAIT_SECONDS
         own = session.begin_for_call(now) if has_time else None
         attempt = own or session.attempt
@@ -147,12 +148,12 @@ class Login:
 
     def renew_if_rejected(self, connection: Stub) -> None:
         """Log in if there is no token for a member that is up to date."""
-        if self.source is not None and self.token_for(connection) is None:
+        if self.token_for(connection) is None:
             self._detach(self.session.begin_for_check(self._clock()))
 
     def await_briefly(self) -> Flow[None]:
         """Log in if there is no valid token, and wait briefly for the result."""
-        if self.source is not None and self._unexpired_token() is None:
+        if self._unexpired_token() is None:
             self._detach(self.session.begin_for_check(self._clock()))
             if attempt := self.session.attempt:
                 until = attempt.started_at + CHECK_WAIT_SECONDS
@@ -193,7 +194,6 @@ class Login:
         return Detachable(log_in(), self._dispatcher, partial(self._end, attempt))
 
     def _fetch(self, attempt: Attempt, invoke: Invoke, seconds: float) -> Flow[Token | None]:
-        assert self.source is not None
         secret = yield from self.source.read()
         if isinstance(self.source, PreissuedToken):
             return self.source.accept(secret, self._clock(), may_retry=attempt.is_for_call)

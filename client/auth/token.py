@@ -6,6 +6,7 @@ etcd 3.5.16 and later do not wait for that.
 
 from __future__ import annotations
 
+import json  # noqa: F401, so that no login has to import it for claims_of
 import math
 from dataclasses import dataclass, field
 from typing import Final
@@ -29,6 +30,10 @@ another token will not help."""
 MAX_REJECTION_GAP_SECONDS: Final = 2.5
 """The most that the time between two rejections counts toward that limit. It exceeds a stream's
 backoff, so the rest was an outage, which says nothing about the tokens."""
+RESPONSE_SECONDS: Final = 0.3
+"""The minimum time that a member gets to check the token. A wrong verdict costs only a login."""
+ROUND_TRIPS: Final = 4
+"""That time on a slow link, in round trips."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -70,6 +75,11 @@ class Token:
         """Return whether the token may not have replicated to this endpoint yet."""
         is_new = now - self.issued < REPLICATION_SECONDS
         return is_new and endpoint not in self.known_to and bool(self.metadata)
+
+    @staticmethod
+    def hangs_after(round_trip: float) -> float:
+        """Return the seconds without a response after which a token may hang (token_check.py)."""
+        return max(RESPONSE_SECONDS, ROUND_TRIPS * round_trip)
 
     def on_rejection(self, connection: Stub, now: float) -> None:
         """Stop sending the token on a connection, unless it may still be replicating."""

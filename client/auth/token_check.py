@@ -35,12 +35,8 @@ from ..runtime.flow import (
 )
 from ..runtime.in_flight import InFlight
 from .login import Login
-from .token import Token, reject_if_known
+from .token import RESPONSE_SECONDS, ROUND_TRIPS, Token, reject_if_known
 
-RESPONSE_SECONDS: Final = 0.3
-"""The minimum time that a member gets to check the token. A wrong verdict costs only a login."""
-ROUND_TRIPS: Final = 4
-"""That time on a slow link, in round trips."""
 CONTROL_SECONDS: Final = 3.0
 """The timeout of the request without a token."""
 CHECK_SECONDS: Final = (ROUND_TRIPS + 1) * CONTROL_SECONDS

@@ -10,14 +10,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from ...balancers import api
 from ...balancers.adapter import as_request_aware, has_ejected, holds_request, is_request_aware
 from ...balancers.api import DoneInfo, Failure, PickInfo
 from ...balancers.timing import OVERLOAD_SECONDS, ClusterLatency
-from ..auth.login import Login
-from ..auth.sources import Password, Source
 from ..endpoints import Endpoint, configured_url
 from ..error_handler.hedge_policy import HedgePolicy
 from ..errors import ClientClosed, ClientForked
@@ -34,6 +32,10 @@ from .pool import Pool
 from .reconnect_backoff import ReconnectBackoff
 from .state_changes import StateChanges, cause_of, describe_outcome, has_changed
 from .subchannel import Runtime, State, Subchannel, streams_on
+
+if TYPE_CHECKING:
+    from ..auth.login import Login
+    from ..auth.sources import Source
 
 _READY: Final = State.READY  # looking up an Enum member is slow on Python 3.11
 
@@ -75,7 +77,11 @@ class Channel:
         self.dispatcher = dispatcher = Dispatcher(runtime, clock, self._poll, self._on_timer)
         self.check_open = dispatcher.check_open
         self._changes = StateChanges(dispatcher.logs, clock, on_ejection)
-        self.login = Login(credentials, dispatcher)
+        self.login: Login | None = None
+        if credentials is not None:
+            from ..auth import login
+
+            self.login = login.Login(credentials, dispatcher)
         self.history = history = History(dispatcher, cluster_id or 0)
         history.subscribe(self._history_changed)
         self.checks = Checks(self.login, dispatcher, history, metadata, has_certificate)
@@ -193,7 +199,7 @@ class Channel:
         self._check_token(subchannel)
 
     def _check_token(self, subchannel: Subchannel) -> None:
-        if subchannel.state is _READY and not subchannel.info.is_learner:
+        if self.checks.tokens and subchannel.state is _READY and not subchannel.info.is_learner:
             self.checks.tokens.unanswered(subchannel)
 
     def holds(self, request: PickInfo, now: float) -> bool:
@@ -234,7 +240,7 @@ class Channel:
     def _history_changed(self, change: Change) -> None:
         """Reopen all streams in another cluster, so that watches and leases notice it at once."""
         if change in (Change.REPLACED, Change.OVERTURNED):
-            if isinstance(self.login.source, Password):
+            if self.login and self.login.username is not None:
                 self.login.session.discard(self.login.session.token)
             for url in list(self.pool.current):
                 self._execute(api.Drain(url))

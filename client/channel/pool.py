@@ -369,7 +369,7 @@ class Pool:
     ) -> None:
         """Handle a connection's new state; see :meth:`.Runtime.open`."""
         record, is_up = subchannel.record, state is ConnectivityState.READY and not is_draining
-        if is_up and not subchannel.info.is_learner:
+        if is_up and self._checks.tokens and not subchannel.info.is_learner:
             self._checks.tokens.connected(subchannel, is_first=not record.backoff.has_ever_failed)
         with self._dispatcher.lock:
             if subchannel.predecessor is not None:

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from ...balancers.api import Identity
 from ..runtime.flow import Metadata
 
 
-@dataclass(frozen=True, slots=True)
-class ServerInfo:
+class ServerInfo(NamedTuple):
     """The findings of the client's checks. Each finding replaces the whole description."""
 
     identity: Identity | None = None
@@ -21,8 +20,11 @@ class ServerInfo:
     version: str | None = None
     is_grpc_proxy: bool = False
     rejects_member_list: bool = False
-    status_denied_for: Metadata | None = field(default=None, repr=False)
+    status_denied_for: Metadata | None = None
     """The token, possibly empty, whose user may not call Status."""
+
+    def __repr__(self) -> str:
+        return f"<ServerInfo {self.identity} {self.version}>"  # without the token
 
     @property
     def lists_members(self) -> bool:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
-from typing import Final
 
 from ...balancers.api import (
     Connected,
@@ -23,8 +22,6 @@ from ..runtime import events
 from ..runtime.clock import monotonic
 from ..runtime.events import Changes
 from ..runtime.log_queue import Report, Reports
-
-_UNKNOWN: Final = EndpointStatus(connected=False, eligible=False)
 
 
 class StateChanges:
@@ -64,7 +61,7 @@ def differences(
     if old != new:
         yield partial(changes.pin, old, new, cause)
     for url, status in after.items():
-        was_ejected = _is_ejected(before.get(url, _UNKNOWN))
+        was_ejected = url in before and _is_ejected(before[url])
         if _is_ejected(status) and not was_ejected:
             why = ": ".join(filter(None, [status.reason, cause]))
             yield partial(changes.ejected, url, why)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from enum import Enum, auto
 from itertools import count
 from math import inf
@@ -12,6 +12,7 @@ from typing import Any, Final, Protocol
 
 from ...balancers.api import Health, Identity
 from ...http2.delivery import Delivery
+from ...lazy_dataclass import dataclass
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint
@@ -145,7 +146,7 @@ class Subchannel:
 
     def learn(self, **findings: Any) -> None:
         """Replace the description of the server."""
-        self.info = replace(self.info, **findings)
+        self.info = self.info._replace(**findings)
 
     def observe_member(self, member_id: int) -> None:
         """Record the member ID of a response."""

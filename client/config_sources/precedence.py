@@ -14,7 +14,6 @@ from ..endpoints import PathLike, is_connection_url
 from ..errors import ConfigError
 from .schema import DEFAULT_POLICY, NAMES, POLICY_TABLES, check_names, parse_texts
 from .source import Source
-from .suggestions import is_injected
 
 ENVIRONMENT_PREFIX: Final = "ETCD_PINWHEEL_"
 CONFIG_VARIABLE: Final = f"{ENVIRONMENT_PREFIX}CONFIG"
@@ -66,13 +65,13 @@ def merge(sources: Sequence[Source]) -> dict[str, Any]:
 
 
 def _read_environment(environ: Mapping[str, str]) -> Source:
-    variables = {
-        variable.removeprefix(ENVIRONMENT_PREFIX).lower(): variable
-        for variable, text in environ.items()
-        if variable.startswith(ENVIRONMENT_PREFIX)
-        and variable != CONFIG_VARIABLE
-        and not is_injected(variable.removeprefix(ENVIRONMENT_PREFIX), text)
-    }
+    variables = {}
+    for variable, text in environ.items():
+        if variable.startswith(ENVIRONMENT_PREFIX) and variable != CONFIG_VARIABLE:
+            from .suggestions import is_injected
+
+            if not is_injected(name := variable.removeprefix(ENVIRONMENT_PREFIX), text):
+                variables[name.lower()] = variable
     texts = {name: environ[variable] for name, variable in variables.items()}
     return Source(parse_texts(texts, label=variables.__getitem__), merges_options=True)
 

@@ -7,7 +7,6 @@ from contextlib import suppress
 from typing import Any, Final
 
 from ..errors import ConfigError
-from .suggestions import what_is_meant
 
 DEFAULT_POLICY: Final = "health_aware"
 POLICY_TABLES: Final = "balancers"
@@ -140,7 +139,7 @@ def parse_texts(texts: Mapping[str, str], label: Callable[[str], str]) -> dict[s
     settings = {}
     for name, text in texts.items():
         if name not in _PARSERS:
-            raise ConfigError(label(name), f"no such setting; {what_is_meant(name, texts, NAMES)}")
+            raise ConfigError(label(name), f"no such setting; {_what_is_meant(name, texts, NAMES)}")
         if text or _PARSERS[name] is not _optional_string:
             try:
                 settings[name] = _PARSERS[name](text)
@@ -155,8 +154,14 @@ def check_names(
     """Raise ConfigError for an unknown name. ``hint`` is one more name that may be suggested."""
     for name in settings:
         if name not in allowed:
-            meant = what_is_meant(name, settings, [*allowed, hint] if hint else allowed)
+            meant = _what_is_meant(name, settings, [*allowed, hint] if hint else allowed)
             raise ConfigError(name, f"no such setting ({where}); {meant}")
+
+
+def _what_is_meant(name: str, given: Mapping[str, Any], known: Sequence[str]) -> str:
+    from .suggestions import what_is_meant
+
+    return what_is_meant(name, given, known)
 
 
 def check_table(name: str, value: Any) -> None:

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import math
 from functools import partial
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from ... import environment
 from ...balancers.adapter import balances_addresses
 from ...balancers.api import Balancer
-from ...balancers.health_aware import HealthAware
-from ..auth.sources import Password, PreissuedToken, Source, password_file_reader
 from ..balancing import policy_of
 from ..channel.channel import Channel
 from ..channel.dns_name import has_dns_name
@@ -29,6 +27,9 @@ from ..runtime.clock import request_clock
 from ..telemetry.choice import select_metrics, select_tracing
 from ..telemetry.observer import Observer
 from ..transport.version_page import read_version
+
+if TYPE_CHECKING:
+    from ..auth.sources import Source
 
 
 class ClientRuntime(Runtime, Protocol):
@@ -51,7 +52,6 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         CallOptions(config.timeout),
         {name: getattr(config, name, None) for name in CallOptions._fields},
     )
-    credentials = _credentials(config)
     balancer = policy.build(environment.new_random(), config.balancer_options)
     channel = Channel(
         balancer,
@@ -68,11 +68,11 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
         on_ejection=metrics.ejected if metrics else None,
         zone=config.zone,
         cluster_id=parse_cluster_id(config.cluster_id),
-        credentials=credentials,
+        credentials=_credentials(config),
         metadata=options.metadata,
         has_certificate=config.cert is not None,
     )
-    runtime.channel, session = channel, channel.login.session
+    runtime.channel = channel
     backoff = Backoff(
         environment.new_random(),
         first_seconds=config.retry_backoff_first,
@@ -82,9 +82,8 @@ def assemble(config: Config, runtime: ClientRuntime) -> Caller:
     if metrics or tracing:
         from ..interceptors.telemetry import TelemetryInterceptor
 
-        telemetry = TelemetryInterceptor(
-            metrics or Observer(), tracing, session if credentials else None
-        )
+        session = channel.login.session if channel.login else None
+        telemetry = TelemetryInterceptor(metrics or Observer(), tracing, session)
     caller = Caller(
         channel,
         policy.table,
@@ -116,13 +115,26 @@ def _resolves_names(config: Config, balancer: Balancer) -> bool:
         return False  # a proxy resolves the names, which may be unknown on this side of it
     if balances_addresses(balancer):
         return True
-    if getattr(type(balancer), "balances_addresses", None) is HealthAware.balances_addresses:
+    if _overrides_health_aware(balancer):
         for endpoint in filter(has_dns_name, config.endpoints):
             events.addresses_not_balanced(endpoint.url)
     return False
 
 
+def _overrides_health_aware(balancer: Balancer) -> bool:
+    """Return whether a balancer has lost ``balances_addresses`` by overriding a method."""
+    if (declared := getattr(type(balancer), "balances_addresses", None)) is None:
+        return False
+    from ...balancers.health_aware import HealthAware
+
+    return declared is HealthAware.balances_addresses
+
+
 def _credentials(config: Config) -> Source | None:
+    if config.token is None and config.username is None:
+        return None
+    from ..auth.sources import Password, PreissuedToken, password_file_reader
+
     if config.token is not None:
         return PreissuedToken(config.token)
     password = config.password or config.password_provider

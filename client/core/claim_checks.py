@@ -159,7 +159,8 @@ class ClaimChecks:
 
     def _login_error(self) -> Exception | None:
         """Return the rejection that keeps reads waiting during a password rotation."""
-        rotation = self._caller.channel.login.session.rotation
+        login = self._caller.channel.login
+        rotation = login.session.rotation if login else None
         return rotation.error if rotation else None
 
     def _start(self, batch: list[HeldKey], now: float) -> None:

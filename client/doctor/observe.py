@@ -284,7 +284,7 @@ def _diagnose(error: CallError, config: Config, endpoint: Endpoint) -> EndpointF
     if isinstance(error, Unauthenticated):
         return EndpointFacts(url, error.text, auth_failed=True)
     seconds = min(config.connect_timeout, config.timeout)
-    setup = replace(connection_setup(config, endpoint), connect_seconds=seconds)
+    setup = connection_setup(config, endpoint)._replace(connect_seconds=seconds)
     if failure := probe.connect_failure(setup):
         reason = str(failure).removeprefix(f"{address_of(url)}: ")
         is_hung = failure.cause is ConnectCause.HUNG

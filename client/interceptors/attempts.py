@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from math import inf
-from typing import Any, Final, NoReturn
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from ...protos.errors import LEASE_NOT_FOUND, Code
 from ...protos.rpc import Rpc
 from ...protos.rpcs import LEASE_LEASE_REVOKE
-from ..auth.token import TokenRejections
 from ..channel.subchannel import Subchannel
 from ..endpoints import configured_url
 from ..error_handler.classification import (
@@ -22,6 +21,9 @@ from ..error_handler.classification import (
 from ..error_handler.decision import READ_ONLY, Idempotency, RetryDecision
 from ..errors import CallError, InvalidArgument, NotSent, OutcomeUnknown, Refused
 from ..runtime import events
+
+if TYPE_CHECKING:
+    from ..auth.token import TokenRejections
 
 _HELD: Final = "nothing was sent: the write was held because no member confirmed a leader"
 
@@ -50,7 +52,8 @@ class CallState:
         """Whether the request is read-only although its RPC can write."""
         self.learner_since = inf
         """When the client's only endpoint first rejected the call as a learner."""
-        self.token_rejections = TokenRejections()
+        self.token_rejections: TokenRejections | None = None
+        """Set by the auth interceptor."""
 
     def add(self, subchannel: Subchannel, failure: AttemptError) -> None:
         """Record a failed attempt."""

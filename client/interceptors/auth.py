@@ -7,9 +7,10 @@ from typing import Any, Final
 
 from ...protos.rpc import Rpc
 from ...protos.rpcs import AUTH_AUTHENTICATE, MAINTENANCE_STATUS
-from ..auth.login import Invoke, NoToken
+from ..auth.login import Invoke, Login, NoToken
+from ..auth.session import OVERDUE_SECONDS
 from ..auth.sources import Password, PreissuedToken
-from ..auth.token import Token, reject_if_known
+from ..auth.token import Token, TokenRejections, reject_if_known
 from ..auth.token_check import TokenChecks
 from ..error_handler.classification import TOKEN_REJECTIONS, UNKNOWN_TOKEN
 from ..error_handler.decision import RetryDecision
@@ -36,10 +37,12 @@ class AuthInterceptor(Interceptor):
 
     per_attempt = True
 
-    def __init__(self, tracker: AttemptTracker, sender_for: Callable[[Call], Invoke]) -> None:
+    def __init__(
+        self, tracker: AttemptTracker, login: Login, sender_for: Callable[[Call, float], Invoke]
+    ) -> None:
         self._tracker = tracker
         self._sender_for = sender_for
-        self._login = tracker.channel.login
+        self._login = login
         self._session = self._login.session
         self._login_call: Call | None = None
         """The latest Authenticate call, whose failures explain a timeout of the waiting calls."""
@@ -74,7 +77,7 @@ class AuthInterceptor(Interceptor):
 
     def wait_for_token(self, call: Call, *, awaits_rotation: bool = True) -> Flow[Token]:
         """Return the current token, logging in first if necessary."""
-        invoke = self._sender_for(call)
+        invoke = self._sender_for(call, max(call.time_left, OVERDUE_SECONDS))
         login = self._login.token(invoke, call.deadline, awaits_rotation=awaits_rotation)
         try:
             with call.waiting("login"):
@@ -137,7 +140,8 @@ class AuthInterceptor(Interceptor):
         """
         state, now = self._tracker.state_of(call), call.clock()
         assert state.last is not None
-        text, endpoint, rejections = state.last.text, call.subchannel.url, state.token_rejections
+        text, endpoint = state.last.text, call.subchannel.url
+        rejections = state.token_rejections = state.token_rejections or TokenRejections()
         if token is None:
             is_rejected = text in TOKEN_REJECTIONS
         else:

@@ -14,9 +14,6 @@ from google.protobuf.message import Message
 from ...balancers.api import Consistency, DoneInfo, Failure
 from ...protos.rpc import Rpc
 from ..arguments import Duration
-from ..auth.login import Invoke
-from ..auth.session import OVERDUE_SECONDS
-from ..auth.token import Token
 from ..balancing import RetryRule, as_wait_strategy
 from ..channel.channel import Channel
 from ..channel.subchannel import Subchannel
@@ -36,9 +33,7 @@ from ..telemetry.observer import Observer
 from ..tokens import reject_other_token, reject_second_token
 from .api import Interceptor, Proceed, chain
 from .attempts import CallState
-from .auth import AuthInterceptor, TokenCheckInterceptor
 from .call import Call
-from .exactly_once import ExactlyOnceInterceptor
 from .idempotency_keys import IdempotencyKeys
 from .monotonic import MonotonicReadInterceptor
 from .namespace import NamespaceInterceptor
@@ -50,6 +45,9 @@ from .tracker import AttemptTracker
 from .waiting import report_slow_call, wait_for_endpoint
 
 if TYPE_CHECKING:
+    from ..auth.login import Invoke
+    from ..auth.token import Token
+    from .auth import AuthInterceptor
     from .telemetry import TelemetryInterceptor
     from .user import UserInterceptors
 
@@ -92,7 +90,7 @@ class Caller:
         """Receives the events of the client's streams, leases and locks."""
         self.receive_limited = receive_limited
         """Whether ``max_receive_bytes`` is below its default."""
-        self.credentials = credentials = channel.login.source
+        self.credentials = channel.login.source if channel.login else None
         self.namespaces: tuple[bytes, ...] = ()
         """The full prefixes of the enclosing namespaces, outermost first."""
         self.key_prefix: NamespaceInterceptor | None = None
@@ -110,7 +108,13 @@ class Caller:
         if first_attempt_share < 1.0 or channel.hedges.ratio:
             timeouts = AttemptTimeouts(first_attempt_share, channel.latency)
             self._retry = RacingInterceptor(self._tracker, retry, timeouts)
-        self._auth = AuthInterceptor(self._tracker, self._login_sender) if credentials else None
+        self._auth: AuthInterceptor | None = None
+        self._token_check: Interceptor | None = None
+        if channel.login and channel.checks.tokens:
+            from . import auth
+
+            self._auth = auth.AuthInterceptor(self._tracker, channel.login, self._login_sender)
+            self._token_check = auth.TokenCheckInterceptor(channel.checks.tokens)
         is_monotonic = channel.safeguards.monotonic_reads != "off"
         self._monotonic = MonotonicReadInterceptor(self._tracker) if is_monotonic else None
         self._batching: Interceptor | None = None
@@ -119,7 +123,8 @@ class Caller:
 
             self._batching = ReadBatchingInterceptor(self._tracker)
         self._build_chains()
-        channel.login.bind(self.internal().invoke)
+        if channel.login:
+            channel.login.bind(self.internal().invoke)
 
     @property
     def has_interceptors(self) -> bool:
@@ -132,11 +137,21 @@ class Caller:
         return any(link.hides_keys for link in (self._per_call, self._per_attempt) if link)
 
     def _build_chains(self) -> None:
-        reads, exactly_once = self._monotonic, ExactlyOnceInterceptor(self._keys, self.namespaces)
-        self._chain = self._build_chain(None, reads)
-        self._exactly_once_chain = self._build_chain(exactly_once, reads)
+        self._chain = self._build_chain(None, self._monotonic)
+        self._exactly_once: Proceed | None = None
+        if self.options.retry == "exactly_once":
+            self._exactly_once_chain()
         # Only the application's interceptors can turn a quorum call into a serializable read
         self._quorum_chain = self._chain if self._user_interceptors else self._build_chain()
+
+    def _exactly_once_chain(self) -> Proceed:
+        """Return the chain for exactly-once writes, whose modules load when it is first needed."""
+        if self._exactly_once is None:
+            from .exactly_once import ExactlyOnceInterceptor
+
+            link = ExactlyOnceInterceptor(self._keys, self.namespaces)
+            self._exactly_once = self._build_chain(link, self._monotonic)
+        return self._exactly_once
 
     def _build_chain(
         self, exactly_once: Interceptor | None = None, monotonic_reads: Interceptor | None = None
@@ -152,7 +167,7 @@ class Caller:
             self._auth,
             monotonic_reads,
             PickInterceptor(self._tracker),  # above the application's, which see the endpoint
-            TokenCheckInterceptor(self.channel.checks.tokens) if self._auth else None,
+            self._token_check,
             self._per_attempt,
         ]
         return chain([each for each in interceptors if each is not None], send)
@@ -182,6 +197,8 @@ class Caller:
         reject_second_token(override(self.channel.checks.metadata, options.metadata))
         view = copy(self)
         view.options = options
+        if options.retry == "exactly_once":
+            view._exactly_once = self._exactly_once_chain()
         return view
 
     def internal(self) -> Caller:
@@ -259,7 +276,7 @@ class Caller:
         if need or kind or retry != "safe" or ambiguous_failures is not None:
             call.consistency = need or Consistency.QUORUM
             call.idempotency, call.retry, call.ambiguous_failures = kind, retry, ambiguous_failures
-            proceed = self._exactly_once_chain if retry == "exactly_once" else self._chain
+            proceed = self._exactly_once_chain() if retry == "exactly_once" else self._chain
         slow_at = call.started + self._slow_call_seconds
         try:
             response = yield from proceed(call)
@@ -298,10 +315,10 @@ class Caller:
         call.is_internal = self._is_internal
         return call
 
-    def _login_sender(self, cause: Call) -> Invoke:
+    def _login_sender(self, cause: Call, seconds: float) -> Invoke:
         """Return the sender of a login, which is raced in time for the call that needs it."""
         caller = self.internal() if cause.is_internal else copy(self)
-        caller.options = self.options._replace(timeout=max(cause.time_left, OVERDUE_SECONDS))
+        caller.options = self.options._replace(timeout=seconds)
         return caller.invoke
 
     # Defaults and deadlines
@@ -356,7 +373,8 @@ class Caller:
         self._tracker.state_of(call).tried.extend(tried)
         subchannel = yield from wait_for_endpoint(self._tracker, call, STREAM)
         try:
-            yield from self.channel.checks.tokens.wait(subchannel)
+            if self.channel.checks.tokens:
+                yield from self.channel.checks.tokens.wait(subchannel)
         except BaseException:
             self.channel.done(subchannel, DoneInfo(STREAM, Failure.CANCELLED, 0.0), self._clock())
             raise

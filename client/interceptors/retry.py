@@ -29,7 +29,6 @@ _FINAL: Final = frozenset(
     {RetryDecision.RAISE, RetryDecision.FAIL_OVER_AND_RAISE, RetryDecision.REFRESH_TOKEN}
 )
 """REFRESH_TOKEN gets here only when the auth interceptor is absent or has given up."""
-_DEFAULT_POLICY: Final = RetryPolicy()
 _AWAITS_LEADER: Final = frozenset({Cause.NO_LEADER, Cause.LEARNER})
 
 LONE_LEARNER_SECONDS: Final = 3.0
@@ -90,7 +89,7 @@ class RetryInterceptor(Interceptor):
 
     def new_state(self, call: Call) -> RetryState:
         """Return the state that the call's retry policy works with."""
-        policy = call.options.retry_policy or _DEFAULT_POLICY
+        policy = call.options.retry_policy or RetryPolicy()
         return RetryState(call.rpc, policy, self._wait, call.started, call.deadline)
 
     def handle_failure(self, call: Call, state: CallState) -> bool:

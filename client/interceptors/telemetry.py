@@ -6,7 +6,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from ...protos.rpcs import KV_RANGE, KV_TXN
-from ..auth.session import Session
 from ..metadata import override
 from ..runtime.flow import AwaitLatch, Flow, LetOthersRun, Send, Sleep, Step
 from ..runtime.in_flight import InFlight
@@ -17,6 +16,7 @@ from .auth import NEED_NO_TOKEN
 from .call import Call
 
 if TYPE_CHECKING:
+    from ..auth.session import Session
     from ..telemetry.spans import CallSpan, Tracing
 
 

@@ -65,7 +65,7 @@ class AttemptTracker:
         )
         state.add(call.subchannel, failure)
         state.decision = self.table.judge(
-            failure, call.rpc, state.kind, has_password=self.channel.login.source is not None
+            failure, call.rpc, state.kind, has_password=self.channel.login is not None
         )
         if call.is_batch and failure.cause is Cause.LEARNER:
             state.decision = RetryDecision.RAISE  # it may serve the same gets one by one

@@ -215,7 +215,8 @@ class Discovery:
         """
         registration = visit(self._caller.channel, endpoint)
         seconds = min(self._config.connect_timeout, self._caller.left(deadline))
-        current = self._caller.channel.login.session.token
+        login = self._caller.channel.login
+        current = login.session.token if login else None
         token = current.metadata if current and has_token else ()
         try:
             response: StatusResponse = yield Send(

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import re
 import sys
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
@@ -46,7 +45,7 @@ def _installer(installed: Distribution) -> list[str]:
         is_active = os.environ.get("VIRTUAL_ENV") == sys.prefix
         return ["uv", "pip", "install", *([] if is_active else ["--python", sys.executable])]
     pip = which("pip")
-    is_own_pip = pip is not None and Path(pip).parent == Path(sys.executable).parent
+    is_own_pip = pip is not None and os.path.dirname(pip) == os.path.dirname(sys.executable)
     return ["pip", "install"] if is_own_pip else [sys.executable, "-m", "pip", "install"]
 
 
@@ -60,7 +59,7 @@ def _source(installed: Distribution, extra: str) -> list[str]:
     if not (url := origin.get("url")):
         return []
     path = url2pathname(urlsplit(url).path) if url.startswith("file:") else None
-    if path is not None and not Path(path).exists():
+    if path is not None and not os.path.exists(path):
         return []
     if vcs := origin.get("vcs_info"):
         url = f"{vcs['vcs']}+{url}@{vcs['commit_id']}"

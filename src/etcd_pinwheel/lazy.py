@@ -20,7 +20,8 @@ def lazy_attributes(
 
     Args:
         module: The module's ``__name__``.
-        homes: For each attribute, the module that defines it, as in an import statement.
+        homes: For each attribute, the module that defines it, as in an import statement. A
+            submodule is its own home.
     """
     namespace = vars(sys.modules[module])
 
@@ -28,7 +29,7 @@ def lazy_attributes(
         if name not in homes:
             raise AttributeError(f"module {module!r} has no attribute {name!r}")
         home = import_module(homes[name], namespace["__package__"])
-        value = namespace[name] = getattr(home, name)
+        value = namespace[name] = home if homes[name] == f".{name}" else getattr(home, name)
         return value
 
     return load, lambda: sorted({*namespace, *homes})

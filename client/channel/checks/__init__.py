@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from ....balancers.timing import overdue_after
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
 from ....protos.rpcs import AUTH_AUTHENTICATE, LEASE_LEASE_KEEP_ALIVE, WATCH_WATCH
-from ...auth.login import Login
-from ...auth.token import Token
-from ...auth.token_check import TokenChecks
 from ...error_handler.classification import has_lost_route, is_unanswered
 from ...runtime import events
 from ...runtime.dispatcher import Dispatcher
@@ -20,7 +17,13 @@ from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Step, T, with_m
 from ..failure_reason import cause
 from ..history import History
 from ..subchannel import Subchannel
-from .requests import ReadableKey, Requests
+from .requests import Requests
+
+if TYPE_CHECKING:
+    from ...auth.login import Login
+    from ...auth.readable_key import ReadableKey
+    from ...auth.token import Token
+    from ...auth.token_check import TokenChecks
 
 CHECK_TIMEOUT_SECONDS: Final = 30.0
 """The timeout of a check. A member that is busy accepting a fleet's connections responds late, and
@@ -44,17 +47,23 @@ class Checks:
 
     def __init__(
         self,
-        login: Login,
+        login: Login | None,
         dispatcher: Dispatcher,
         history: History,
         metadata: Metadata,
         has_certificate: bool,
     ) -> None:
         self._dispatcher = dispatcher
-        self._shared = login, dispatcher, ReadableKey(login, dispatcher), has_certificate
         self.metadata = metadata
         """The client's ``metadata`` setting, which every check carries."""
-        self.tokens = TokenChecks(login, dispatcher, metadata, history.suspect)
+        self.tokens: TokenChecks | None = None
+        readable: ReadableKey | None = None
+        if login:
+            from ...auth import readable_key, token_check
+
+            self.tokens = token_check.TokenChecks(login, dispatcher, metadata, history.suspect)
+            readable = readable_key.ReadableKey(login, dispatcher)
+        self._shared = dispatcher, has_certificate, login, readable
         self._last_seconds = 0.0
         self._asked_if_proxy: set[str] = set()
 
@@ -68,7 +77,9 @@ class Checks:
     ) -> None:
         """Run a check, and pass its result to ``then``. ``failed`` builds it if it cannot start."""
         flow = check(Requests(subchannel, seconds, *self._shared))
-        flow = self.tokens.guard(wrap_steps(flow, partial(self._execute, subchannel)))
+        flow = wrap_steps(flow, partial(self._execute, subchannel))
+        if self.tokens:
+            flow = self.tokens.guard(flow)
         self._dispatcher.spawn(with_metadata(flow, self.metadata), then, lambda e: failed(cause(e)))
 
     def _execute(self, subchannel: Subchannel, step: Step) -> Flow[Any]:

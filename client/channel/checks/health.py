@@ -61,7 +61,7 @@ def check_health(requests: Requests, *, linearizable: bool, brief: bool) -> Flow
     The first request that gets no response ends the probe. A rejected token or user counts as a
     response. Servers without the health service are judged by the other responses.
     """
-    yield from requests.login.await_briefly()
+    yield from requests.await_token()
     if brief:
         return (yield from _probe_with_read(requests, REQUIRE_LEADER))
     try:
@@ -121,7 +121,7 @@ def _probe_with_read(requests: Requests, metadata: Metadata) -> Flow[Health]:
     except AttemptFailed as failed:
         if is_from_learner(failed):
             requests.learn(is_learner=True)
-            requests.login.renew_if_rejected(requests.subchannel)
+            requests.renew_token()
             return Health(serving=True, learner=True)
         if failed.text == table.CORRUPT.text:
             return Health(serving=True, corrupt=True)
@@ -148,8 +148,8 @@ def check_quorum(requests: Requests, require_leader: bool) -> Flow[Health]:
 
 def find_leader(requests: Requests) -> Flow[LeaderFound]:
     """Ask a member which member leads. Only the user's lack of permission counts as denied."""
-    yield from requests.login.await_briefly()
-    if requests.login.source and requests.token() is None:
+    yield from requests.await_token()
+    if requests.login and requests.token() is None:
         return LeaderFound()
     try:
         status = yield from requests.status()

@@ -9,8 +9,6 @@ from typing import Any, NamedTuple
 from ....balancers.api import Identity
 from ....protos.errors import Code
 from ....protos.rpcs import KV_TXN
-from ...auth.sources import Password
-from ...auth.token_check import RESPONSE_SECONDS, ROUND_TRIPS
 from ...error_handler.classification import TOKEN_REJECTIONS, http_status, is_unanswered
 from ...errors import CallError
 from ...runtime.flow import AttemptFailed, Flow
@@ -50,7 +48,7 @@ def identify(requests: Requests, early_call: EarlyCall | None = None) -> Flow[Id
     """
     subchannel, clock = requests.subchannel, requests.dispatcher.clock
     if was_learner := subchannel.info.is_learner:
-        yield from requests.login.await_briefly()
+        yield from requests.await_token()
     started = early_call.sent_at if early_call else clock()
     lacks_etcd = False
     for uses_status in (was_learner, not was_learner):
@@ -73,7 +71,7 @@ def identify(requests: Requests, early_call: EarlyCall | None = None) -> Flow[Id
             ids = response.header.cluster_id, response.header.member_id
             return Identity(*ids, subchannel.info.is_learner, clock() - started)
     if subchannel.info.is_learner:
-        requests.login.renew_if_rejected(subchannel)
+        requests.renew_token()
         return "a learner that does not report its cluster ID"
     requests.learn(lacks_etcd=lacks_etcd)
     return Identity(seconds=clock() - started)
@@ -86,14 +84,16 @@ def _ask_as_user(requests: Requests, round_trip: float) -> Flow[Any]:
     connections that have not been identified yet, so it may have to log in on this one. That
     includes a token that hangs after a restore (token_check.py).
     """
+    if (login := requests.login) is None:
+        return None
     if token := requests.token():
-        seconds = min(requests.seconds, max(RESPONSE_SECONDS, ROUND_TRIPS * round_trip))
+        seconds = min(requests.seconds, token.hangs_after(round_trip))
         with suppress(AttemptFailed):
             return (yield requests._replace(seconds=seconds).send(KV_TXN, token.metadata))
     with suppress(AttemptFailed, CallError):
-        if isinstance(requests.login.source, Password):
-            return (yield from requests.login.log_in_on(requests.subchannel, requests.seconds))
-        yield from requests.login.await_briefly()
+        if login.username is not None:
+            return (yield from login.log_in_on(requests.subchannel, requests.seconds))
+        yield from requests.await_token()
         if token := requests.token():
             return (yield requests.send(KV_TXN, token.metadata))
     return None

@@ -6,57 +6,26 @@ Status, so a known learner gets only Status, which also reveals its promotion.
 
 from __future__ import annotations
 
-from contextlib import suppress
-from math import inf
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from ....protos import errors as table
 from ....protos import etcdserverpb as pb
 from ....protos import rpcs
-from ....protos.authpb import Permission
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
-from ...auth.login import Login
-from ...auth.sources import Password
-from ...auth.token import Token
 from ...error_handler.classification import TOKEN_REJECTIONS, UNREACHABLE_CODES, effective_code
 from ...runtime.dispatcher import Dispatcher
 from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Sleep
 from ..subchannel import Subchannel
 
+if TYPE_CHECKING:
+    from ...auth.login import Login
+    from ...auth.readable_key import ReadableKey
+    from ...auth.token import Token
+
 SETTLE_SECONDS: Final = 0.1
 """The time in which a new token reaches the members of a healthy cluster."""
-KEY_SEARCH_SECONDS: Final = 300.0
-"""The minimum time between two searches for a readable key."""
 DEFAULT_KEY: Final = b"\0"
-
-
-class ReadableKey:
-    """The key that quorum checks read."""
-
-    def __init__(self, login: Login, dispatcher: Dispatcher) -> None:
-        self._login = login
-        self._dispatcher = dispatcher
-        self.key = DEFAULT_KEY
-        self._search_at = -inf
-
-    def denied(self) -> None:
-        """Take a key from the user's permissions. Every user may read their own roles."""
-        source, now = self._login.source, self._dispatcher.clock()
-        if isinstance(source, Password) and now >= self._search_at:
-            self._search_at = now + KEY_SEARCH_SECONDS
-            self._dispatcher.spawn(self._search(source.username), failed=lambda _: None)
-
-    def _search(self, username: str) -> Flow[None]:
-        invoke = self._login.invoke
-        with suppress(Exception, SystemExit):  # the next call reports a problem that persists
-            user = yield from invoke(rpcs.AUTH_USER_GET, pb.AuthUserGetRequest(name=username), None)
-            for name in user.roles:
-                role = yield from invoke(rpcs.AUTH_ROLE_GET, pb.AuthRoleGetRequest(role=name), None)
-                for permission in role.perm:
-                    if permission.permType != Permission.WRITE:
-                        self.key = permission.key or DEFAULT_KEY
-                        return
 
 
 class Requests(NamedTuple):
@@ -65,10 +34,10 @@ class Requests(NamedTuple):
     subchannel: Subchannel
     seconds: float
     """The timeout of each request."""
-    login: Login
     dispatcher: Dispatcher
-    readable: ReadableKey
     has_certificate: bool
+    login: Login | None = None
+    readable: ReadableKey | None = None
 
     def send(self, rpc: Rpc[Any, Any], metadata: Metadata = (), **fields: Any) -> Send:
         """Return the step for a request with these fields."""
@@ -80,7 +49,17 @@ class Requests(NamedTuple):
             self.subchannel.learn(**findings)
 
     def token(self) -> Token | None:
-        return self.login.token_for(self.subchannel)
+        return self.login.token_for(self.subchannel) if self.login else None
+
+    def await_token(self) -> Flow[None]:
+        """Log in if the client has credentials but no valid token, and wait briefly."""
+        if self.login:
+            yield from self.login.await_briefly()
+
+    def renew_token(self) -> None:
+        """Log in if the client has credentials but no token that this member accepts."""
+        if self.login:
+            self.login.renew_if_rejected(self.subchannel)
 
     def is_status_denied(self) -> bool:
         return self.subchannel.info.status_denied_for == _metadata(self.token())
@@ -125,14 +104,15 @@ class Requests(NamedTuple):
         if self.subchannel.info.version is None and self._names_user(self.token()):
             yield from self.status()
         yield from self._read(metadata, self.token())
-        self.login.renew_if_rejected(self.subchannel)
+        self.renew_token()
 
     def _read(self, metadata: Metadata, token: Token | None) -> Flow[None]:
         is_listing = self._names_user(token) and self.subchannel.info.lists_members
         headers = metadata + _metadata(token)
         try:
             if not is_listing:
-                yield self.send(rpcs.KV_RANGE, headers, key=self.readable.key, count_only=True)
+                key = (self.readable and self.readable.key) or DEFAULT_KEY
+                yield self.send(rpcs.KV_RANGE, headers, key=key, count_only=True)
                 return
             if (yield from self.members(headers, linearizable=True)) is not None:
                 return
@@ -146,7 +126,7 @@ class Requests(NamedTuple):
             elif is_listing:
                 self.learn(rejects_member_list=True)
             else:
-                if token and code is Code.PERMISSION_DENIED:
+                if token and self.readable and code is Code.PERMISSION_DENIED:
                     self.readable.denied()
                 return
         yield from self._read(metadata, token)

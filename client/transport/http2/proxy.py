@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from ...config_sources.proxy import Proxy
+if TYPE_CHECKING:
+    from ...config_sources.proxy import Proxy
 
 _MAX_BYTES: Final = 16 * 1024
 _END: Final = b"\r\n\r\n"

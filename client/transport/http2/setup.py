@@ -4,17 +4,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable
-from dataclasses import dataclass, field
-from functools import cached_property
-from importlib.util import find_spec
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from .... import environment
 from ....protos.rpc import Rpc
 from ...channel.connection import EarlyRequest
 from ...config import Config
-from ...config_sources.proxy import Proxy, parse_proxy
 from ...endpoints import Endpoint, tls_name
 from ...runtime.addresses import Address
 from .request_heads import RequestHeads
@@ -22,12 +17,12 @@ from .request_heads import RequestHeads
 if TYPE_CHECKING:
     import ssl
 
+    from ...config_sources.proxy import Proxy
     from ...endpoints import Tls as TlsFiles
     from .tls import Tls
 
 
-@dataclass(frozen=True)
-class ConnectionSetup:
+class ConnectionSetup(NamedTuple):
     """The settings for connecting to one endpoint."""
 
     address: str
@@ -37,7 +32,7 @@ class ConnectionSetup:
     """The ``:authority`` header of requests."""
     server_name: str
     """The name that the server's certificate must match. Empty without TLS."""
-    tls: ssl.SSLContext | None = field(repr=False)
+    tls: ssl.SSLContext | None
     proxy: Proxy | None
     connect_seconds: float
     keepalive_seconds: float | None
@@ -59,7 +54,7 @@ class ConnectionSetup:
         """Return a new header block cache for an RPC."""
         return RequestHeads(rpc.path, self.authority, secure=self.tls is not None)
 
-    @cached_property
+    @property
     def host_and_port(self) -> tuple[str, int]:
         """The address to dial, which is the proxy's if one is configured."""
         if self.proxy is not None:
@@ -83,12 +78,18 @@ def connection_setup(config: Config, endpoint: Endpoint) -> ConnectionSetup:
         authority=name or ("localhost" if is_unix else address),
         server_name="" if tls is None else tls_name(name or host),
         tls=None if tls is None else _context(tls),
-        proxy=None if config.proxy is None or is_unix else parse_proxy(config.proxy),
+        proxy=None if config.proxy is None or is_unix else _proxy(config.proxy),
         connect_seconds=config.connect_timeout,
         keepalive_seconds=config.keepalive_time,
         keepalive_timeout_seconds=config.keepalive_timeout,
         max_receive_bytes=config.max_receive_bytes,
     )
+
+
+def _proxy(url: str) -> Proxy:
+    from ...config_sources.proxy import parse_proxy
+
+    return parse_proxy(url)
 
 
 _ROOTS_VARIABLE: Final = "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"
@@ -121,10 +122,12 @@ def _context(files: TlsFiles) -> ssl.SSLContext:
     return context
 
 
-def _grpcio_ca_bundles() -> Iterable[Path]:
+def _grpcio_ca_bundles() -> Iterable[str]:
     """Yield the CA bundle that ships with grpcio. Minimal container images have no other."""
+    from importlib.util import find_spec
+
     found = find_spec("grpc")
     for folder in (found and found.submodule_search_locations) or ():
-        path = Path(folder, "_cython", "_credentials", "roots.pem")
-        if path.exists():
+        path = os.path.join(folder, "_cython", "_credentials", "roots.pem")
+        if os.path.exists(path):
             yield path

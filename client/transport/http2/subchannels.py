@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -73,8 +72,7 @@ class Http2Subchannels:
             subchannel.endpoint.url, setup.keepalive_seconds
         )
         report = SubchannelReport(subchannel, changed, self._ping_throttle)
-        setup = replace(
-            setup,
+        setup = setup._replace(
             keepalive_seconds=every_seconds,
             addresses=subchannel.addresses,
             early_request=subchannel.early_request,

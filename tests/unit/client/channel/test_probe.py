@@ -9,9 +9,8 @@ from google.protobuf.message import Message
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from etcd_pinwheel.balancers.api import Health
-from etcd_pinwheel.client.auth.login import Login
 from etcd_pinwheel.client.channel.checks.health import HEALTH_CHECK, check_health
-from etcd_pinwheel.client.channel.checks.requests import ReadableKey, Requests
+from etcd_pinwheel.client.channel.checks.requests import Requests
 from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.dispatcher import Dispatcher
@@ -43,8 +42,7 @@ def asked(
 ) -> tuple[list[Any], Health]:
     """Play a probe with these answers; return what was asked, and what was found."""
     dispatcher = Dispatcher(None, float, None, None)
-    login, subchannel = Login(None, dispatcher), Subchannel(Endpoint("a"))
-    requests = Requests(subchannel, 0.7, login, dispatcher, ReadableKey(login, dispatcher), False)
+    requests = Requests(Subchannel(Endpoint("a")), 0.7, dispatcher, False)
     flow = check_health(requests, linearizable=linearizable, brief=brief)
     rpcs: list[Any] = []
     step, refused = next(flow), False
