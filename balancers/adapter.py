@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 from .api import (
     Action,
@@ -18,6 +18,9 @@ from .api import (
     Safeguards,
 )
 
+if TYPE_CHECKING:
+    from .health_aware.picker import Picker
+
 
 def is_request_aware(balancer: object) -> bool:
     """Check for ``pick_for`` on the class, where a wrapper's ``__getattr__`` cannot supply it."""
@@ -31,6 +34,15 @@ def balances_addresses(balancer: Balancer) -> bool:
     """
     name = "balances_addresses"
     return hasattr(type(balancer), name) and bool(getattr(balancer, name))
+
+
+def pickers_of(balancer: Balancer) -> Sequence[Picker | None]:
+    """Return the list in which ``health_aware`` publishes a picker for each kind of request.
+
+    Any other balancer sees every pick and outcome, including a wrapper with ``__getattr__``.
+    """
+    name = "_published_pickers"
+    return getattr(balancer, name) if hasattr(type(balancer), name) else [None] * len(RequestKind)
 
 
 def holds_request(balancer: Balancer, request: PickInfo, now: float) -> bool:

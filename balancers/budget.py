@@ -26,7 +26,7 @@ class Budget:
     def __init__(self, capacity: float = MAX_TOKENS) -> None:
         self.capacity = capacity
         self.spent = 0.0
-        """Number of missing tokens. Callers may skip ``earn`` while it is 0."""
+        """Number of missing tokens."""
 
     @property
     def exhausted(self) -> bool:

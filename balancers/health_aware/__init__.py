@@ -5,6 +5,7 @@ that defines it.
 
 - balancer.py is the public class, and legacy.py its bridge to the original interface.
 - policy.py dispatches events, picks and outcomes to the following parts.
+- picker.py takes a busy client's routine picks and successes off the policy.
 - startup.py paces a new client's connections.
 - members.py has each member's requests in flight, and the pools of eligible members.
 - health.py has a member's states, and detector.py decides on the transitions.

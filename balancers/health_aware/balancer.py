@@ -21,6 +21,7 @@ from ..api import (
 )
 from .legacy import LegacyBridge
 from .options import HealthAwareOptions
+from .picker import Picker
 from .policy import Policy
 
 
@@ -38,7 +39,7 @@ class HealthAware:
     def __init__(self, random: Random, options: HealthAwareOptions | None = None) -> None:
         self._options = options = options or HealthAwareOptions()
         # Mangled, so that the attributes of existing subclasses cannot collide with them
-        self.__policy = policy = Policy(random, options)
+        self.__policy = policy = Policy(random, options, self.__is_unchanged)
         self.__bridge = LegacyBridge(self, policy)
         self.__route: Policy | LegacyBridge = policy
         """The receiver of requests: the bridge only if ``pick`` or ``done`` is overridden."""
@@ -59,6 +60,18 @@ class HealthAware:
         return all(
             getattr(getattr(self, name), "__func__", None) is getattr(HealthAware, name)
             for name in _INTERFACE
+        )
+
+    @property
+    def _published_pickers(self) -> Sequence[Picker | None]:
+        """The picker for each kind of request, which the driver asks first (picker.py)."""
+        return self.__policy.pickers.by_kind
+
+    def __is_unchanged(self) -> bool:
+        """Return False if a subclass or a mock has a method that must see every request."""
+        return all(
+            getattr(getattr(self, name), "__func__", None) is method
+            for name, method in _ORIGINALS.items()
         )
 
     def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[RequestAwareAction]:
@@ -192,4 +205,5 @@ class HealthAware:
 
 
 _INTERFACE: Final = ("update", "pick", "done", "update_for", "pick_for", "done_for", "standings")
+_ORIGINALS: Final = {name: getattr(HealthAware, name) for name in _INTERFACE}
 _OWN_METHODS: Final = (HealthAware.pick, HealthAware.done)

@@ -33,9 +33,8 @@ class Latencies:
 
     def late_after(self, now: float) -> float:
         """Return the seconds of silence after which picks prefer other members."""
-        slowest = self._slowest_kind  # read without get(), because most picks come here
-        usual = slowest.seconds if now < slowest.expires_at else 0.0
-        return overdue_after(usual or self.round_trip.get(now), MIN_LATE_SECONDS)
+        usual = self._slowest_kind.get(now) or self.round_trip.get(now)
+        return overdue_after(usual, MIN_LATE_SECONDS)
 
     def distance(self, now: float) -> float:
         """Return the round trip in seconds, or 0 unless it rests on enough responses."""

@@ -79,7 +79,7 @@ class LeaderTracker:
         """The earliest time to ask for the leader, or ``inf`` if there is no need to."""
         self.doubt_at = inf
         """When the doubt begins, unless a request that needs a quorum succeeds."""
-        self._awaited_at = inf
+        self.awaited_at = inf
         """When the request was sent that ``doubt_at`` belongs to."""
         self._failed_at = -inf
         """When a member last failed that may have been the leader."""
@@ -115,24 +115,24 @@ class LeaderTracker:
         is_elsewhere = leader is not None and leader is not member and leader.health.in_rotation
         if self._options.leader_aware and not is_elsewhere:
             self._failed_at = self.doubt_at = now
-            self._awaited_at, self._transfer_until = inf, -inf
+            self.awaited_at, self._transfer_until = inf, -inf
 
     def await_response(self, member: Member, now: float) -> None:
         """Doubt the leader if the request that was just picked turns out to be late."""
         seconds, write = member.latency.late_after(now), self._last_write
         if now < write.expires_at and SLOWDOWN_MULTIPLE * write.seconds > seconds:
             seconds = SLOWDOWN_MULTIPLE * write.seconds
-        self._awaited_at, self.doubt_at = now, now + seconds
+        self.awaited_at, self.doubt_at = now, now + seconds
 
     def request_ended(self, sent_at: float) -> bool:
         """Stop waiting for a rejected or canceled request. Return whether that ends the doubt."""
-        return abs(sent_at - self._awaited_at) <= ROUNDING_SECONDS and self.confirm(sent_at)
+        return abs(sent_at - self.awaited_at) <= ROUNDING_SECONDS and self.confirm(sent_at)
 
     def confirm(self, sent_at: float) -> bool:
         """Record that a request has reached a quorum. Return whether there is no doubt now."""
         if sent_at + ROUNDING_SECONDS < self._failed_at:  # the leader may have served it and died
             return False
-        self.doubt_at = self._awaited_at = inf
+        self.doubt_at = self.awaited_at = inf
         return True
 
     # Routing writes
@@ -148,6 +148,11 @@ class LeaderTracker:
             is_due, self._credit = divmod(self._credit + self._share(now), 1.0)
             return member if is_due else None
         return member
+
+    def gets_all_writes(self, now: float) -> bool:
+        """Return whether :meth:`choose` returns the leader for as long as it is not late."""
+        is_usable = self.member is not None and self.member.health.in_rotation
+        return is_usable and now >= self._spill_until
 
     def proposal_dropped(self, member: Member, now: float) -> None:
         """Record a rejection that only a leader sends, usually during a transfer."""

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from math import inf
 from random import Random
-from typing import Final
 
 from ..api import (
     Action,
@@ -45,6 +44,7 @@ from .health import OUT, Trigger
 from .leader import LeaderTracker
 from .members import Member, Members
 from .options import MAX_USUAL_SECONDS, HealthAwareOptions
+from .picker import Pickers
 from .probes import Prober
 from .quorum import QuorumSearch
 from .redial import Redialer, RedialState
@@ -52,16 +52,14 @@ from .selection import Selector
 from .startup import Startup
 from .stream_checks import StreamChecks, StreamState
 
-# Cached because looking up an Enum member takes ten times as long on Python 3.11
-_WRITE: Final = RequestKind.WRITE
-_SERIALIZABLE: Final = RequestKind.SERIALIZABLE_READ
-_STREAM: Final = RequestKind.STREAM
-
 
 class Policy:
     """The implementation of :class:`.HealthAware`, which documents the methods."""
 
-    def __init__(self, random: Random, options: HealthAwareOptions) -> None:
+    def __init__(
+        self, random: Random, options: HealthAwareOptions, may_publish: Callable[[], bool] = bool
+    ) -> None:
+        self._may_publish = may_publish
         self._is_leader_aware = options.leader_aware
         self._stream_check_seconds = float(options.stream_check_interval)
         self.members = members = Members(options)
@@ -73,6 +71,7 @@ class Policy:
         self._selector = Selector(random, options, members)
         self._leader = LeaderTracker(random, options, members, search)
         self._stream_checks = StreamChecks(random, options, members, prober, search, detector)
+        self.pickers = Pickers(options, self._selector, self._leader)
         self._timer_at = inf
 
     # Events
@@ -116,6 +115,7 @@ class Policy:
         self, event: RequestAwareEvent, now: float, earlier: Sequence[Action] = ()
     ) -> Sequence[RequestAwareAction]:
         """Handle any event. ``earlier`` is the result of :meth:`update`, if that has handled it."""
+        self.pickers.withdraw()
         known = self.members.by_endpoint
         actions: list[RequestAwareAction] = []
         is_held = False
@@ -187,26 +187,26 @@ class Policy:
     # Picks
 
     def holds_request(self, request: PickInfo, now: float) -> bool:
-        return request.kind is _WRITE and self._leader.holds_writes(now)
+        return request.kind is RequestKind.WRITE and self._leader.holds_writes(now)
 
     def pick_for(self, request: PickInfo, now: float, tried: Sequence[Endpoint]) -> Endpoint | None:
         kind, leader = request.kind, self._leader
         member = None
-        if kind is _WRITE:
+        if kind is RequestKind.WRITE:
             if now >= leader.doubt_at and leader.holds_writes(now):
                 return None
             if request.is_bulky:
                 tried = [*(e.endpoint for e in self.members if now < e.low_bandwidth_until), *tried]
             member = leader.choose(now, tried)
         if member is None:
-            if not (tried or request.is_extra or kind is _STREAM):
+            if not (tried or request.is_extra or kind is RequestKind.STREAM):
                 member = self._selector.choose(kind, now)
             if member is None and (member := self._choose_otherwise(request, now, tried)) is None:
                 return None
         member.on_pick(request, now)
         if (
             leader.doubt_at == inf
-            and kind is not _SERIALIZABLE
+            and kind is not RequestKind.SERIALIZABLE_READ
             and request.is_small
             and self._is_leader_aware
         ):
@@ -219,10 +219,10 @@ class Policy:
         selector, kind, leader = self._selector, request.kind, self._leader.member
         if request.is_extra:
             return selector.choose_extra(request, now, tried)
-        if kind is _STREAM and (host := selector.choose_for_stream(now, tried)):
+        if kind is RequestKind.STREAM and (host := selector.choose_for_stream(now, tried)):
             return host
         # Followers are late during an election too, but they respond once it is over
-        is_suspect = kind is not _WRITE and leader is not None and leader.is_late(now)
+        is_suspect = kind is not RequestKind.WRITE and leader is not None and leader.is_late(now)
         return selector.choose_again(kind, now, tried, leader if is_suspect else None)
 
     # Outcomes
@@ -236,27 +236,31 @@ class Policy:
         if member is None:
             return ()
         if failure is not None:
+            self.pickers.withdraw()
             member.on_failure()
             if lost_to_hedge:
                 return self._lost_to_hedge(member, kind, seconds, now)
-            if failure is Failure.TIMED_OUT and kind is _WRITE and seconds > MAX_USUAL_SECONDS:
+            if (
+                failure is Failure.TIMED_OUT
+                and kind is RequestKind.WRITE
+                and seconds > MAX_USUAL_SECONDS
+            ):
                 self._write_timed_out(member, outcome, now)
             return self._failed(member, failure, seconds, now)
         member.on_success(now)
         if now - member.latency.by_kind[kind].measured_at >= SAMPLE_SECONDS:
             self._sample(member, outcome, now)
-        if self._prober.budget.spent:
-            self._prober.budget.earn()
+        self._prober.budget.earn()
         actions: list[RequestAwareAction] = []
-        if kind is not _SERIALIZABLE:
+        if kind is not RequestKind.SERIALIZABLE_READ:
             health = member.health
-            if (health.failures or health.state in OUT) and kind is not _STREAM:
+            if (health.failures or health.state in OUT) and kind is not RequestKind.STREAM:
                 health.clear_failures()
                 self._detector.reached_quorum(member, now - seconds, now)
             if request.is_small:
                 member.on_quorum_response(now - seconds, now)
                 actions = self._confirm(now - seconds)
-                if kind is _WRITE and header is not None and self._is_leader_aware:
+                if kind is RequestKind.WRITE and header is not None and self._is_leader_aware:
                     actions += leader.write_succeeded(member, header, now)
         elif (
             request.min_revision
@@ -268,7 +272,14 @@ class Policy:
             actions = self._search.check(member, now)  # a caching proxy passes it
         if now >= self._detector.review_at:
             actions += self._detector.review(now) + self._timer(now)
+        if member.in_flight and request.is_small:
+            self._publish(kind, now)
         return [*actions, *self._timer(now)] if actions else ()
+
+    def _publish(self, kind: RequestKind, now: float) -> None:
+        # The probe budget has to count every success until it is full
+        if self.pickers.is_due(kind, now) and not self._prober.budget.spent and self._may_publish():
+            self.pickers.publish(kind, now)
 
     def _sample(self, member: Member, outcome: DoneInfo, now: float) -> None:
         request, seconds = outcome.request, outcome.seconds
@@ -278,7 +289,7 @@ class Policy:
             self._selector.reconsider(request.kind)
         if request.is_small:
             self.members.latency.set(seconds, now)
-            if request.kind is _WRITE:
+            if request.kind is RequestKind.WRITE:
                 self._leader.measure_write(member, seconds, now)
 
     def _write_timed_out(self, member: Member, outcome: DoneInfo, now: float) -> None:

@@ -49,16 +49,19 @@ class Selector:
         """Let a new latency take effect with the next pick."""
         self._refresh_at[kind] = -inf
 
-    def choose(self, kind: RequestKind, now: float) -> Member | None:
-        """Choose for a first attempt. Return None if :meth:`choose_again` has to decide."""
+    def preferred(self, kind: RequestKind, now: float) -> list[Member]:
+        """Return the members that share the first attempts."""
         if now >= self._refresh_at[kind] or self._versions[kind] != self._members.version:
             self._preferred[kind] = _fastest(self._pool(kind), kind, self._options, now)
             self._refresh_at[kind] = now + REVIEW_SECONDS
             self._versions[kind] = self._members.version
-        pool = self._preferred[kind]
-        if not pool:
+        return self._preferred[kind]
+
+    def choose(self, kind: RequestKind, now: float) -> Member | None:
+        """Choose for a first attempt. Return None if :meth:`choose_again` has to decide."""
+        if not (pool := self.preferred(kind, now)):
             return None
-        member = pool[0] if len(pool) == 1 else self._less_loaded(pool, now)
+        member = self.less_loaded(pool, now)
         return None if member.is_late(now) else member
 
     def choose_again(
@@ -83,7 +86,7 @@ class Selector:
         if not candidates:
             return None
         responsive = [each for each in candidates if not each.is_late(now)]
-        return self._less_loaded(_fastest(responsive or candidates, kind, self._options, now), now)
+        return self.less_loaded(_fastest(responsive or candidates, kind, self._options, now), now)
 
     def choose_extra(
         self, request: PickInfo, now: float, tried: Sequence[Endpoint]
@@ -98,7 +101,7 @@ class Selector:
             ]
             candidates = candidates or leaderless or untried
         near = _fastest(candidates, kind, self._options, now)
-        return self._less_loaded(near, now) if near else None
+        return self.less_loaded(near, now) if near else None
 
     def choose_for_stream(self, now: float, tried: Sequence[Endpoint]) -> Member | None:
         """Return the member that has the most streams, so that one check covers them all."""
@@ -116,7 +119,7 @@ class Selector:
         is_local = kind is RequestKind.SERIALIZABLE_READ
         return self._members.readable if is_local else self._members.rotation
 
-    def _less_loaded(self, pool: list[Member], now: float) -> Member:
+    def less_loaded(self, pool: list[Member], now: float) -> Member:
         """Return the less loaded of two random members."""
         count = len(pool)
         if count == 1:

@@ -1,7 +1,7 @@
 """The channel: the driver of a balancer (balancers/api.py), from which calls get a subchannel.
 
 The balancer is called under the dispatcher's lock, and its actions are deferred work. Every pick is
-reported back once, with :meth:`Channel.done`.
+reported back once, with :meth:`Channel.done` or :meth:`Channel.succeeded`.
 """
 
 from __future__ import annotations
@@ -13,7 +13,13 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from ...balancers import api
-from ...balancers.adapter import as_request_aware, has_ejected, holds_request, is_request_aware
+from ...balancers.adapter import (
+    as_request_aware,
+    has_ejected,
+    holds_request,
+    is_request_aware,
+    pickers_of,
+)
 from ...balancers.api import DoneInfo, Failure, PickInfo
 from ...balancers.timing import OVERLOAD_SECONDS, ClusterLatency
 from ..endpoints import Endpoint, configured_url
@@ -63,6 +69,9 @@ class Channel:
         self._balancer = balancer
         self._aware = as_request_aware(balancer)
         """The balancer, behind an adapter if it is not request-aware."""
+        self._pickers = pickers_of(balancer)
+        self._unreported = 0
+        """The successes that a picker has taken since the last report to the hedging budget."""
         self.safeguards: api.Safeguards = getattr(self._aware, "safeguards", api.Safeguards())
         self.reads_headers = is_request_aware(balancer) or cluster_id is not None
         """Whether anything needs the headers of responses."""
@@ -131,7 +140,9 @@ class Channel:
         with dispatcher.lock:
             if dispatcher.closed_by is not None:
                 self.check_open()
-            url = self._aware.pick_for(request, now, tried)
+            picker = None if tried else self._pickers[request.kind]
+            if picker is None or (url := picker.pick(request, now)) is None:
+                url = self._aware.pick_for(request, now, tried)
             picked = None if url is None else pool.current[url]
             # A busy subchannel is not idle, which saves reading the clock
             if picked and ((picked.in_flight and picked.state is _READY) or pool.refresh(picked)):
@@ -159,6 +170,25 @@ class Channel:
             url = self._aware.pick_for(request, now, (*tried, *skipped))
         return None if url is None else self.pool.current[url]
 
+    def succeeded(
+        self,
+        subchannel: Subchannel,
+        request: PickInfo,
+        header: api.ResponseHeader | None,
+        sent_at: float,
+        now: float,
+    ) -> None:
+        """Report a success to the balancer's picker, or else like :meth:`done`."""
+        if picker := self._pickers[request.kind]:
+            with self.dispatcher.lock:
+                is_busy = subchannel.in_flight > 1
+                if is_busy and picker.succeeded(subchannel.url, request, header, sent_at, now):
+                    subchannel.record.calls += 1
+                    subchannel.in_flight -= 1
+                    self._unreported += 1
+                    return
+        self.done(subchannel, DoneInfo(request, None, now - sent_at, header), now)
+
     def done(self, subchannel: Subchannel, outcome: DoneInfo, now: float) -> None:
         """Report the outcome of a call that :meth:`pick` found a subchannel for."""
         failure, header = outcome.failure, outcome.header
@@ -173,7 +203,8 @@ class Channel:
                 if self._measures_latency:
                     self.latency.set(outcome.seconds, now)
                 if self.hedges.ratio:
-                    self.hedges.succeeded(outcome.request.kind, outcome.seconds, now)
+                    count, self._unreported = self._unreported + 1, 0
+                    self.hedges.succeeded(outcome.request.kind, outcome.seconds, now, count)
             actions = self._aware.done_for(subchannel.url, outcome, now)
             if failure is None and not actions and subchannel.state is _READY:
                 return  # the usual case

@@ -36,10 +36,9 @@ class HedgePolicy:
         self._latencies = [Estimate(MEMORY_SECONDS) for _ in RequestKind]
         self._sample_at = [0.0] * len(RequestKind)
 
-    def succeeded(self, kind: RequestKind, seconds: float, now: float) -> None:
-        """Record the response to a small request."""
-        if self.tokens < MAX_TOKENS:
-            self.tokens += self.ratio
+    def succeeded(self, kind: RequestKind, seconds: float, now: float, count: int = 1) -> None:
+        """Record the response to a small request, which is a sample of ``count`` of them."""
+        self.tokens = min(self.tokens + count * self.ratio, MAX_TOKENS)
         # By send time, because slow requests are more likely to end after any given moment
         if now - seconds < self._sample_at[kind] or kind is _WRITE:
             return

@@ -19,8 +19,6 @@ from .call import Call
 from .tracker import AttemptTracker, raise_for_write
 from .waiting import wait_for_endpoint
 
-_new = tuple.__new__
-"""A named tuple's own constructor takes twice as long, and every attempt creates two."""
 _WRITE: Final = RequestKind.WRITE
 
 
@@ -31,9 +29,7 @@ class NoOtherEndpoint(Exception):
 def send(call: Call) -> Flow[Any]:
     """Send one attempt. The runtime passes the :class:`.Send` step to the transport."""
     metadata, timeout = call.headers or None, call.attempt_timeout
-    step = _new(
-        Send, (call.subchannel, call.rpc, call.request, timeout, metadata, call.overdue_after)
-    )
+    step = Send(call.subchannel, call.rpc, call.request, timeout, metadata, call.overdue_after)
     try:
         return (yield step)
     except AttemptFailed as failed:
@@ -82,8 +78,9 @@ class PickInterceptor(Interceptor):
             response = yield from proceed(call)
             if channel.reads_headers and call.sent_at is not None:
                 header = getattr(response, "header", None)
-                known = seen, channel.guard.cluster_id
-                if header is not None and (header.revision, header.cluster_id) != known:
+                if header is not None and (
+                    header.revision != seen or header.cluster_id != channel.guard.cluster_id
+                ):
                     self._tracker.record_header(call, header, seen)
         except BaseException as error:
             self._report_failure(call, request, error)
@@ -94,9 +91,8 @@ class PickInterceptor(Interceptor):
         if sent_at is None:  # an interceptor responded, which says nothing about the member
             channel.done(subchannel, DoneInfo(request, Failure.CANCELLED, 0.0), ended)
             return response
-        seconds = ended - sent_at
         try:
-            channel.done(subchannel, _new(DoneInfo, (request, None, seconds, header, False)), ended)
+            channel.succeeded(subchannel, request, header, sent_at, ended)
         except Exception as error:  # from a custom balancer
             if kind is _WRITE:
                 raise_for_write(error, call)
