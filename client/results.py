@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import field
-from typing import Any, overload
+from typing import Any, Final, overload
 
 from ..lazy_dataclass import dataclass
 from ..protos import etcdserverpb as pb
 from ..protos import mvccpb
+
+MIN_DEFERRED_KEYS: Final = 10_000
+"""A range of this size is converted while the application iterates over it. Keeping an object for
+each key would make the garbage collector scan them all several times."""
 
 _new = object.__new__
 
@@ -134,10 +138,35 @@ class KeyValue:
 _KeyValueDraft = draft_of(KeyValue)
 
 
+def _convert(kvs: Iterable[mvccpb.KeyValue], revision: int) -> Iterator[KeyValue]:
+    """Yield :meth:`KeyValue.of` each key, without the cost of a call."""
+    for kv in kvs:
+        draft = _KeyValueDraft()
+        draft.key = kv.key
+        draft.value = kv.value
+        draft.create_revision = kv.create_revision
+        draft.mod_revision = kv.mod_revision
+        draft.version = kv.version
+        draft.lease = kv.lease
+        draft.revision = revision or kv.mod_revision
+        draft.__class__ = KeyValue
+        yield draft
+
+
 def to_key_values(kvs: Iterable[mvccpb.KeyValue], revision: int) -> tuple[KeyValue, ...]:
     """Convert the keys of a range that was read at a revision."""
-    convert = KeyValue.of
-    return tuple([convert(kv, revision) for kv in kvs])
+    return tuple(_convert(kvs, revision))
+
+
+class _Unconverted:
+    """The keys of a large range, in the place of :attr:`RangeResult.kvs` until that is read."""
+
+    def __init__(self, kvs: Sequence[mvccpb.KeyValue]) -> None:
+        self.kvs = kvs
+        self.was_iterated = False
+
+    def __len__(self) -> int:
+        return len(self.kvs)
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,10 +242,14 @@ class RangeResult(_Result):
     """Whether the limit truncated the result."""
 
     def __len__(self) -> int:
-        return len(self.kvs)
+        return len(_KVS_SLOT.__get__(self))
 
     def __iter__(self) -> Iterator[KeyValue]:
-        return iter(self.kvs)
+        stored = _KVS_SLOT.__get__(self)
+        if type(stored) is not _Unconverted or stored.was_iterated:
+            return iter(self.kvs)
+        stored.was_iterated = True
+        return _convert(stored.kvs, self.revision)
 
     @overload
     def __getitem__(self, index: int) -> KeyValue: ...
@@ -225,15 +258,36 @@ class RangeResult(_Result):
     def __getitem__(self, index: int | slice) -> KeyValue | tuple[KeyValue, ...]:
         return self.kvs[index]
 
+    def to_dict(self) -> dict[bytes, bytes]:
+        """Return the value of each key. For a large range, this is much faster than iterating.
+
+        Returns:
+            A new dictionary, in the order of the result.
+        """
+        stored = _KVS_SLOT.__get__(self)
+        return {kv.key: kv.value for kv in (stored.kvs if type(stored) is _Unconverted else stored)}
+
     @classmethod
     def of(cls, reply: pb.RangeResponse) -> RangeResult:
         """Convert from the protobuf message.
 
         :meta private:
         """
-        header = reply.header
-        revision = header.revision
-        return cls(revision, header, to_key_values(reply.kvs, revision), reply.count, reply.more)
+        header, found = reply.header, reply.kvs
+        revision, is_large = header.revision, len(found) >= MIN_DEFERRED_KEYS
+        kvs: Any = _Unconverted(found) if is_large else to_key_values(found, revision)
+        return cls(revision, header, kvs, reply.count, reply.more)
+
+
+def _converted_kvs(result: RangeResult) -> Any:
+    stored = _KVS_SLOT.__get__(result)
+    if type(stored) is _Unconverted:
+        _KVS_SLOT.__set__(result, stored := to_key_values(stored.kvs, result.revision))
+    return stored
+
+
+_KVS_SLOT: Final = vars(RangeResult)["kvs"]
+setattr(RangeResult, "kvs", property(_converted_kvs, _KVS_SLOT.__set__))  # noqa: B010
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import copy
 import pickle
-from dataclasses import FrozenInstanceError, replace
+from dataclasses import FrozenInstanceError, asdict, replace
 from typing import Any
 
 import pytest
 
+from etcd_pinwheel.client import results
 from etcd_pinwheel.client.results import Header, KeyValue, PutResult, RangeResult
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import mvccpb
@@ -63,3 +64,46 @@ def test_a_key_has_the_revision_of_the_read() -> None:
     assert read[0] == KeyValue.of(KV), "the revision does not affect equality"
     for unknown in (KeyValue.of(KV), KeyValue(b"k", b"v", 2, 5, 3, 77)):
         assert unknown.revision == 5, "it defaults to mod_revision"
+
+
+@pytest.fixture
+def large_range(monkeypatch):
+    """Return a result with unconverted keys, and the same one converted."""
+    kvs = [mvccpb.KeyValue(key=b"%d" % n, value=b"v", mod_revision=n, lease=n) for n in (1, 2, 3)]
+    response = pb.RangeResponse(header={"revision": 9}, kvs=kvs, count=3)
+    converted = RangeResult.of(response)
+    monkeypatch.setattr(results, "MIN_DEFERRED_KEYS", 3)
+    return RangeResult.of(response), converted
+
+
+@pytest.mark.parametrize(
+    "use",
+    [
+        len,
+        list,
+        repr,
+        hash,
+        copy.copy,
+        replace,
+        RangeResult.to_dict,
+        lambda result: [kv.revision for kv in result],
+        lambda result: (result[1], result[-2:], result.kvs),
+        lambda result: list(reversed(result)),
+        lambda result: asdict(result)["kvs"],
+        lambda result: pickle.loads(pickle.dumps(result)),
+    ],
+)
+def test_a_large_range_behaves_like_a_converted_one(large_range, use):
+    deferred, converted = large_range
+    for _ in range(3):
+        assert use(deferred) == use(converted)
+
+
+def test_a_large_range_keeps_its_keys_only_from_the_second_iteration(large_range):
+    deferred, _ = large_range
+    first, second, third = (next(iter(deferred)) for _ in range(3))
+    assert first is not second is third is deferred.kvs[0]
+
+
+def test_to_dict_maps_keys_to_values(large_range):
+    assert large_range[0].to_dict() == {b"1": b"v", b"2": b"v", b"3": b"v"}
