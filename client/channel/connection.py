@@ -8,10 +8,18 @@ are iterators. In the second, calls are awaited and streams are asynchronous ite
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 from ...protos.rpc import Rpc
+from ...protos.rpcs import KV_RANGE_STREAM
 from ..runtime.flow import Metadata
+
+MAX_RESPONSE_BYTES: Final[Mapping[Rpc[Any, Any], int]] = {KV_RANGE_STREAM: 6 << 20}
+"""The streams whose messages a transport limits further than ``max_receive_bytes``.
+
+etcd aims at 1.5 MiB for a RangeStream's message, but picks its number of keys by the previous one.
+Large values after many small ones can make it a gigabyte. A scan then continues with plain reads.
+"""
 
 
 class EarlyRequest(NamedTuple):

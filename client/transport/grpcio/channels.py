@@ -8,6 +8,7 @@ that :class:`.Channel` decides.
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from collections.abc import Callable, Sequence
@@ -20,6 +21,7 @@ import grpc
 from ....http2.delivery import Delivery
 from ....protos.errors import Code
 from ....protos.rpc import Rpc
+from ...channel.connection import MAX_RESPONSE_BYTES
 from ...channel.endpoint_view import ConnectivityState
 from ...channel.failure_reason import (
     IF_CLIENT_CERTIFICATE,
@@ -116,6 +118,7 @@ def _options(config: Config) -> Options:
         ("grpc.client_idle_timeout_ms", 2**31 - 1),
         ("grpc.max_send_message_length", -1),
         ("grpc.max_receive_message_length", config.max_receive_bytes),
+        ("grpc.service_config", _service_config()),
         # grpcio's connect timeout is the larger of this minimum and its next backoff, which has 20%
         # jitter. The backoff between attempts is controlled by ReconnectBackoff instead.
         ("grpc.min_reconnect_backoff_ms", _ms(config.connect_timeout)),
@@ -134,6 +137,14 @@ def _options(config: Config) -> Options:
             ("grpc.keepalive_permit_without_calls", 0),
         ]
     return options
+
+
+def _service_config() -> str:
+    methods = []
+    for rpc, size in MAX_RESPONSE_BYTES.items():
+        name = {"service": rpc.path.split("/")[1], "method": rpc.name}
+        methods.append({"name": [name], "maxResponseMessageBytes": size})
+    return json.dumps({"methodConfig": methods})
 
 
 def _ms(seconds: float) -> int:

@@ -221,7 +221,7 @@ class Http2Connection:
                 Code.UNAVAILABLE, self._failed or CLOSED_BEFORE_SEND, Delivery.NOT_SENT
             )
         block = self._setup.heads(rpc).block(timeout_seconds, metadata)
-        call = _Stream(self._wire.http2, block, self._setup.max_receive_bytes)
+        call = _Stream(self._wire.http2, block, self._setup.max_bytes(rpc))
         stream = Http2Stream(self._wire, call, rpc)
         if timeout_seconds is not None:
             call.deadline = monotonic() + timeout_seconds

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from .... import environment
 from ....protos.rpc import Rpc
-from ...channel.connection import EarlyRequest
+from ...channel.connection import MAX_RESPONSE_BYTES, EarlyRequest
 from ...config import Config
 from ...endpoints import Endpoint, tls_name
 from ...runtime.addresses import Address
@@ -49,6 +49,10 @@ class ConnectionSetup(NamedTuple):
         from .tls import Tls
 
         return Tls(self.tls, self.server_name)
+
+    def max_bytes(self, rpc: Rpc[Any, Any]) -> int:
+        """Return the size limit for an RPC's responses."""
+        return min(self.max_receive_bytes, MAX_RESPONSE_BYTES.get(rpc, self.max_receive_bytes))
 
     def heads(self, rpc: Rpc[Any, Any]) -> RequestHeads:
         """Return a new header block cache for an RPC."""

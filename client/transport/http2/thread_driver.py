@@ -287,7 +287,7 @@ class Http2Connection:
                 Code.UNAVAILABLE, self._failed or CLOSED_BEFORE_SEND, Delivery.NOT_SENT
             )
         block = self._setup.heads(rpc).block(timeout_seconds, metadata)
-        call = _Stream(self._socket.http2, block, self._setup.max_receive_bytes)
+        call = _Stream(self._socket.http2, block, self._setup.max_bytes(rpc))
         if timeout_seconds is not None:
             call.deadline = monotonic() + timeout_seconds
         if only is not None:

@@ -10,9 +10,11 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from prometheus_client import CollectorRegistry
 
 from etcd_pinwheel import ClientClosed, Compacted, Interceptor
+from etcd_pinwheel.client.channel.connection import MAX_RESPONSE_BYTES
 from etcd_pinwheel.client.streams import scan
 from etcd_pinwheel.client.transport.http2.calls import StreamCall
 from etcd_pinwheel.http2.client import ClientSide
+from etcd_pinwheel.protos.rpcs import KV_RANGE_STREAM
 from tests.support.faults.simulated import PROMPT, simulated, streaming
 from tests.support.secured.simulated import ALICE, enable_auth
 
@@ -133,3 +135,17 @@ async def test_an_interceptor_may_hide_keys_from_a_scan(connect, hidden, correct
     await etcd.put_many(dict.fromkeys(KEYS[:30], ""))
     keys = [kv.key async for page in etcd.pages("a/", prefix=True, page_size=10) for kv in page]
     assert keys == KEYS[:hidden] + KEYS[hidden + 1 : 30]
+
+
+async def test_an_oversized_message_ends_the_stream_but_not_the_scan(cluster, etcd, monkeypatch):
+    monkeypatch.setitem(MAX_RESPONSE_BYTES, KV_RANGE_STREAM, 100_000)
+    await etcd.put_many(dict.fromkeys(KEYS, b"v"))
+    await etcd.put_many({b"a/z%03d" % number: bytes(4000) for number in range(300)}, batch_size=8)
+    keys, was_streaming = [], []
+    async for page in etcd.pages("a/", prefix=True, page_size=10):
+        keys += [kv.key for kv in page]
+        was_streaming.append(bool(streaming(cluster, etcd)))
+    assert keys == sorted(set(keys))
+    assert len(keys) == 900
+    assert was_streaming[1]
+    assert not any(was_streaming[60:])
