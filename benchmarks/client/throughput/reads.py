@@ -42,7 +42,7 @@ ASYNCIO: Final = Contender("pinwheel-aio", "AsyncClient", script=SCRIPT)
 PEER: Final = replace(third_party("aetcd", third_party_clients.AETCD), script=SCRIPT)
 GUNICORN: Final = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGWINCH", "SIGUSR1", "SIGABRT")
 """The signals that a gunicorn worker handles."""
-PARTS: Final = ("large", "gets", "signals", "scaling")
+PARTS: Final = ("large", "dict", "gets", "signals", "scaling")
 MAX_TURN_SECONDS: Final = 120.0
 
 
@@ -126,7 +126,7 @@ def large_reads(samples: Samples, endpoint: str, keys: int, rounds: int) -> Tabl
         Case(client, operation, keys)
         for operation in ("get_prefix", "pages", "watch")
         for client in (BLOCKING, ASYNCIO, PEER, GO)
-        if (client, operation) != (PEER, "pages")
+        if client != PEER or operation == "watch"
     ]
     cases.insert(-3, Case(BLOCKING, "watch", keys, signals=("SIGTERM",)))
     samples.measure(endpoint, cases, rounds)
@@ -141,6 +141,23 @@ def large_reads(samples: Samples, endpoint: str, keys: int, rounds: int) -> Tabl
     note = f"Medians of {report.counted(rounds, 'round')}. For pages, clientv3 uses GetStream."
     columns = ("Read", "Time (s)", "vs. Go", "CPU time (s)", "CPU vs. Go")
     return Table(f"Reading {keys:,} keys or events", columns, rows, note)
+
+
+def dictionaries(samples: Samples, endpoint: str, keys: int, rounds: int) -> Table:
+    """Compare the ways to read a prefix into a dict with aetcd's."""
+    baseline = Case(PEER, "get_prefix", keys)
+    cases = {
+        "Client, iterating": Case(BLOCKING, "get_prefix", keys),
+        "AsyncClient, iterating": Case(ASYNCIO, "get_prefix", keys),
+        "AsyncClient, to_dict()": Case(ASYNCIO, "to_dict", keys),
+        f"{PEER.title}, iterating": baseline,
+        f"{PEER.title}, raw protobuf messages": Case(PEER, "messages", keys),
+    }
+    samples.measure(endpoint, list(cases.values()), rounds)
+    rows = [[name, *samples.cells(case, baseline, "cpu_seconds")] for name, case in cases.items()]
+    note = f"Medians of {report.counted(rounds, 'round')}."
+    columns = ("Method", "CPU time (s)", "vs. aetcd")
+    return Table(f"Reading {keys:,} keys into a dict", columns, rows, note)
 
 
 def batching(client: Contender) -> Contender:
@@ -200,7 +217,7 @@ def scaling(keys: int, rounds: int) -> Table:
 
 def excerpts(full: Sequence[Table]) -> list[Table]:
     """Select the rows and columns of a complete run that the manual shows."""
-    large, scans, gets, signals = full
+    large, dicts, scans, gets, signals = full
     return [
         pages.excerpt(
             large,
@@ -209,6 +226,7 @@ def excerpts(full: Sequence[Table]) -> list[Table]:
             "CPU vs. Go",
             where=lambda name: not name.endswith((GO.title, "handler")),
         ),
+        dicts,
         scans,
         pages.excerpt(
             gets, "Gets per second", "vs. Go", "CPU vs. Go", where=lambda name: "Client" in name
@@ -249,6 +267,9 @@ def main(argv: Sequence[str] | None = None) -> None:
     if "large" in parts:
         with loaded(real_etcd.etcd_binary(), keys) as endpoint:
             tables.append(large_reads(samples, endpoint, keys, rounds))
+    if "dict" in parts:
+        with loaded(real_etcd.etcd_binary(), keys // 5) as endpoint:
+            tables.append(dictionaries(samples, endpoint, keys // 5, 4 * rounds))
     if "scaling" in parts:
         tables.append(scaling(keys, rounds))
     with loaded(real_etcd.etcd_binary()) as endpoint:

@@ -58,7 +58,7 @@ def pinwheel(target: str, turn: Turn) -> None:
                 case "get":
                     report(sum(1 for _ in range(keys) if etcd.get("benchmark/reads/key")))
                 case "get_prefix":
-                    report(len(etcd.get_prefix(prefix)))
+                    report(len({kv.key: kv.value for kv in etcd.get_prefix(prefix)}))
                 case "pages":
                     report(sum(map(len, etcd.pages(prefix, prefix=True))))
                 case "mirror":
@@ -78,7 +78,9 @@ async def pinwheel_aio(target: str, turn: Turn) -> None:
         with measured(turn) as report:
             match turn["operation"]:
                 case "get_prefix":
-                    report(len(await etcd.get_prefix(prefix)))
+                    report(len({kv.key: kv.value for kv in await etcd.get_prefix(prefix)}))
+                case "to_dict":
+                    report(len((await etcd.get_prefix(prefix)).to_dict()))
                 case "pages":
                     async for page in etcd.pages(prefix, prefix=True):
                         report(len(page))
@@ -98,8 +100,10 @@ async def aetcd(target: str, turn: Turn) -> None:
             if turn["operation"] == "watch":
                 watch = await etcd.watch_prefix(prefix, start_revision=1)
                 report(await count_events(watch, turn["keys"]))
-            else:  # it converts each key on access
-                report(sum(1 for _ in await etcd.get_prefix(prefix)))
+            else:
+                found = await etcd.get_prefix(prefix)
+                kvs = found.kvs if turn["operation"] == "messages" else found
+                report(len({kv.key: kv.value for kv in kvs}))
 
 
 def main() -> None:

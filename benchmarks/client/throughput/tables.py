@@ -69,7 +69,8 @@ def client_tables(turns: Turns, server: str, plan: Plan) -> list[Table]:
             ),
         ]
         for runtime in plan.runtimes
-        for other in (*runtime.others, runtime.bare, *((GO,) if plan.has_go else ()))
+        for other in (*runtime.others, runtime.bare, runtime.pinwheel, GO)
+        if other != runtime.default and (other != GO or plan.has_go)
     ]
     return [
         Table(

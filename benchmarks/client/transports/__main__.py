@@ -5,7 +5,8 @@
 The throughput benchmark measures the CPU time per request of both transports.
 
 Memory is measured on a Client with round_robin connected to three etcd members, and on an
-AsyncClient with one watch per key.
+AsyncClient with one watch per key. The scan reads 60,000 values of one byte, and then 6,000 of
+20 kB. The scripts' times vary a lot, so they get ten times as many runs.
 
 The faults are those of the failover benchmark. All four clients run at the same time, and none
 retries a put that may have been applied. A put has an unknown outcome if it was sent but its
@@ -17,9 +18,10 @@ from __future__ import annotations
 
 import argparse
 
-from benchmarks.client.transports import processes, writes
+from benchmarks.client.transports import processes, scripts, writes
 from benchmarks.support import pages, report
 from benchmarks.support.real_etcd import etcd_binary
+from etcd_pinwheel.server_stub.local import LocalCluster
 
 
 def main() -> None:
@@ -35,9 +37,11 @@ def main() -> None:
     options = parser.parse_args()
     facts = report.machine_with_etcd()
     console = report.console()
-    measured = processes.measure(etcd_binary(), options.runs)
-    sections = [processes.table(measured)]
-    results: dict[str, object] = {"machine": facts, **measured}
+    with LocalCluster(processes=True, binary=etcd_binary()) as cluster:
+        seconds = scripts.measure(cluster.wait_for_leader().endpoint, 10 * options.runs)
+        measured = processes.measure(cluster.endpoints, options.runs)
+    sections = [scripts.table(seconds), processes.table(measured)]
+    results: dict[str, object] = {"machine": facts, "scripts": seconds, **measured}
     if options.repeats:
         runs = writes.measure(options.repeats, console.print)
         unknown, violations = writes.unknown_outcomes(runs), writes.violations(runs)
@@ -46,7 +50,8 @@ def main() -> None:
     report.show(console, sections)
     console.print(f"results: {report.save_json('transports', results)}")
     if options.write_docs:
-        texts = pages.blocks("transports", facts, sections[:1])
+        texts = pages.blocks("scripts", facts, sections[:1])
+        texts |= pages.blocks("transports", facts, sections[1:2])
         console.print(f"page: {pages.write_blocks('client', texts)}")
 
 

@@ -1,7 +1,6 @@
-"""Measure a client's startup time and memory from inside a new interpreter.
+"""Measure a client's memory from inside a new interpreter.
 
-It runs as a script, because other clients' environments contain neither this repository nor
-etcd-pinwheel. Usage: ``fresh.py MEASURE TRANSPORT ENDPOINT...``. It prints one JSON object.
+Usage: ``fresh.py MEASURE TRANSPORT ENDPOINT...``. It prints one JSON object.
 """
 
 from __future__ import annotations
@@ -15,19 +14,18 @@ BATCH_SIZE = 500
 """Number of watches opened concurrently."""
 
 
-def first_get(transport: Any, endpoints: list[str]) -> dict[str, float]:
-    """Import the client and read a key; return the elapsed time and the CPU time."""
-    began, cpu = time.perf_counter(), time.process_time()
-    if transport == "python-etcd3":
-        import etcd3  # type: ignore[import-not-found]
+def scan(transport: Any, endpoints: list[str], page_size: int = 1000) -> dict[str, float]:
+    """Read all keys in pages; return this process's peak memory."""
+    from etcd_pinwheel import Client
 
-        host, _, port = endpoints[0].rpartition(":")
-        etcd3.client(host, int(port)).get("k")
-    else:
-        from etcd_pinwheel import Client
+    with Client(endpoints, transport=transport, timeout=60) as etcd:
+        keys = sum(map(len, etcd.pages("", prefix=True, page_size=page_size)))
+    return {"mb": resident_mb("VmHWM"), "keys": keys}
 
-        Client(endpoints, transport=transport).get("k")
-    return {"seconds": time.perf_counter() - began, "cpu": time.process_time() - cpu}
+
+def scan_without_stream(transport: Any, endpoints: list[str]) -> dict[str, float]:
+    """Scan with the largest pages for which the client opens no stream."""
+    return scan(transport, endpoints, page_size=999)
 
 
 def connections(transport: Any, endpoints: list[str]) -> dict[str, float]:
@@ -64,14 +62,14 @@ def watches(transport: Any, endpoints: list[str]) -> dict[str, float]:
     return asyncio.run(measure())
 
 
-def resident_mb() -> float:
+def resident_mb(field: str = "VmRSS") -> float:
     """Return this process's memory; Linux only."""
     with open("/proc/self/status") as status:
-        line = next(line for line in status if line.startswith("VmRSS:"))
+        line = next(line for line in status if line.startswith(field))
     return int(line.split()[1]) * 1024 / 1e6
 
 
-MEASURES = {each.__name__: each for each in (first_get, connections, watches)}
+MEASURES = {each.__name__: each for each in (connections, watches, scan, scan_without_stream)}
 
 if __name__ == "__main__":
     name, transport_name, *addresses = sys.argv[1:]

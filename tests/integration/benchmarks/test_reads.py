@@ -12,6 +12,7 @@ def test_each_operation_is_measured_and_checked():
     operations = ("get_prefix", "pages", "watch")
     cases = [Case(client, name, 50) for client in (BLOCKING, ASYNCIO) for name in operations]
     cases += [
+        Case(ASYNCIO, "to_dict", 50),
         Case(BLOCKING, "mirror", 50),
         Case(BLOCKING, "get", 5, signals=reads.GUNICORN),
         Case(reads.batching(TASKS.default), "get", callers=4),
