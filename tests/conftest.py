@@ -35,7 +35,7 @@ settings.register_profile(
     settings(),
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow],
-    max_examples=scaled(25, 100),
+    max_examples=scaled(15, 100),
     **({} if THOROUGH else {"derandomize": True, "database": None}),
 )
 settings.load_profile("untimed")
@@ -82,6 +82,7 @@ def pytest_collection():
         return (yield)
     finally:
         gc.freeze()
+        gc.set_threshold(10_000)  # most of a test's objects are gone before the next collection
         gc.enable()
 
 

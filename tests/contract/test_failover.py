@@ -6,17 +6,22 @@ import uuid
 import pytest
 
 from etcd_pinwheel import Refused
-from tests.support.contract import DEADLINE, TRANSIENT, contents
+from tests.support.contract import DEADLINE, TRANSIENT, contents, one_api
+from tests.support.effort import scaled
 from tests.support.waiting import eventually
 
 POLICIES = ["pinned_multi", "pinned_single", "round_robin", "health_aware"]
+APIS = ["async", "sync"]
+ALTERNATING = list(zip(POLICIES, APIS * 2, strict=True))
 
 
 def members_by_id(etcd, cluster):
     return {etcd.maintenance.status(each.endpoint).header.member_id: each for each in cluster}
 
 
-@pytest.mark.parametrize("policy", POLICIES)
+@pytest.mark.parametrize(
+    ("policy", "face"), scaled(ALTERNATING, list(itertools.product(POLICIES, APIS)))
+)
 def test_failover(connect, cluster, policy):
     etcd = connect(cluster.endpoints, balancer=policy)
     members = members_by_id(etcd, cluster)
@@ -45,6 +50,7 @@ def test_failover(connect, cluster, policy):
         assert contents(client, prefix).items() >= acknowledged.items()
 
 
+@one_api
 def test_move_leader(connect, cluster):
     etcd = connect(cluster.endpoints)
     members = members_by_id(etcd, cluster)

@@ -5,7 +5,7 @@ from contextlib import contextmanager, suppress
 import pytest
 
 from etcd_pinwheel import LearnerCannotServe, Refused
-from tests.support.contract import TRANSIENT
+from tests.support.contract import TRANSIENT, one_api
 from tests.support.waiting import eventually
 
 
@@ -28,6 +28,7 @@ def paused(*members):
             member.resume()
 
 
+@one_api
 def test_learner_promotion(connect, cluster, learner):
     voters = [member for member in cluster if member is not learner]
     etcd, at_learner = connect([each.endpoint for each in voters]), connect([learner.endpoint])

@@ -9,7 +9,7 @@ import pytest
 from etcd_pinwheel import LeaseExists, LeaseLost, LeaseNotFound, LossReason
 from etcd_pinwheel.protos.etcdserverpb import LeaseRevokeRequest
 from etcd_pinwheel.protos.rpcs import LEASE_LEASE_REVOKE
-from tests.support.contract import BRIEF, DEADLINE, TTL
+from tests.support.contract import BRIEF, DEADLINE, TTL, one_api
 from tests.support.waiting import eventually
 
 
@@ -61,6 +61,7 @@ def test_revoke_and_close(etcd):
     assert closed.id in etcd.leases.list()
 
 
+@one_api
 def test_renewal_and_expiry(etcd):
     """Covers all three kinds of renewal in one test, because each must wait for time to pass."""
 

@@ -6,7 +6,7 @@ import pytest
 
 from etcd_pinwheel import Alarm, AlarmType, NoSpace, Refused
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.contract import fill
+from tests.support.contract import fill, one_api
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.plugins.skips import skip_as_not_applicable
 from tests.support.real_etcds import is_etcd_before
@@ -58,6 +58,7 @@ def test_endpoint_selects_the_member(connect, server, second_server, tmp_path):
         assert marker in b"".join(etcd.maintenance.snapshot_chunks(endpoint=endpoint))
 
 
+@one_api
 def test_recovery_from_a_full_store(connect, make):
     def is_full():
         try:
@@ -83,6 +84,7 @@ def test_recovery_from_a_full_store(connect, make):
         etcd.put("k", "v")
 
 
+@one_api
 def test_downgrade(connect, own_server, make):
     if is_etcd_before(make, "3.6"):
         skip_as_not_applicable("etcd reports downgrades since 3.6")

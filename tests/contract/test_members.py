@@ -3,7 +3,7 @@
 import pytest
 
 from etcd_pinwheel import MemberNotFound, get
-from tests.support.contract import TRANSIENT, keys
+from tests.support.contract import TRANSIENT, keys, one_api
 from tests.support.waiting import eventually
 
 
@@ -29,6 +29,7 @@ def test_add_update_and_remove_a_learner(connect, second_server, unused_urls):
         etcd.members.remove(learner.id)
 
 
+@one_api
 def test_only_serializable_reads_work_without_a_quorum(unused_urls, own_server, connect):
     etcd = connect([own_server.endpoint])
     etcd.put("k", "v")

@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 from etcd_pinwheel import AsyncClient, GoZeroLayout, Instance, InvalidArgument, NoInstances
-from tests.support.contract import DEADLINE, TTL, contents, granted_ttls
+from tests.support.contract import DEADLINE, TTL, contents, granted_ttls, one_api
 from tests.support.waiting import eventually
 
 A, B = "127.0.0.1:1", "127.0.0.1:2"  # Only stored, never dialed.
@@ -92,6 +92,7 @@ def test_stale_instances_expire_after_the_grace_period(etcd):
         services.wait_for(lambda view: not view, timeout=25)  # The default grace is 30 s.
 
 
+@one_api
 def test_cache_file(connect, proxy, direct, tmp_path):
     path = tmp_path / "instances.json"
     with (

@@ -195,6 +195,14 @@ def test_widen_and_end_a_canary(etcd):
     assert (releases.trials(), releases.current()) == ((), stable)
 
 
+@pytest.fixture
+def early_reports(monkeypatch):
+    for api in ("aio", "sync"):
+        name = f"etcd_pinwheel.client.{api}.recipes.settings.REPORT_AFTER_SECONDS"
+        monkeypatch.setattr(name, 0.01)
+
+
+@pytest.mark.usefixtures("early_reports")
 def test_users(etcd):
     releases = etcd.releases("app")
     number = releases.publish({"size": 1}).number
@@ -204,6 +212,7 @@ def test_users(etcd):
         assert user.releases == {"app/default": number}
 
 
+@pytest.mark.usefixtures("early_reports")
 def test_an_instance_reports_its_labels(etcd):
     etcd.releases("app").publish({"size": 1})
     with etcd.settings("app", labels={"zone": "东", "shard": 7}):

@@ -1,6 +1,9 @@
 """Deadlines and key listings for the contract tests."""
 
+import pytest
+
 from etcd_pinwheel import NoLeader, NotSent, OutcomeUnknown
+from tests.support.effort import scaled
 
 DEADLINE = 30
 """Seconds to wait for something that must happen."""
@@ -37,3 +40,7 @@ def granted_ttls(client, prefix):
     """Return the granted TTLs of the leases that are attached under a prefix."""
     leases = {kv.lease for kv in client.get_prefix(prefix)} - {0}
     return {client.leases.time_to_live(lease).granted_ttl for lease in leases}
+
+
+one_api = pytest.mark.parametrize("face", scaled(["sync"], ["sync", "async"]))
+"""For a test that mostly waits for a server. Only ``make prove`` repeats it with AsyncClient."""

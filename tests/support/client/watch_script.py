@@ -1,5 +1,6 @@
 """A watch machine connected to a model of one etcd member. No I/O, no clock."""
 
+from bisect import bisect_left
 from collections import deque
 from math import inf
 from random import Random
@@ -125,8 +126,8 @@ class Member:
         for watch_id in watch_ids or self._positions:
             watch, position = self.watches[watch_id], self._positions[watch_id]
             key, end = watch.key, watch.range_end or watch.key + b"\0"
-            events = [e for e in self.history if e.kv.mod_revision >= position]
-            events = [e for e in events if key <= e.kv.key < end]
+            first = bisect_left(self.history, position, key=lambda e: e.kv.mod_revision)
+            events = [e for e in self.history[first:] if key <= e.kv.key < end]
             # Older releases also compact a deletion at the compaction revision (etcd#18089)
             events = [e for e in events if e.type == e.PUT or e.kv.mod_revision > self.compacted]
             self._positions[watch_id] = max(position, self.revision + 1)

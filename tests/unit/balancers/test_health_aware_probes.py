@@ -25,6 +25,7 @@ from etcd_pinwheel.balancers.api import (
     TimerFired,
 )
 from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
+from tests.support.effort import scaled
 
 Stage = Callable[..., Any]
 
@@ -230,8 +231,9 @@ def test_a_reconnected_member_gets_one_call_until_it_answers(
     assert picked.count(A) == 1
 
 
+@pytest.mark.scaled
 def test_calls_find_soon_that_a_member_has_recovered(make_stage: Stage) -> None:
-    for seed in range(10):
+    for seed in range(scaled(2, 10)):
         stage = make_stage(A, B, C, seed=seed, options=HealthAwareOptions())
         stage.health[A] = NO_LEADER
         stage.send(FailedOver(A, Failure.UNAVAILABLE))

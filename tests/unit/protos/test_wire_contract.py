@@ -132,7 +132,7 @@ MESSAGES = [
 ]
 
 
-@settings(max_examples=scaled(75, 300))
+@settings(max_examples=scaled(25, 300))
 @given(st.sampled_from(MESSAGES), st.binary(max_size=200))
 def test_decoding_garbage_gives_a_message_or_a_decode_error(message: Any, data: bytes) -> None:
     try:

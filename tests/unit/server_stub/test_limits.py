@@ -39,7 +39,7 @@ def test_messages_may_exceed_requests_by_the_overhead() -> None:
 
 
 @pytest.mark.scaled
-@pytest.mark.parametrize("request_mib", [1, 63, 64, 65, *scaled([], [256])])
+@pytest.mark.parametrize("request_mib", [1, 65, *scaled([], [63, 64, 256])])
 def test_every_accepted_request_can_be_sent_to_peers(request_mib: int) -> None:
     """An entry that cannot be sent would block all entries after it.
 

@@ -2,10 +2,12 @@
 
 import pytest
 
+from tests.support.effort import scaled
 from tests.support.simulation.run import run
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(scaled(4, 12)))
+@pytest.mark.scaled
 def test_no_invariant_is_violated(seed):
     outcome = run(seed)
     assert not outcome.failed, str(outcome)

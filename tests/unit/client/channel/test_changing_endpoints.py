@@ -27,6 +27,7 @@ from etcd_pinwheel.client.channel.subchannel import StreamRegistration, Subchann
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from tests.support.client.scene import READ, StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
+from tests.support.effort import scaled
 
 C = "http://c:2379"
 a, b, c = Endpoint("a"), Endpoint("b"), Endpoint("c")
@@ -218,7 +219,8 @@ class Crowd(StubRuntime):
 
 
 @pytest.mark.parametrize("policy", BUILT_IN)
-def test_a_thousand_changes_leave_nothing_behind(policy: str) -> None:
+@pytest.mark.scaled
+def test_many_changes_leave_nothing_behind(policy: str) -> None:
     """With calls that outlast their endpoints, and streams that leave when they are told to."""
     random = Random(11)
     runtime = Crowd()
@@ -226,7 +228,7 @@ def test_a_thousand_changes_leave_nothing_behind(policy: str) -> None:
     everybody = [Endpoint(f"10.0.0.{n}") for n in range(1, 100)]
     in_flight: list[Subchannel] = []
     registrations: list[StreamRegistration] = []
-    for at in range(1000):
+    for at in range(scaled(100, 1000)):
         chosen = random.sample(everybody, random.randint(1, 5))
         channel.set_endpoints(chosen)
         runtime.connect(channel)

@@ -38,6 +38,7 @@ def test_the_rest_of_the_client_assigns_no_field_of_the_channel():
     found = [
         f"{path.name}: {ast.unparse(store)}"
         for path in set(ROOT.rglob("*.py")).difference(OWNERS)
+        if any(f"{name}.".encode() in path.read_bytes() for name in HANDLES)  # parsing is slow
         for store in stores(nodes(path))
         if HANDLES & {each.lstrip("_") for each in ast.unparse(store.value).split(".")}
     ]

@@ -24,6 +24,7 @@ from tests.support.client.call_stage import BROKEN, DONE, NOT_SENT
 from tests.support.client.interceptors import interceptor, raising
 from tests.support.client.scene import A, B, C, Scene
 from tests.support.client.unreliable_store import NO_LEADER, Fate, UnreliableStore
+from tests.support.effort import scaled
 
 POLICIES = ["round_robin", "health_aware", "pinned_single", "pinned_multi"]
 both_levels = pytest.mark.parametrize("per_attempt", [False, True], ids=["call", "attempt"])
@@ -67,9 +68,11 @@ def test_a_sent_write_cannot_be_denied(per_attempt, outcome, denial):
 
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("outcome", [DONE, BROKEN], ids=["applied", "broken"])
+@pytest.mark.scaled
 def test_no_injected_failure_gets_a_sent_write_resent(policy, outcome):
-    for row in errors.BY_TEXT.values():
-        for delivery in (None, *Delivery):
+    deliveries = (None, *Delivery)
+    for number, row in enumerate(errors.BY_TEXT.values()):
+        for delivery in scaled([deliveries[number % len(deliveries)]], deliveries):
             failure = AttemptFailed(row.wire_code, row.text, delivery)
             scene = scene_with(interceptor(after=raising(failure), per_attempt=True), policy=policy)
             with pytest.raises(OutcomeUnknown):

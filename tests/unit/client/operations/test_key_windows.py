@@ -13,6 +13,7 @@ from etcd_pinwheel.client.operations import key_windows
 from etcd_pinwheel.client.streams import scan
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse
 from tests.support.client.scene import A, Scene
+from tests.support.effort import scaled
 
 
 def digest(number):
@@ -64,7 +65,8 @@ def read(keys, page_size, seconds=0.001, *, is_text=False):
     return counts
 
 
-@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.scaled
+@pytest.mark.parametrize("shape", list(SHAPES)[:: scaled(3, 1)])
 def test_the_server_counts_each_key_a_few_times(shape):
     """Without windows, it would count each key 250 times."""
     keys = sorted(set(map(SHAPES[shape], range(25_000))))

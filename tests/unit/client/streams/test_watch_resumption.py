@@ -364,5 +364,5 @@ class Resumption(RuleBasedStateMachine):
                 self.perform(self.machine.version_read(action.stream, "3.7.0", self.now))
 
 
-Resumption.TestCase.settings = settings(max_examples=scaled(25, 100), stateful_step_count=60)
+Resumption.TestCase.settings = settings(max_examples=scaled(15, 100), stateful_step_count=60)
 test_resumption = Resumption.TestCase

@@ -84,7 +84,7 @@ async def test_a_connection_that_is_lost_at_once_is_made_again(
         AsyncClient([f"127.0.0.1:{port}"], transport="http2", balancer="round_robin") as client,
     ):
         with pytest.raises(NotSent):
-            await client.put("k", "v", timeout=2.0)
+            await client.put("k", "v", timeout=0.3)
         await asyncio.wait_for(reconnected.wait(), 30)
 
 

@@ -149,8 +149,7 @@ STREAMED: list[dict[str, Any]] = [
 
 @pytest.mark.parametrize("options", STREAMED)
 async def test_a_range_in_pieces_is_the_range(served: Served, options: dict[str, Any]) -> None:
-    for number in range(200):
-        await served.put(b"k%03d" % number, b"x" * 1_000)
+    await asyncio.gather(*(served.put(b"k%03d" % number, b"x" * 1_000) for number in range(200)))
     request = {"key": b"k", "range_end": b"l", **options}
     replies = await served.replies(rpcs.KV_RANGE_STREAM, **request)
     assert merged(replies) == await served(rpcs.KV_RANGE, **request)

@@ -323,7 +323,7 @@ SEEDED = settings(
 )
 
 
-@settings(SEEDED, max_examples=scaled(75, 300))
+@settings(SEEDED, max_examples=scaled(25, 300))
 @given(
     seed=st.integers(0, 2**64),
     few=st.sampled_from([1, 4, 5_000]),

@@ -23,7 +23,7 @@ from tests.support.server_stub.transcript.member import Member, State
 from tests.support.server_stub.transcript.network import Network, configuration_of
 
 ROUNDS = 400
-SEEDS = scaled(20, 200)
+SEEDS = scaled(6, 200)
 
 
 class Chaos:

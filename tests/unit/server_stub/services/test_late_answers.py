@@ -20,13 +20,14 @@ from etcd_pinwheel.server_stub.raft.log import Log
 from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.services.automatic_promotion import AutomaticPromotion
 from etcd_pinwheel.server_stub.services.learner_monitor import POLL_SECONDS, Demotion, Promotion
+from tests.support.effort import scaled
 from tests.support.server_stub.memory_backend import MemoryBackend
 
 ELECTION_MS = 250  # as long as the time between two looks, so that each sees the same part of it
 HEARTBEAT_MS = 50
 LOOK_MS = round(POLL_SECONDS * 1000)
 MINUTE_MS = 60_000
-LOOK_PHASES = range(0, HEARTBEAT_MS, 10)
+LOOK_PHASES = range(0, HEARTBEAT_MS, scaled(30, 10))
 """How long after a tick a look is, in milliseconds."""
 
 ANSWERS = {
@@ -111,6 +112,7 @@ PROMOTE = {"learner_auto_promote": True, "learner_promote_healthy_seconds": 10.0
 
 
 @pytest.mark.parametrize("look_phase", LOOK_PHASES)
+@pytest.mark.scaled
 def test_a_voter_whose_answers_are_late_is_not_dead(look_phase: int) -> None:
     late = Late({1, 2, 3, 4}, set(), {4: 30}, STANDBY)
     assert not list(late.steps(3 * MINUTE_MS, look_phase))
@@ -118,6 +120,7 @@ def test_a_voter_whose_answers_are_late_is_not_dead(look_phase: int) -> None:
 
 
 @pytest.mark.parametrize("look_phase", LOOK_PHASES)
+@pytest.mark.scaled
 def test_a_silent_voter_counts_as_dead_in_time(look_phase: int) -> None:
     late = Late({1, 2, 3, 4}, set(), {4: 30}, STANDBY)
     assert not list(late.steps(MINUTE_MS, look_phase))

@@ -21,6 +21,7 @@ from etcd_pinwheel.server_stub.services.leadership import Leadership
 from etcd_pinwheel.server_stub.services.lease_renewal import LeaseRenewal
 from etcd_pinwheel.server_stub.services.reads import Reads
 from etcd_pinwheel.server_stub.services.stream_cutoff import StreamCutoff
+from tests.support.effort import scaled
 
 FIRST, SECOND, THIRD = 1, 2, 3
 LEASE, TTL_SECONDS = 7, 2
@@ -209,8 +210,9 @@ async def make() -> AsyncIterator[Make]:
         await world.stop()
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(0, 8, scaled(4, 1)))
 @pytest.mark.parametrize("tick_seconds", [0.1, 0.19, 0.29, 0.5])
+@pytest.mark.scaled
 async def test_ticks_of_a_leader_that_are_always_late(
     make: Make, tick_seconds: float, seed: int
 ) -> None:

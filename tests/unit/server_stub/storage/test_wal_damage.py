@@ -229,7 +229,7 @@ def damage(path: Path, kind: str, where: float, length: int, seed: int) -> None:
     path.write_bytes(content)
 
 
-@settings(max_examples=scaled(62, 250), suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=scaled(25, 250), suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     sizes=st.lists(st.sampled_from([0, 1, 40, 700, 3000]), min_size=1, max_size=12),
     damages=_damages,

@@ -15,6 +15,7 @@ from etcd_pinwheel.client.aio.recipes import transaction
 from etcd_pinwheel.protos.etcdserverpb import InternalRaftRequest, RangeRequest
 from etcd_pinwheel.server_stub.apply.ranges import read_range
 from tests.support.client.unreliable_store import UnreliableStore
+from tests.support.effort import scaled
 from tests.support.virtual_time import fresh_loop
 
 READ_SECONDS: Final = 0.00015
@@ -115,8 +116,9 @@ def additions(how: Add, clients: int, seed: int, seconds: float = 1.0) -> list[i
     return done
 
 
-@pytest.mark.parametrize("seed", range(2))
-@pytest.mark.parametrize("clients", [4, 8])
+@pytest.mark.parametrize("seed", range(scaled(1, 2)))
+@pytest.mark.parametrize("clients", scaled([4], [4, 8]))
+@pytest.mark.scaled
 def test_each_has_its_turn_as_fast_as_by_hand(clients: int, seed: int) -> None:
     ours, by_hand = additions(add, clients, seed), additions(add_by_hand, clients, seed)
     assert min(ours) > max(ours) / 3

@@ -35,6 +35,7 @@ from etcd_pinwheel.client.results import RangeResult
 from etcd_pinwheel.client.streams.watch import EventType, WatchBatch, WatchEvent
 from etcd_pinwheel.client.sync.recipes.mirror_copy import last_change
 from etcd_pinwheel.protos import etcdserverpb as pb
+from tests.support.effort import scaled
 
 ROUTE = Route(b"a/", b"copy/")
 
@@ -205,7 +206,8 @@ def test_the_witness_is_a_key_that_is_copied() -> None:
     assert step([WatchBatch(3, (event(b"x", b"1", 3), slot))], everything).witness == (b"x", 3)
 
 
-@pytest.mark.parametrize("count", [0, 1, 127, 128, 4000, 5000, 70_000])
+@pytest.mark.parametrize("count", [0, 1, 127, 128, 4000, 5000, *scaled([], [70_000])])
+@pytest.mark.scaled
 def test_large_revisions_are_nested(count: int) -> None:
     """etcd allows 128 operations, and a nested transaction gets what the outer one leaves."""
     ops = [put(str(number)) for number in range(count)]
