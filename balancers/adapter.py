@@ -42,7 +42,9 @@ def pickers_of(balancer: Balancer) -> Sequence[Picker | None]:
     Any other balancer sees every pick and outcome, including a wrapper with ``__getattr__``.
     """
     name = "_published_pickers"
-    return getattr(balancer, name) if hasattr(type(balancer), name) else [None] * len(RequestKind)
+    none: Sequence[Picker | None] = [None] * len(RequestKind)
+    # A subclass that replaces every method may have skipped super().__init__()
+    return getattr(balancer, name, none) if hasattr(type(balancer), name) else none
 
 
 def holds_request(balancer: Balancer, request: PickInfo, now: float) -> bool:

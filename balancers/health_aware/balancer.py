@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from random import Random
 from typing import Final
 
@@ -39,7 +40,7 @@ class HealthAware:
     def __init__(self, random: Random, options: HealthAwareOptions | None = None) -> None:
         self._options = options = options or HealthAwareOptions()
         # Mangled, so that the attributes of existing subclasses cannot collide with them
-        self.__policy = policy = Policy(random, options, self.__is_unchanged)
+        self.__policy = policy = Policy(random, options, partial(_is_unchanged, self))
         self.__bridge = LegacyBridge(self, policy)
         self.__route: Policy | LegacyBridge = policy
         """The receiver of requests: the bridge only if ``pick`` or ``done`` is overridden."""
@@ -66,13 +67,6 @@ class HealthAware:
     def _published_pickers(self) -> Sequence[Picker | None]:
         """The picker for each kind of request, which the driver asks first (picker.py)."""
         return self.__policy.pickers.by_kind
-
-    def __is_unchanged(self) -> bool:
-        """Return False if a subclass or a mock has a method that must see every request."""
-        return all(
-            getattr(getattr(self, name), "__func__", None) is method
-            for name, method in _ORIGINALS.items()
-        )
 
     def update_for(self, event: RequestAwareEvent, now: float) -> Sequence[RequestAwareAction]:
         """Handle any event. Those of the original interface pass through :meth:`update`.
@@ -202,6 +196,14 @@ class HealthAware:
             The actions for the driver to execute, in order.
         """
         return self.__bridge.done(endpoint, failure, seconds, now)
+
+
+def _is_unchanged(balancer: HealthAware) -> bool:
+    """Return False if a subclass or a mock has a method that must see every request."""
+    return all(
+        getattr(getattr(balancer, name), "__func__", None) is method
+        for name, method in _ORIGINALS.items()
+    )
 
 
 _INTERFACE: Final = ("update", "pick", "done", "update_for", "pick_for", "done_for", "standings")

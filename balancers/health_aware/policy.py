@@ -57,7 +57,7 @@ class Policy:
     """The implementation of :class:`.HealthAware`, which documents the methods."""
 
     def __init__(
-        self, random: Random, options: HealthAwareOptions, may_publish: Callable[[], bool] = bool
+        self, random: Random, options: HealthAwareOptions, may_publish: Callable[[], bool]
     ) -> None:
         self._may_publish = may_publish
         self._is_leader_aware = options.leader_aware

@@ -1,15 +1,18 @@
 """A busy client's calls bypass the policy while all is well, and fail over no worse for it."""
 
 import asyncio
+import pickle
 from collections import Counter
 from contextlib import suppress
 from dataclasses import replace
+from random import Random
 from unittest import mock
 
 import pytest
 
 from etcd_pinwheel import CallError, Interceptor
 from etcd_pinwheel.balancers import HealthAware
+from etcd_pinwheel.balancers.adapter import pickers_of
 from etcd_pinwheel.balancers.health_aware.policy import Policy
 from etcd_pinwheel.client.balancing import BUILT_IN
 from tests.support.faults.simulated import followers, now, simulated, view_of, warm
@@ -115,6 +118,14 @@ async def test_a_mock_sees_every_pick_and_outcome(etcd):
     with spy(HealthAware, "pick_for") as picks, spy(HealthAware, "done_for") as outcomes:
         count = await busy(etcd, "get")
     assert picks.call_count == outcomes.call_count == count
+
+
+async def test_a_subclass_may_skip_the_constructor():
+    assert not any(pickers_of(object.__new__(Subclass)))
+
+
+async def test_the_balancer_can_be_pickled():
+    assert pickle.loads(pickle.dumps(HealthAware(Random(1)))).balances_addresses
 
 
 async def calls_sent_into_a_hang(etcd, member, call):
