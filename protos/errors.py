@@ -11,7 +11,9 @@ server/etcdserver/api/v3rpc/util.go, and probes of a real etcd 3.5.1.
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import Final, NamedTuple
+from typing import Final
+
+from ..lazy_dataclass import dataclass
 
 
 class Code(IntEnum):
@@ -43,7 +45,8 @@ class Code(IntEnum):
         return "".join(map(str.capitalize, self.name.split("_")))
 
 
-class Refusal(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Refusal:
     """One row of the table."""
 
     code: Code
