@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 import etcd_pinwheel
-from benchmarks.client.transports.processes import GRPCIO, HTTP2
+from benchmarks.client.transports.processes import TRANSPORTS
 from benchmarks.support.report import counted
 from etcd_pinwheel import ConnectionLost, OutcomeUnknown
 from etcd_pinwheel.benchmarks.failover import faults
@@ -39,7 +39,7 @@ def over(client: ClientSpec, transport: str) -> ClientSpec:
 
 
 def clients() -> list[ClientSpec]:
-    return [over(client, transport) for client in POLICIES for transport in (HTTP2, GRPCIO)]
+    return [over(client, transport) for client in POLICIES for transport in TRANSPORTS]
 
 
 def measure(repeats: int, progress: Callable[[str], object]) -> Results:
