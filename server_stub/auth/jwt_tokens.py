@@ -37,7 +37,9 @@ class SignedTokens:
         self._method = settings.sign_method
         self._ttl_seconds = settings.ttl_seconds
         self._clock = clock
-        self._signing, self._verifying = _load_keys(settings)
+        signing, verifying = _load_keys(settings)
+        self._signing: Any = None if signing is None else bind_key(signing, self._method)
+        self._verifying = bind_key(verifying, self._method)
 
     def __repr__(self) -> str:
         return f"<tokens signed with {self._method}>"
@@ -78,6 +80,17 @@ class SignedTokens:
         return User(_SURROGATE.sub("\ufffd", name), int(revision))
 
 
+def bind_key(key: Any, method: str) -> Any:
+    """Return a key in the form that PyJWT expects. Version 2.16 deprecates unbound keys."""
+    import jwt
+
+    if not hasattr(jwt, "Key"):
+        return key
+    # Like etcd, accept any bytes as a secret, even if they look like a PEM file
+    load = jwt.Key.from_secret if method.startswith(_HMAC) else jwt.Key.load
+    return load(key, method)
+
+
 def _load_keys(settings: JwtSettings) -> tuple[Any, Any]:
     """Return the signing key, or None if there is only a public key, and the verifying key.
 
@@ -86,7 +99,7 @@ def _load_keys(settings: JwtSettings) -> tuple[Any, Any]:
     private = _read("priv-key", settings.private_key_file)
     public = _read("pub-key", settings.public_key_file)
     if settings.sign_method.startswith(_HMAC):
-        if private is None:
+        if not private:
             raise TokenKeyError(
                 f"--auth-token: {settings.sign_method} requires a shared secret in priv-key"
             )

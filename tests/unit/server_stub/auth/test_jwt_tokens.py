@@ -13,7 +13,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
-from etcd_pinwheel.server_stub.auth.jwt_tokens import SignedTokens, TokenKeyError
+from etcd_pinwheel.server_stub.auth.jwt_tokens import SignedTokens, TokenKeyError, bind_key
 from etcd_pinwheel.server_stub.auth.user import User
 from etcd_pinwheel.server_stub.config.settings import JwtSettings
 from tests.support.certificates import sign
@@ -91,11 +91,15 @@ def test_tokens_of_others_are_refused(tmp_path: Path) -> None:
     tokens = made("RS256", private, public)
     claims = {"username": "root", "revision": 9, "exp": 2**40}
     other = rsa.generate_private_key(65537, 2048)
-    assert tokens.user_of(jwt.encode(claims, RSA, "RS256")) == User("root", 9)
-    assert tokens.user_of(jwt.encode(claims, other, "RS256")) is None
-    assert tokens.user_of(jwt.encode(claims, "secret" * 9, "HS256")) is None
+
+    def user_of(claims, key, method):
+        return tokens.user_of(jwt.encode(claims, bind_key(key, method), method))
+
+    assert user_of(claims, RSA, "RS256") == User("root", 9)
+    assert user_of(claims, other, "RS256") is None
+    assert user_of(claims, "secret" * 9, "HS256") is None
     assert tokens.user_of(jwt.encode(claims, None, "none")) is None
-    assert tokens.user_of(jwt.encode({"exp": 2**40}, RSA, "RS256")) is None
+    assert user_of({"exp": 2**40}, RSA, "RS256") is None
 
 
 @pytest.mark.parametrize(
@@ -104,6 +108,7 @@ def test_tokens_of_others_are_refused(tmp_path: Path) -> None:
         ("RS256", "missing", None, "cannot read priv-key .*missing: No such file"),
         ("RS256", None, None, "RS256 requires priv-key or pub-key"),
         ("HS256", None, "RS256.pub", "HS256 requires a shared secret in priv-key"),
+        ("HS256", "empty", None, "HS256 requires a shared secret in priv-key"),
         ("RS256", "RS256.pub", None, "cannot use priv-key: .*RS256.pub"),
         ("RS256", "ES256.key", None, "ES256.key"),
         ("ES256", "ES384.key", None, "ES384.key"),
