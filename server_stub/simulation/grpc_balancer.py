@@ -6,7 +6,7 @@ import asyncio
 import math
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, Generic, TypeAlias, TypeVar
 
 from ...http2.client import ClientSide, ClientStream, StreamFailure
 from ...http2.connection import ConnectionFailed, Http2
@@ -21,6 +21,7 @@ from .member import CLIENT_PORT, SimulatedMember
 from .network_loop import NetworkLoop
 
 _Head: TypeAlias = Sequence[Header]
+_Side = TypeVar("_Side", bound=Http2[_Head, Any])
 _CONNECT_TIMEOUT_SECONDS: Final = 5.0
 
 
@@ -101,10 +102,10 @@ def _parse(headers: Sequence[Header], _is_oversized: bool) -> _Head:
     return tuple(headers)
 
 
-class _Connection(asyncio.Protocol):
+class _Connection(asyncio.Protocol, Generic[_Side]):
     """An HTTP/2 connection on either side of the proxy."""
 
-    http2: Http2[_Head, Any]
+    http2: _Side
     transport: asyncio.Transport
     _take: Callable[[], bytes]
     _is_flush_scheduled = False
@@ -144,10 +145,9 @@ class _Connection(asyncio.Protocol):
             self.transport.close()
 
 
-class _Front(_Connection):
+class _Front(_Connection[ServerSide[_Head]]):
     """A client's connection."""
 
-    http2: ServerSide[_Head]
     running = ()
 
     def __init__(self, proxy: SimulatedGrpcBalancer) -> None:
@@ -176,10 +176,8 @@ class _Front(_Connection):
             request.on_reset()
 
 
-class _Upstream(_Connection):
+class _Upstream(_Connection[ClientSide[_Head]]):
     """A connection to a member."""
-
-    http2: ClientSide[_Head]
 
     def __init__(self) -> None:
         self.http2 = ClientSide(_parse, asyncio.get_running_loop().time, lambda _: None)
