@@ -47,6 +47,7 @@ def preempting_at_functions(chance):
             if (
                 frame.f_globals.get("__name__") in modules
                 and frame.f_code.co_name[0] != "<"  # a comprehension may iterate over a set
+                and frame.f_code.co_name != "__create_fn__"  # a dataclass compiles a method once
                 and not collecting.get(get_ident())  # no seed determines garbage collection
                 and scheduler.random.random() < chance
                 and not _holds_real_lock(frame)

@@ -13,3 +13,11 @@ def test_seeds_give_identical_digests_in_two_processes(default_transport):
     first, second = in_two_processes(command, command)
     assert len(first) == SEEDS
     assert first == second
+
+
+def test_a_preempted_run_does_not_depend_on_earlier_runs(default_transport):
+    command = ["-m", "tests.support.search", "--digests", "--jobs", 1]
+    alone, after_another = in_two_processes(
+        [*command, "--first", 3100109, "--seeds", 1], [*command, "--first", 3100108, "--seeds", 2]
+    )
+    assert alone == after_another[1:]
