@@ -74,7 +74,7 @@ def imported_by(settings):
     program = f"""
 import json, sys
 from etcd_pinwheel import Client
-Client(**{settings})
+Client(transport="http2", **{settings})  # whatever ETCD_PINWHEEL_TRANSPORT says
 print(json.dumps([name.removeprefix("etcd_pinwheel.") for name in sys.modules]))
 """
     return json.loads(subprocess.check_output([sys.executable, "-c", program]))
