@@ -291,9 +291,11 @@ def _translated(error: BaseException, closed: str) -> AttemptFailed | None:
 
     The traceback is dropped because it would keep the grpcio call alive as long as the error. A
     live call delays its channel's finalization, which could then call into a closed event loop.
+    On Windows, that kills grpc.aio's poller thread, and the process hangs.
     """
-    if isinstance(error, grpc.RpcError):
+    if isinstance(error, grpc.RpcError | asyncio.CancelledError):
         error.__traceback__ = None
+    if isinstance(error, grpc.RpcError):
         return call_failed(error)
     if isinstance(error, grpc.aio.UsageError):  # the channel was closed concurrently
         return AttemptFailed(Code.UNAVAILABLE, closed)
