@@ -246,10 +246,9 @@ class Channel:
 
     def hold_started(self, call: object) -> None:
         """Count a call as a held write until :meth:`hold_ended`."""
-        if call not in self._held:  # a held call repeats this after every change
-            with self.dispatcher.lock:
-                self._total_held += 1
-                self._held.add(call)
+        with self.dispatcher.lock:
+            self._total_held += call not in self._held
+            self._held.add(call)
 
     def hold_ended(self, call: object) -> None:
         """Stop counting a call as a held write, if it was one.

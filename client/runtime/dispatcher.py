@@ -64,9 +64,7 @@ class Dispatcher:
         self.closed_by: ClientClosed | None = None
         self.version = 0
         """Counts the changes after which a waiting flow may be able to continue."""
-        self._waiting: dict[Callable[[], None], bool] = {}
-        """Changed only by atomic operations, without the lock. A change wakes all waiting flows at
-        once, and queuing for the lock could keep one of them past its deadline."""
+        self._waiting: list[Callable[[], None]] = []
         self.logs = Reports()
         """The log events that were collected under the lock."""
         self._queue: deque[Callable[[], object]] = deque()
@@ -178,21 +176,24 @@ class Dispatcher:
         """Wake all flows that wait for a change, and write the collected log events."""
         with self.lock:
             self.version += 1
-        for wake in self._waiting.copy():
-            if self._waiting.pop(wake, False):
-                wake()
+            waiting, self._waiting = self._waiting, []
+        for wake in waiting:
+            wake()
         self.logs.tell()
 
     def when_changed(self, seen_version: int, wake: Callable[[], None]) -> None:
         """Call ``wake`` once: at the next change, or now if there was one since that version."""
-        self._waiting[wake] = True  # before the check, so that no change falls between the two
-        has_changed = self.version != seen_version or self.closed_by is not None
-        if has_changed and self._waiting.pop(wake, False):
-            wake()
+        with self.lock:
+            if self.version == seen_version and self.closed_by is None:
+                self._waiting.append(wake)
+                return
+        wake()
 
     def forget(self, wake: Callable[[], None]) -> None:
         """Cancel a :meth:`when_changed`."""
-        self._waiting.pop(wake, None)
+        with self.lock:
+            if wake in self._waiting:
+                self._waiting.remove(wake)
 
     def seconds_to_wait(self, left: float) -> float | None:
         """Return how long a call may wait for a change before polling, or None for no limit."""

@@ -1,7 +1,5 @@
 """The counts of writes that the balancer holds while the leader is in doubt."""
 
-from unittest.mock import MagicMock
-
 import pytest
 
 from etcd_pinwheel import HeldWrites, NotSent
@@ -30,14 +28,6 @@ def test_a_write_is_current_until_it_is_canceled(leaderless):
     assert leaderless.channel.held_writes() == HeldWrites(current=1, total=1)
     write.close()
     assert leaderless.channel.held_writes() == HeldWrites(current=0, total=1)
-
-
-def test_a_write_that_stays_held_takes_the_lock_once_to_be_counted():
-    channel, write = World().channel, object()
-    channel.dispatcher.lock = MagicMock()
-    channel.hold_started(write)
-    channel.hold_started(write)
-    channel.dispatcher.lock.__enter__.assert_called_once()
 
 
 def test_a_healthy_cluster_holds_no_writes():
