@@ -115,10 +115,13 @@ class ReadQueue(Generic[Ticket]):
         return bool(self._positions) and now >= self._sent_at + self._retry_seconds
 
     def retry_in(self, now: float) -> float:
-        """Return the delay in seconds until :meth:`expired` and :meth:`ask` are due again."""
-        if not self._positions:
+        """Return the delay in seconds until :meth:`expired` and :meth:`ask` are due again.
+
+        Call this after :meth:`ask`. A request that is still overdue has no leader to go to.
+        """
+        if not self._positions or self.is_overdue(now):
             return self._retry_seconds
-        return max(self._sent_at + self._retry_seconds - now, 0.0)
+        return self._sent_at + self._retry_seconds - now
 
     def ask_again(self, now: float) -> bytes | None:
         """Return the ID of an immediate retry, or None if no request is in flight.

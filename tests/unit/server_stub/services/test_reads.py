@@ -182,6 +182,14 @@ def test_no_question_without_a_leader(queue: ReadQueue[str]) -> None:
     assert queue.ask(5.0) is not None
 
 
+def test_an_overdue_request_without_a_leader_does_not_spin_the_timer(queue):
+    join(queue, "a")
+    asked(queue, 0.0)
+    queue.led_by(0)
+    assert queue.ask(RETRY_SECONDS) is None
+    assert queue.retry_in(RETRY_SECONDS) == RETRY_SECONDS
+
+
 def test_the_same_leader_again_is_a_change_after_a_gap(queue: ReadQueue[str]) -> None:
     join(queue, "a")
     asked(queue, 0.0)
