@@ -16,6 +16,7 @@ from traceback import walk_stack
 from unittest import mock
 
 from etcd_pinwheel import balancers, client, http2
+from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.server_stub.simulation.threads import SimulatedThread
 
 _SKIPPED = re.compile(
@@ -48,6 +49,7 @@ def preempting_at_functions(chance):
                 frame.f_globals.get("__name__") in modules
                 and frame.f_code.co_name[0] != "<"  # a comprehension may iterate over a set
                 and frame.f_code.co_name != "__create_fn__"  # a dataclass compiles a method once
+                and frame.f_back.f_code is not events._log.__code__  # runs only with a log handler
                 and not collecting.get(get_ident())  # no seed determines garbage collection
                 and scheduler.random.random() < chance
                 and not _holds_real_lock(frame)
