@@ -158,6 +158,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def __init__(self, seed: int = 0, start: float = 0.0) -> None:
         self.seed = seed
         self.now = self._start = start
+        self.has_spun = False
+        """Whether a busy loop has had to move the clock."""
         self.ready: deque[Handle] = deque()
         self.tasks: OrderedSet[Task] = OrderedSet()
         """The unfinished tasks, oldest first."""
@@ -207,6 +209,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
                 if ready or due <= self.now:
                     busy_iterations += 1
                     if busy_iterations > _FREE_ITERATIONS:
+                        self.has_spun = True
                         if self.now >= end:
                             break
                         step = min(self.now + _BUSY_ITERATION_SECONDS, end)

@@ -367,7 +367,7 @@ def test_shrunk_plan_breaks_no_rule(name):
         pytest.param(89600, id="outage_between_token_rejections_ends_a_watch"),
         pytest.param(3100154, id="pinned_retries_flood_a_proxy"),
         pytest.param(3100160, id="nack_continues_in_the_background"),
-        pytest.param(3100755, id="held_writes_queue_for_the_channel_lock"),
+        pytest.param(3100755, id="leaderless_member_spins_on_a_read"),
         pytest.param(3100828, id="goaway_cuts_the_search_for_newer_data"),
     ],
 )

@@ -49,6 +49,7 @@ def run(plan, *, faults_only=False, original=None):
             patches.enter_context(_recording_commits(world))
             patches.enter_context(_recording_addresses(world))
             await _run_phases(world, faults_only)
+        assert not asyncio.get_running_loop().has_spun, "a client or a member ran a busy loop"
 
     with warnings.catch_warnings(), ExitStack() as cleanup:
         warnings.simplefilter("ignore", InsecurePasswordWarning)
