@@ -104,7 +104,8 @@ async def test_metadata_and_deadline_reach_the_method(stubs: Stubs, served: Any)
     assert call.requires_leader
     assert call.peer.startswith("127.0.0.1:")
     assert "grpc-timeout" not in call.metadata
-    assert before + 99 < call.deadline <= time.monotonic() + 100
+    # grpcio rounds the timeout up to three digits, so 100.001 s arrives as 101 s
+    assert before + 99 < call.deadline <= time.monotonic() + 101
     await stubs.put(put())
     assert served.services.calls[1].deadline is None
     assert not served.services.calls[1].requires_leader
