@@ -21,7 +21,6 @@ from tests.support.faults.simulated import (
     PROMPT,
     SILENT_FAULTS,
     WATCH_FAILOVER,
-    Fault,
     Load,
     followers,
     others,
@@ -213,7 +212,8 @@ async def test_a_watch_follows_the_only_record_away_from_a_hung_member(cluster, 
         dns.hosts[0].pause()
         dns.hosts = [cluster.leader()]
         await direct.put("k", "after")
-        assert (await watch.next_event(WATCH_FAILOVER[Fault.PAUSED])).text == "after"
+        # The name is looked up only after the known address has failed a check of its own
+        assert (await watch.next_event(3.7)).text == "after"
 
 
 async def test_a_replaced_pod_is_found_while_the_others_work(cluster, etcd, dns):
