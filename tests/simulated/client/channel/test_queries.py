@@ -88,7 +88,7 @@ async def test_a_call_shares_the_login_that_a_check_has_started(cluster, connect
         await asyncio.sleep(3)
         logins.clear()
         await connect(**ROOT).auth.set_password("alice", ALICE["password"])
-        await until(lambda: logins, 30)
+        await until(lambda: logins, 7)
         await etcd.put("a", "", timeout=0.8)
         assert len(logins) == 1
 
