@@ -280,7 +280,7 @@ class Reads:
     def _has_applied_all(self) -> bool:
         """Return whether a sole voter has applied every acknowledged entry.
 
-        An applied entry of its own term proves that all earlier entries in its log are committed.
+        Once it has applied an entry from the current term, all earlier entries are committed.
         """
         applier = self._applier
         return applier.term == self._raft.term and applier.index >= self.needed_index

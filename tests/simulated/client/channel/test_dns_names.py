@@ -212,7 +212,7 @@ async def test_a_watch_follows_the_only_record_away_from_a_hung_member(cluster, 
         dns.hosts[0].pause()
         dns.hosts = [cluster.leader()]
         await direct.put("k", "after")
-        # The name is looked up only after the known address has failed a check of its own
+        # The lookup waits until the known address has failed a separate check
         assert (await watch.next_event(3.7)).text == "after"
 
 
