@@ -7,7 +7,7 @@ The main modules, from the highest layer to the lowest:
     run                         one run of a scenario, in either mode
     live, simulated             the two testbeds: processes in real time, and hosts in virtual time
     measurement                 the steps of a run on either testbed
-    injector, member_faults     the timeline, and the effect of overlapping faults
+    injector                    the timeline of faults, whose kinds are in server_stub/faults.py
     worker                      one client under load
     measures, audit, validity   the evaluation of a worker's recording
     scenario_file, schema       scenarios as TOML, and their valid values

@@ -13,6 +13,7 @@ from typing import Final
 from rich.console import Console
 
 from ...escaping import escape_message
+from ...server_stub.faults import Kind
 from ..reporting import hardware
 from . import claim_tables, observations
 from .chart import CHART_FILE, draw_chart
@@ -24,7 +25,7 @@ from .progress import Progress, rough_time
 from .random_report import save_schedule, totals_table, worst_schedule
 from .results import Results
 from .run import not_measured, run_fault
-from .scenario import Kind, Scenario
+from .scenario import Scenario
 from .thresholds import threshold_checks
 from .timelines import draw_timelines
 from .verdicts import Finding, Verdict, findings

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any, Final
 
-from .scenario import LEADER, MAJORITY, Cluster, Fault, Kind, Scenario, Via, Workload
+from ...server_stub.faults import LEADER, MAJORITY, Fault, Kind
+from .scenario import Cluster, Scenario, Via, Workload
 
 
 def _single(name: str, title: str, fault: Fault, **workload: Any) -> Scenario:

@@ -10,9 +10,18 @@ from typing import Final
 
 from ... import environment
 from ...client.errors import EtcdError
-from .member_faults import REMOVES_VOTER, MemberFaults
+from ...server_stub.faults import (
+    ALL,
+    FOLLOWER,
+    LEADER,
+    MAJORITY,
+    MINORITY,
+    REMOVES_VOTER,
+    Fault,
+    Kind,
+)
+from ...server_stub.local import LocalMemberError
 from .results import Injection
-from .scenario import ALL, FOLLOWER, LEADER, MAJORITY, MINORITY, Fault, Kind
 from .testbed import POLL_SECONDS, Testbed
 
 STALL_SECONDS: Final = 0.15
@@ -49,7 +58,7 @@ class Injector:
         self.load_finished = asyncio.Event()
         """Set this to end the remaining faults."""
         self._testbed, self._leader, self._began = testbed, leader, began
-        self._faults = MemberFaults(testbed)
+        self._faults = testbed.faults
         self._selecting = asyncio.Lock()
 
     @property
@@ -131,9 +140,10 @@ class Injector:
                 await self._hold(member, fault, ends_at)
 
     async def _hold(self, member: str, fault: Fault, until: float) -> None:
-        await self._faults.add(member, fault)
+        with suppress(LocalMemberError):  # a stopping member was killed after the grace period
+            await self._faults.inject(member, fault)
         await self._wait(until - self.now)
-        await self._faults.remove(member, fault)
+        await self._faults.repair(member, fault)
 
     async def _wait(self, seconds: float) -> None:
         """Sleep, but no longer than the load lasts."""

@@ -17,16 +17,18 @@ from pathlib import Path
 from typing import Final, TypeVar, cast
 from urllib.request import HTTPSHandler, ProxyHandler, build_opener
 
-from ...server_stub.local import FaultProxy, LocalCluster, LocalMember
+from ...server_stub.faults import Kind
+from ...server_stub.local import AnyMember, FaultProxy, LocalCluster, LocalMember
 from ...server_stub.local.load_balancer import LoadBalancer
 from ...server_stub.local.loop_thread import LoopThread
+from ...server_stub.local.member_faults import LocalFaults
 from . import slow_disk_server
 from .clients import ClientSpec
 from .job import Job
 from .measurement import Measurement
 from .results import Results
-from .scenario import Kind, Scenario, Via
-from .testbed import HEALTHY_SECONDS, PASSWORD, POLL_SECONDS, ROOT, Heal, Slow, Testbed
+from .scenario import Scenario, Via
+from .testbed import HEALTHY_SECONDS, PASSWORD, POLL_SECONDS, ROOT, Slow, Testbed
 from .validity import without_invalid
 from .worker_process import WorkerProcess
 
@@ -65,12 +67,12 @@ class LiveTestbed(Testbed):
         tls = (
             {**cluster.client_settings, "server_name": "localhost"} if scenario.cluster.tls else {}
         )
-        super().__init__(scenario, self._members, ids, tls)
         self._proxies = {
             member.name: stack.enter_context(FaultProxy(member.endpoint))
             for member in cluster
             if scenario.cluster.zones or scenario.has(Kind.BLACK_HOLE)
         }
+        super().__init__(scenario, LocalFaults(cluster, self._proxies, self._slow_disk), ids, tls)
         if scenario.cluster.via is Via.LOAD_BALANCER:
             self._balancer = stack.enter_context(closing(LoadBalancer()))
             self.load_balancer = self._balancer.endpoint
@@ -96,7 +98,7 @@ class LiveTestbed(Testbed):
         if scenario.has(Kind.SLOW_DISK):
             for member in cluster:
                 assert isinstance(member, LocalMember)
-                self.slow_disk(member.name, 0.0)
+                self._slow_disk(member, 0.0)
                 path = str(self._directory / member.name)
                 member.command = [sys.executable, "-m", slow_disk_server.__name__, path]
         cluster.start().log_in(ROOT, PASSWORD)
@@ -150,20 +152,8 @@ class LiveTestbed(Testbed):
             await asyncio.sleep(2 * POLL_SECONDS)
         raise TimeoutError(f"the cluster was not healthy after {HEALTHY_SECONDS:g} s")
 
-    def isolate(self, member: str) -> Heal:
-        isolation = self._stack.enter_context(ExitStack())
-        isolation.enter_context(self._cluster.isolated(self._members[member]))
-        return isolation.close
-
-    def black_hole(self, member: str) -> Heal:
-        self._proxies[member].stall()
-        return self._proxies[member].heal
-
-    def delay_peers(self, one: str, other: str, seconds: float) -> None:
-        self._cluster.delay(self._members[one], self._members[other], seconds)
-
     def delay_clients(self, member: str, seconds: float) -> None:
         self._proxies[member].delay(seconds)
 
-    def slow_disk(self, member: str, seconds: float) -> None:
-        (self._directory / member).write_text(str(seconds))
+    def _slow_disk(self, member: AnyMember, seconds: float) -> None:
+        (self._directory / member.name).write_text(str(seconds))

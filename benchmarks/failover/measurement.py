@@ -15,19 +15,13 @@ from typing import Final
 
 from ... import environment
 from ...loadgen.stats import SLOW_SECONDS
+from ...server_stub.faults import Fault, Kind
 from .clients import ROUND_ROBIN, ClientSpec
 from .injector import Injector, select_members
 from .job import Job
 from .recording import Recording, stored_keys
 from .results import Missing, Outcome, Results
-from .scenario import (
-    BASELINE_SECONDS,
-    MAX_ROLLING_STEP_SECONDS,
-    RECOVERY_SECONDS,
-    Fault,
-    Kind,
-    Via,
-)
+from .scenario import BASELINE_SECONDS, MAX_ROLLING_STEP_SECONDS, RECOVERY_SECONDS, Via
 from .testbed import DNS_NAME, KEY_PREFIX, Testbed, Worker
 from .validity import Leadership
 from .worker_process import WorkerFailed

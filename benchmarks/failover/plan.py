@@ -12,12 +12,13 @@ from typing import Final
 
 from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
+from ...server_stub.faults import Kind
 from . import clients as presets
 from . import faults as catalog
 from . import schema
 from .clients import ClientSpec
 from .random_faults import DEFAULT_BASE, MAX_SCHEDULES, RANDOM, SCHEDULES, random_schedule
-from .scenario import Kind, Scenario, Via
+from .scenario import Scenario, Via
 from .scenario_file import format_scenario, read_scenario
 
 EVERY_MS: Final = 40.0

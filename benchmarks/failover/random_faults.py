@@ -6,7 +6,8 @@ from dataclasses import replace
 from random import Random
 from typing import Final
 
-from .scenario import BASELINE_SECONDS, FOLLOWER, LEADER, MAJORITY, Fault, Kind, Scenario, Workload
+from ...server_stub.faults import FOLLOWER, LEADER, MAJORITY, Fault, Kind
+from .scenario import BASELINE_SECONDS, Scenario, Workload
 
 RANDOM: Final = "random"
 DEFAULT_BASE: Final = Scenario(RANDOM, RANDOM, workload=Workload(rate=20))

@@ -9,18 +9,16 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
+from ...server_stub.faults import Fault, Kind
 from .results import MIN_WINDOW_SECONDS
 
-BASELINE_SECONDS: Final = 2.0
+BASELINE_SECONDS: Final = Fault.at
 """The default time before the first fault."""
 RECOVERY_SECONDS: Final = 3.0
 """The default duration of the load after the last fault has ended."""
 ROLLING_STEP_SECONDS: Final = 4.0
 """Roughly how long a rolling operation takes per member."""
 MAX_ROLLING_STEP_SECONDS: Final = 40.0
-
-LEADER, FOLLOWER, MINORITY, MAJORITY, ALL = "leader", "follower", "minority", "majority", "all"
-ROLES: Final = (LEADER, FOLLOWER, MINORITY, MAJORITY, ALL)
 
 
 class Via(StrEnum):
@@ -30,55 +28,6 @@ class Via(StrEnum):
     DNS = "dns"
     LOAD_BALANCER = "load-balancer"
     GRPC_BALANCER = "grpc-balancer"
-
-
-class Kind(StrEnum):
-    """The kinds of fault, for both live and simulated runs."""
-
-    KILL = "kill"
-    STOP = "stop"
-    PAUSE = "pause"
-    STALL = "stall"
-    PARTITION = "partition"
-    BLACK_HOLE = "black-hole"
-    DELAY = "delay"
-    SLOW_DISK = "slow-disk"
-    RESTART = "restart"
-    MOVE_LEADER = "move-leader"
-    ROLLING_RESTART = "rolling-restart"
-    ROLLING_DEFRAG = "rolling-defrag"
-
-    @property
-    def is_rolling(self) -> bool:
-        """Whether the fault visits every member in turn, so that it has no target."""
-        return self in (Kind.ROLLING_RESTART, Kind.ROLLING_DEFRAG)
-
-    @property
-    def is_operation(self) -> bool:
-        """Whether the fault ends by itself, so that it has no duration."""
-        return self.is_rolling or self in (Kind.RESTART, Kind.MOVE_LEADER)
-
-    @property
-    def has_latency(self) -> bool:
-        return self in (Kind.DELAY, Kind.SLOW_DISK)
-
-
-@dataclass(frozen=True)
-class Fault:
-    """One entry of a timeline."""
-
-    kind: Kind
-    target: str = FOLLOWER
-    """One of ``ROLES``, which is resolved when the fault begins, or a member's name."""
-    at: float = BASELINE_SECONDS
-    duration: float | None = None
-    """None: until the last request has finished, unless the fault is an operation."""
-    latency: float = 0.0
-    """The time that is added to each peer message or fsync."""
-
-    @property
-    def is_sustained(self) -> bool:
-        return self.duration is None and not self.kind.is_operation
 
 
 @dataclass(frozen=True)

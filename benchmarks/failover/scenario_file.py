@@ -12,8 +12,9 @@ from typing import Any
 from ...client.config_sources.file import load_toml
 from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
+from ...server_stub.faults import Fault
 from .faults import BY_NAME
-from .scenario import Cluster, Fault, Scenario, Thresholds, Workload
+from .scenario import Cluster, Scenario, Thresholds, Workload
 from .schema import KIND, MAX_FAULTS, OPTIONS, TABLES, TITLE, Rule, fault_rules
 
 

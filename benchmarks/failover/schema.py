@@ -10,7 +10,8 @@ from typing import Any, Final
 
 from ...client.errors import ConfigError
 from ...server_stub import go_syntax
-from .scenario import FOLLOWER, MINORITY, ROLES, Fault, Kind, Scenario, Via
+from ...server_stub.faults import FOLLOWER, MINORITY, ROLES, Fault, Kind
+from .scenario import Scenario, Via
 
 MAX_MEMBERS: Final = 9
 MAX_SECONDS: Final = 3600

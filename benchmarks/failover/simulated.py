@@ -16,6 +16,7 @@ from ...server_stub.race import completes
 from ...server_stub.simulation.cluster import SimulatedCluster
 from ...server_stub.simulation.host import SimulatedHost
 from ...server_stub.simulation.load_balancer import SimulatedLoadBalancer
+from ...server_stub.simulation.member_faults import SimulatedFaults
 from ...server_stub.simulation.runner import simulate
 from ...server_stub.simulation.timeline import Timeline
 from .clients import ClientSpec
@@ -26,7 +27,7 @@ from .recording import Recording
 from .results import Results
 from .scenario import Scenario, Via
 from .schema import MAX_SECONDS
-from .testbed import HEALTHY_SECONDS, Heal, Slow, Testbed
+from .testbed import HEALTHY_SECONDS, Slow, Testbed
 from .worker import Control, describe_failure, work
 from .worker_process import WorkerFailed
 
@@ -69,16 +70,12 @@ class SimulatedTestbed(Testbed):
         self._cluster = cluster
         self._members = {member.name: member for member in cluster}
         self._client_delays: dict[str, float] = {}
-        super().__init__(scenario, self._members, {each.name: each.id for each in cluster}, tls={})
+        faults = SimulatedFaults(cluster, spared=[cluster.app])
+        super().__init__(scenario, faults, {each.name: each.id for each in cluster}, tls={})
         if (via := scenario.cluster.via) in (Via.LOAD_BALANCER, Via.GRPC_BALANCER):
             create = cluster.load_balancer if via is Via.LOAD_BALANCER else cluster.grpc_balancer
             self._balancer: SimulatedLoadBalancer = create()
             self.load_balancer = self._balancer.endpoint
-
-    @property
-    def _callers(self) -> list[SimulatedHost]:
-        """The hosts of the clients and of the load balancer."""
-        return [host for host in self._cluster.hosts if host is not self._cluster.app]
 
     async def call(self, function: Callable[[], Slow[T]]) -> T:
         return await cast("Awaitable[T]", function())
@@ -107,25 +104,11 @@ class SimulatedTestbed(Testbed):
             await member.wait_until_ready(HEALTHY_SECONDS)
         return (await self._cluster.wait_for_leader(HEALTHY_SECONDS)).name
 
-    def isolate(self, member: str) -> Heal:
-        return self._cluster.isolate(self._members[member])
-
-    def black_hole(self, member: str) -> Heal:
-        cuts = ExitStack()
-        for host in self._callers:
-            cuts.callback(self._cluster.cut(host, self._members[member], two_way=True))
-        return cuts.close
-
-    def delay_peers(self, one: str, other: str, seconds: float) -> None:
-        self._cluster.delay(self._members[one], self._members[other], seconds)
-
     def delay_clients(self, member: str, seconds: float) -> None:
         self._client_delays[member] = seconds
-        for host in self._callers:
-            self._cluster.delay(host, self._members[member], seconds)
-
-    def slow_disk(self, member: str, seconds: float) -> None:
-        self._members[member].slow_disk(seconds)
+        for host in self._cluster.hosts:
+            if host is not self._cluster.app:
+                self._cluster.delay(host, self._members[member], seconds)
 
 
 class SimulatedWorker:

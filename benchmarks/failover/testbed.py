@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
-from itertools import cycle
+from itertools import combinations, cycle
 from typing import Any, Final, Protocol, TypeAlias, TypeVar
 
 from ...client.aio.client import AsyncClient
 from ...client.config import Config
+from ...server_stub.faults import MemberFaults, Process
 from .clients import ClientSpec
 from .job import Job
 from .recording import Recording
@@ -20,7 +21,6 @@ from .scenario import Scenario
 T = TypeVar("T")
 Slow: TypeAlias = T | Awaitable[T]
 """The result of a call that blocks in a live run, and is a coroutine in a simulation."""
-Heal: TypeAlias = Callable[[], None]
 
 KEY_PREFIX: Final = "benchmark/failover/"
 DNS_NAME: Final = "etcd.test"
@@ -30,18 +30,6 @@ POLL_SECONDS: Final = 0.025
 REQUEST_SECONDS: Final = 60.0
 """The timeout of the testbed's own requests, which include defragmentation."""
 FILL_VALUE: Final = b"f" * (512 * 1024)
-
-
-class Member(Protocol):
-    """The common methods of local and simulated members."""
-
-    @property
-    def endpoint(self) -> str: ...
-    def launch(self) -> None: ...
-    def kill(self) -> None: ...
-    def stop(self) -> Slow[int]: ...
-    def pause(self) -> None: ...
-    def resume(self) -> None: ...
 
 
 class Worker(Protocol):
@@ -67,17 +55,17 @@ class Testbed(ABC):
     def __init__(
         self,
         scenario: Scenario,
-        members: Mapping[str, Member],
+        faults: MemberFaults[Any],
         ids: Mapping[str, int],
         tls: Mapping[str, Any],
     ) -> None:
         self.scenario = scenario
-        self.members = members
+        self.faults = faults
+        self.members: Mapping[str, Process] = faults.members
         self.ids = ids
-        self.voters = list(members)[: scenario.cluster.members]
+        self.voters = list(self.members)[: scenario.cluster.members]
         self.access = dict(tls)
         """The TLS settings and credentials of the clients."""
-        self._zones: dict[str, tuple[int, float]] = {}
 
     def admin(self) -> AsyncClient:
         """Return a client with root access, which bypasses the route and its faults."""
@@ -107,20 +95,12 @@ class Testbed(ABC):
     def spread_over_zones(self, leader: str) -> None:
         """Assign the members to the scenario's zones in turn, starting with the leader."""
         members = sorted(self.members, key=lambda name: name != leader)
-        self._zones = dict(zip(members, cycle(enumerate(self.scenario.cluster.zones))))
-        for name, (_, round_trip) in self._zones.items():
+        zones = dict(zip(members, cycle(enumerate(self.scenario.cluster.zones))))
+        for name, (_, round_trip) in zones.items():
             self.delay_clients(name, round_trip / 2)
-            for other in self.peers(name):
-                self.delay_peers(name, other, self.zone_delay(name, other))
-
-    def zone_delay(self, one: str, other: str) -> float:
-        """Return the one-way delay between two members, which is that of the farther zone."""
-        if self._zones.get(one) == self._zones.get(other):
-            return 0.0
-        return max(self._zones[one][1], self._zones[other][1]) / 2
-
-    def peers(self, member: str) -> list[str]:
-        return [name for name in self.members if name != member]
+        for one, other in combinations(zones, 2):
+            if zones[one] != zones[other]:  # the link is as slow as the farther zone
+                self.faults.set_usual_delay(one, other, max(zones[one][1], zones[other][1]) / 2)
 
     def endpoint(self, member: str) -> str:
         """Return the address at which clients reach a member."""
@@ -128,7 +108,7 @@ class Testbed(ABC):
 
     @abstractmethod
     async def call(self, function: Callable[[], Slow[T]]) -> T:
-        """Call a slow method of a member or a worker without blocking the event loop."""
+        """Call a slow method of a worker without blocking the event loop."""
 
     @abstractmethod
     def start_worker(self, client: ClientSpec, job: Job) -> Worker:
@@ -151,21 +131,5 @@ class Testbed(ABC):
         """Wait until all members serve clients, and return the leader."""
 
     @abstractmethod
-    def isolate(self, member: str) -> Heal:
-        """Partition a member from its peers."""
-
-    @abstractmethod
-    def black_hole(self, member: str) -> Heal:
-        """Partition a member from the clients."""
-
-    @abstractmethod
-    def delay_peers(self, one: str, other: str, seconds: float) -> None:
-        """Set the one-way delay between two members."""
-
-    @abstractmethod
     def delay_clients(self, member: str, seconds: float) -> None:
         """Set the one-way delay between a member and the clients."""
-
-    @abstractmethod
-    def slow_disk(self, member: str, seconds: float) -> None:
-        """Set the time that is added to each fsync of a member's write-ahead log."""

@@ -8,9 +8,10 @@ from itertools import pairwise
 from typing import Final
 
 from ...loadgen.stats import SLOW_SECONDS
+from ...server_stub.faults import Kind
 from .recording import Recording
 from .results import Injection, Outcome, Results
-from .scenario import Kind, Scenario
+from .scenario import Scenario
 
 MAX_LATE_SECONDS: Final = 1.0
 """A stall as long as the election timeout is a fault in itself."""

@@ -8,6 +8,7 @@ from contextlib import ExitStack, suppress
 from random import Random
 from typing import Final, NoReturn
 
+from ..faults import Kind
 from ..local.errors import LocalMemberError
 from .cluster import SimulatedCluster
 from .host import SimulatedHost
@@ -16,9 +17,16 @@ from .member import SimulatedMember
 GAP_SECONDS: Final = (0.001, 10.0)
 """The range of the time before each fault. It starts low, so that short tests meet faults too."""
 DURATION_SECONDS: Final = (1.0, 30.0)
-_MEMBER_FAULTS: Final = ("kill", "stop", "pause", "slow_disk", "move_leader", "compact")
-_NETWORK_FAULTS: Final = ("isolate", "cut", "delay", "limit_bandwidth", "reset")
-_APPLICATION_FAULTS: Final = ("isolate", "pause")
+_MEMBER_FAULTS: Final = (
+    Kind.KILL,
+    Kind.STOP,
+    Kind.PAUSE,
+    Kind.SLOW_DISK,
+    Kind.MOVE_LEADER,
+    "compact",
+)
+_NETWORK_FAULTS: Final = (Kind.PARTITION, "cut", Kind.DELAY, "limit_bandwidth", "reset")
+_APPLICATION_FAULTS: Final = (Kind.PARTITION, Kind.PAUSE)
 
 
 async def inject_random_faults(cluster: SimulatedCluster, random: Random) -> NoReturn:
@@ -36,7 +44,7 @@ async def inject_random_faults(cluster: SimulatedCluster, random: Random) -> NoR
         with suppress(LocalMemberError), ExitStack() as repairs:
             if kind in _NETWORK_FAULTS:
                 _break_network(cluster, kind, host, random, repairs)
-            elif kind == "pause":
+            elif kind == Kind.PAUSE:
                 if not host.is_paused:
                     host.pause()
                     repairs.callback(host.resume)
@@ -53,16 +61,16 @@ async def _disturb_member(
     repairs: ExitStack,
 ) -> None:
     match kind:
-        case "kill":
+        case Kind.KILL:
             repairs.callback(member.launch)
             member.kill()
-        case "stop":
+        case Kind.STOP:
             repairs.callback(member.launch)
             await member.stop()
-        case "slow_disk":
+        case Kind.SLOW_DISK:
             repairs.callback(member.slow_disk, member._disk.delay_seconds)
             member.slow_disk(_log_uniform(random, 0.01, 2.0))
-        case "move_leader":
+        case Kind.MOVE_LEADER:
             await cluster.move_leader(member)
         case "compact":
             await cluster.compact()
@@ -74,11 +82,11 @@ def _break_network(
     other = random.choice([each for each in (*cluster.members, *cluster.hosts) if each is not host])
     link = cluster._link(host, other)
     match kind:
-        case "isolate":
+        case Kind.PARTITION:
             repairs.callback(cluster.isolate(host))
         case "cut":
             repairs.callback(cluster.cut(*random.sample([host, other], 2)))
-        case "delay":
+        case Kind.DELAY:
             repairs.callback(cluster.delay, host, other, link.delay_seconds)
             cluster.delay(host, other, _log_uniform(random, 0.01, 1.0))
         case "limit_bandwidth":

@@ -17,7 +17,7 @@ from tempfile import gettempdir
 from typing import Final
 
 from benchmarks.operations.health import replay
-from benchmarks.operations.health.faults import FAULTS, SLOW_SYNC_MS, Fault
+from benchmarks.operations.health.incidents import INCIDENTS, SLOW_SYNC_MS, Incident
 from benchmarks.operations.health.metrics import draw
 from benchmarks.operations.health.run import PRODUCTION, QUICK, record
 from benchmarks.support import report
@@ -32,7 +32,7 @@ START_INTERVAL_SECONDS: Final = 10.0
 
 def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m benchmarks health", description=__doc__)
-    names = [fault.name for fault in FAULTS]
+    names = [fault.name for fault in INCIDENTS]
     parser.add_argument(
         "--only",
         nargs="+",
@@ -60,7 +60,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     binary = etcd_binary() if options.etcd else None
     name, server = ("etcd", "etcd") if options.etcd else ("bundled", "the bundled server")
     facts = hardware.machine()
-    chosen = [each for each in FAULTS if not options.only or each.name in options.only]
+    chosen = [each for each in INCIDENTS if not options.only or each.name in options.only]
     for fault in list(chosen):
         reason = "" if fault.is_possible else f"{fault.program} is not installed"
         if options.for_rules and not fault.alerts:
@@ -87,7 +87,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     return 0
 
 
-def record_for_rules(chosen: Sequence[Fault], name: str, server: str, binary: Path | None) -> int:
+def record_for_rules(
+    chosen: Sequence[Incident], name: str, server: str, binary: Path | None
+) -> int:
     """Record the faults concurrently in separate processes, and return the exit code."""
     console = report.console()
     exit_code = 0

@@ -11,7 +11,7 @@ from typing import Final
 
 from matplotlib.axes import Axes
 
-from benchmarks.operations.health.faults import Fault
+from benchmarks.operations.health.incidents import Incident
 from benchmarks.operations.health.scrape import Recording, Scrape, by_member, quantile, total
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, FAULT, ORANGE, PALE, RED, TEAL
@@ -154,7 +154,7 @@ ROWS: Final = (
 )
 
 
-def draw(path: Path, title: str, records: Mapping[Fault, Recording], caption: str) -> Path:
+def draw(path: Path, title: str, records: Mapping[Incident, Recording], caption: str) -> Path:
     """Chart all recordings on shared axes, with ``caption`` underneath."""
     height = 75 * len(ROWS) + 110
     heights = [0.7, *(1 for _ in ROWS)]

@@ -9,7 +9,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
-from benchmarks.operations.health.faults import Fault
+from benchmarks.operations.health.incidents import Incident
 from benchmarks.operations.health.scrape import Recording
 from benchmarks.support.report import ROOT
 
@@ -63,7 +63,7 @@ def notation(values: Sequence[float | None]) -> str:
     return " ".join(parts)
 
 
-def write(path: Path, fault: Fault, record: Recording, server: str) -> Path:
+def write(path: Path, fault: Incident, record: Recording, server: str) -> Path:
     """Write a unit test of the alert rules, with the recorded series and the expected alerts."""
     path.parent.mkdir(exist_ok=True)
     names = metrics_in(RULES.read_text())

@@ -1,4 +1,4 @@
-"""One recording of a cluster under load: before, during and after a fault."""
+"""One recording of a cluster under load: before, during and after an incident."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from benchmarks.operations.health.faults import Fault, Target
+from benchmarks.operations.health.incidents import Incident
 from benchmarks.operations.health.load import load_on
 from benchmarks.operations.health.scrape import Recording, recording
 from etcd_pinwheel.server_stub.local import LocalCluster
@@ -29,23 +29,20 @@ PRODUCTION: Final = Pace(10.0, before=40.0, during=180.0, after=20.0)
 """The pace for alert rules, which take minutes to fire."""
 
 
-def record(fault: Fault, pace: Pace, binary: Path | None) -> Recording:
-    """Record a fault on a new three-member cluster."""
-    cluster = LocalCluster(*fault.flags, processes=True, binary=binary, partitions=fault.partitions)
+def record(incident: Incident, pace: Pace, binary: Path | None) -> Recording:
+    """Record an incident on a new three-member cluster."""
+    cluster = LocalCluster(
+        *incident.flags, processes=True, binary=binary, partitions=incident.partitions
+    )
     with cluster:
         leader = cluster.wait_for_leader()
-        victim = next(each for each in cluster if (each is leader) is fault.targets_leader)
-        with load_on(cluster.endpoints) as load:
-            target = Target(cluster, victim, load)
-            with recording(cluster, pace.scrape_every) as recorded:
-                recorded.victim = victim.name
-                time.sleep(pace.before)
-                recorded.injected_at = recorded.now
-                fault.inject(target)
-                try:
-                    time.sleep(max(0.0, pace.before + pace.during - recorded.now))
-                finally:
-                    fault.recover(target)
-                recorded.recovered_at = recorded.now
-                time.sleep(pace.after)
+        victim = next(each for each in cluster if (each is leader) is incident.targets_leader)
+        with load_on(cluster.endpoints) as load, recording(cluster, pace.scrape_every) as recorded:
+            recorded.victim = victim.name
+            time.sleep(pace.before)
+            recorded.injected_at = recorded.now
+            with incident.active(cluster, victim.name, load):
+                time.sleep(max(0.0, pace.before + pace.during - recorded.now))
+            recorded.recovered_at = recorded.now
+            time.sleep(pace.after)
     return recorded

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.operations.health import __main__ as health
-from benchmarks.operations.health.faults import FAULTS
+from benchmarks.operations.health.incidents import INCIDENTS
 from benchmarks.operations.health.metrics import ROWS, draw, increase, p99
 from benchmarks.operations.health.replay import input_series, metrics_in, notation
 from benchmarks.operations.health.scrape import Recording, Scrape, parsed, quantile, total
@@ -88,8 +88,8 @@ def test_only_what_the_rules_use_is_kept() -> None:
 
 
 def test_the_picture(tmp_path: Path) -> None:
-    records = dict.fromkeys(FAULTS, recording())
+    records = dict.fromkeys(INCIDENTS, recording())
     drawn = draw(tmp_path / "drawn.svg", "etcd", records, "today").read_text()
-    assert all(fault.heading in drawn for fault in FAULTS)
+    assert all(fault.heading in drawn for fault in INCIDENTS)
     assert all(f">{row.metric}<" in drawn for row in ROWS)
     assert p99(SYNC)(recording().scrapes["m2"])[0] == (4.0, None)

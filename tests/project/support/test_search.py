@@ -17,8 +17,8 @@ from tests.support.search.plan import (
     FIRST_FEATURE_SEED,
     FIRST_INGRESS_SEED,
     App,
-    Fault,
     Plan,
+    PlannedFault,
     blocking_seeds,
     draw,
 )
@@ -63,7 +63,7 @@ def plant(monkeypatch):
 def test_client_with_every_recipe_survives_a_leader_kill():
     app = App("c1", retry="exactly_once", recipes=tuple(RECIPES))
     record = run(
-        Plan(0, user="app", namespace="tenant/", apps=(app,), faults=(Fault("kill", 2, 3),))
+        Plan(0, user="app", namespace="tenant/", apps=(app,), faults=(PlannedFault("kill", 2, 3),))
     )
     assert check(record) == []
     seen = record.apps[app]
@@ -116,7 +116,7 @@ def test_every_planted_bug_still_applies_and_has_several_plans():
 def test_only_temporary_violations_under_several_faults_are_tolerated(
     rule, faults, is_permanent, expected
 ):
-    plan = Plan(0, faults=(Fault("kill", 1, 2),) * faults)
+    plan = Plan(0, faults=(PlannedFault("kill", 1, 2),) * faults)
     assert is_bug(plan, Violation(rule, None, 0, "", is_permanent)) is expected
 
 
@@ -139,9 +139,9 @@ def test_regret_shows_wins_and_losses():
         assert max(map(len, lines)) <= 80
         return next(int(each.split()[-1]) for each in lines if each.startswith(fault.kind))
 
-    assert regret(Fault("pause", 2, 12, (1,))) < 0
+    assert regret(PlannedFault("pause", 2, 12, (1,))) < 0
     with configuring(timeout=0.5)():
-        assert regret(Fault("latency", 2, 8, (0, 1, 2), "clients", 0.4)) > 0
+        assert regret(PlannedFault("delay", 2, 8, (0, 1, 2), "clients", 0.4)) > 0
 
 
 def test_jobs_report_each_seed_in_order(monkeypatch, capsys):
@@ -155,10 +155,17 @@ def test_shrinking_keeps_only_what_the_failure_needs():
         has_pause = any(fault.kind == "pause" and 1 in fault.targets for fault in plan.faults)
         return has_pause and plan.user and any("lock" in app.recipes for app in plan.apps)
 
-    faults = Fault("kill", 1, 2), Fault("pause", 3, 4, (0, 1, 2)), Fault("compact", 5, 6)
+    faults = (
+        PlannedFault("kill", 1, 2),
+        PlannedFault("pause", 3, 4, (0, 1, 2)),
+        PlannedFault("compact", 5, 6),
+    )
     plan = replace(small_plan(*RECIPES), user="root", access="dns", faults=faults)
     assert shrink(plan, fails) == Plan(
-        0, user="root", apps=(App("c2", recipes=("lock",)),), faults=(Fault("pause", 3, 4, (1,)),)
+        0,
+        user="root",
+        apps=(App("c2", recipes=("lock",)),),
+        faults=(PlannedFault("pause", 3, 4, (1,)),),
     )
 
 
@@ -273,7 +280,7 @@ def test_a_run_that_cannot_be_canceled_leaves_no_patch(monkeypatch):
 
 def test_a_seed_replays_without_log_handlers(monkeypatch):
     apps = (App("c1", is_blocking=True, closes_early=True, recipes=("watch", "lease")),)
-    plan = Plan(0, apps=apps, faults=(Fault("kill", 1, 2),))
+    plan = Plan(0, apps=apps, faults=(PlannedFault("kill", 1, 2),))
     expected = run(plan, faults_only=True).digest()
     monkeypatch.setattr("logging.root.handlers", [])
     assert run(plan, faults_only=True).digest() == expected

@@ -10,7 +10,7 @@ from etcd_pinwheel.client.error_handler import classification
 from etcd_pinwheel.client.error_handler.size_limits import Oversized
 from etcd_pinwheel.client.operations.compare import Compare
 from etcd_pinwheel.client.streams.watch_creations import Creations
-from tests.support.search.plan import App, Fault, Plan
+from tests.support.search.plan import App, Plan, PlannedFault
 from tests.support.search.properties import check
 from tests.support.search.runner import run
 
@@ -30,7 +30,7 @@ BUGS = {
             user="root",
             awaits_token_indexes=True,
             apps=(WRITER, App("late", start_seconds=9, mix="writes")),
-            faults=(Fault("restore", 11, 1, (0, 1, 2), "bump", 1),),
+            faults=(PlannedFault("restore", 11, 1, (0, 1, 2), "bump", 1),),
         ),
     ),
     "grpc_proxy_is_not_recognized": (

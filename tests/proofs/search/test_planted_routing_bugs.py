@@ -6,18 +6,18 @@ import pytest
 
 from etcd_pinwheel import AsyncClient
 from tests.support.search import world
-from tests.support.search.plan import App, Fault, Plan
+from tests.support.search.plan import App, Plan, PlannedFault
 from tests.support.search.properties import PROPERTIES, check
 from tests.support.search.runner import run
 
 APP = App("c1", interval_seconds=0.3, mix="writes", zone=1, recipes=("watch", "lease"))
 CALM = Plan(0, access="zones", apps=(APP,))
-PARTITION = replace(CALM, faults=(Fault("partition_peers", 2, 20, (1,), "two_way"),))
+PARTITION = replace(CALM, faults=(PlannedFault("partition", 2, 20, (1,), "two_way"),))
 EVERY_ZONE = tuple(replace(APP, name=f"c{n}", interval_seconds=2, zone=n) for n in range(3))
-HANG = replace(CALM, apps=EVERY_ZONE, faults=(Fault("pause", 2, 20, (1,)),))
+HANG = replace(CALM, apps=EVERY_ZONE, faults=(PlannedFault("pause", 2, 20, (1,)),))
 # A lease's keep-alive requests would reveal the hung member in time
 WATCH_HANG = replace(HANG, apps=tuple(replace(app, recipes=("watch",)) for app in EVERY_ZONE))
-SLOW = replace(CALM, faults=(Fault("latency", 2, 10, (0, 1, 2), "clients", 0.4),))
+SLOW = replace(CALM, faults=(PlannedFault("delay", 2, 10, (0, 1, 2), "clients", 0.4),))
 
 
 def with_short_timeout(settings):

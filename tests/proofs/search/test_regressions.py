@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.support.search.plan import App, Fault, Plan, draw
+from tests.support.search.plan import App, Plan, PlannedFault, draw
 from tests.support.search.properties import PROPERTIES, check
 from tests.support.search.runner import run
 
@@ -24,7 +24,7 @@ PLANS = {
                 App("c5"),
                 App("c6"),
             ),
-            faults=(Fault("wipe", 2.8, 24.8, variant="stray"),),
+            faults=(PlannedFault("wipe", 2.8, 24.8, variant="stray"),),
         ),
     ),
     "stray_member_at_startup": (
@@ -42,8 +42,8 @@ PLANS = {
                 ),
             ),
             faults=(
-                Fault("partition_clients", 5.4, 26.2, targets=(0, 1), variant="two_way"),
-                Fault("wipe", 9.9, 28.6, targets=(2,), variant="stray"),
+                PlannedFault("black_hole", 5.4, 26.2, targets=(0, 1), variant="two_way"),
+                PlannedFault("wipe", 9.9, 28.6, targets=(2,), variant="stray"),
             ),
         ),
     ),
@@ -54,8 +54,8 @@ PLANS = {
             user="root",
             apps=(App("c3", is_new=True),),
             faults=(
-                Fault("wipe", 2.4, 18.5, targets=(2,), variant="stray"),
-                Fault("latency", 10.0, 13.1, variant="clients", amount=1.6),
+                PlannedFault("wipe", 2.4, 18.5, targets=(2,), variant="stray"),
+                PlannedFault("delay", 10.0, 13.1, variant="clients", amount=1.6),
             ),
         ),
     ),
@@ -64,7 +64,7 @@ PLANS = {
         Plan(
             93,
             apps=(App("c3"),),
-            faults=(Fault("restore", 6.9, 11.0, targets=(1,), variant="plain", amount=1.2),),
+            faults=(PlannedFault("restore", 6.9, 11.0, targets=(1,), variant="plain", amount=1.2),),
         ),
     ),
     "one_address_partitioned_member": (
@@ -73,7 +73,7 @@ PLANS = {
             51,
             access="load_balancer",
             apps=(App("c2"),),
-            faults=(Fault("partition_peers", 3.9, 15.9, variant="one_link"),),
+            faults=(PlannedFault("partition", 3.9, 15.9, variant="one_link"),),
         ),
     ),
     "one_address_hung_member": (
@@ -82,7 +82,7 @@ PLANS = {
             13,
             access="load_balancer",
             apps=(App("c4", interval_seconds=6.3, recipes=("lease",)),),
-            faults=(Fault("pause", 7.6, 11.5, targets=(2,)),),
+            faults=(PlannedFault("pause", 7.6, 11.5, targets=(2,)),),
         ),
     ),
     "one_address_learner": (
@@ -91,7 +91,7 @@ PLANS = {
             261,
             access="load_balancer",
             apps=(App("c2", is_new=True, mix="writes"),),
-            faults=(Fault("add_member", 10.1, 12.6, variant="learner"),),
+            faults=(PlannedFault("add_member", 10.1, 12.6, variant="learner"),),
         ),
     ),
     "one_address_never_retries": (
@@ -101,8 +101,8 @@ PLANS = {
             access="dns",
             apps=(App("c2", interval_seconds=0.19, retry="at_least_once"),),
             faults=(
-                Fault("kill", 2.1, 16.5, targets=(1,)),
-                Fault("move_leader", 7.7, 27.1, targets=(1,), variant="drops"),
+                PlannedFault("kill", 2.1, 16.5, targets=(1,)),
+                PlannedFault("move_leader", 7.7, 27.1, targets=(1,), variant="drops"),
             ),
         ),
     ),
@@ -113,8 +113,8 @@ PLANS = {
             peer_latency_seconds=0.002,
             apps=(App("c5", interval_seconds=1.7, mix="writes"),),
             faults=(
-                Fault("partition_peers", 2.9, 1.5, variant="inbound"),
-                Fault("partition_peers", 11.2, 21.3, targets=(2,), variant="two_way"),
+                PlannedFault("partition", 2.9, 1.5, variant="inbound"),
+                PlannedFault("partition", 11.2, 21.3, targets=(2,), variant="two_way"),
             ),
         ),
     ),
@@ -123,7 +123,7 @@ PLANS = {
         Plan(
             158,
             apps=(App("c2", interval_seconds=2.4, is_new=True),),
-            faults=(Fault("partition_peers", 2.4, 11.1, targets=(2,), variant="outbound"),),
+            faults=(PlannedFault("partition", 2.4, 11.1, targets=(2,), variant="outbound"),),
         ),
     ),
     "exactly_once_on_slow_disks": (
@@ -139,7 +139,11 @@ PLANS = {
                     view_timeout_seconds=8.0,
                 ),
             ),
-            faults=(Fault("slow_disk", 11.9, 28.5, targets=(0, 1, 2), variant="slow", amount=1.9),),
+            faults=(
+                PlannedFault(
+                    "slow_disk", 11.9, 28.5, targets=(0, 1, 2), variant="slow", amount=1.9
+                ),
+            ),
         ),
     ),
     "slow_request_cut_short": (
@@ -148,7 +152,9 @@ PLANS = {
             213,
             peer_latency_seconds=0.03,
             apps=(App("c3", interval_seconds=5.0, mix="writes", retry="at_least_once", zone=2),),
-            faults=(Fault("slow_disk", 3.6, 25.6, targets=(0, 1, 2), variant="slow", amount=2.0),),
+            faults=(
+                PlannedFault("slow_disk", 3.6, 25.6, targets=(0, 1, 2), variant="slow", amount=2.0),
+            ),
         ),
     ),
     "held_writes_outlast_stall": (
@@ -158,8 +164,8 @@ PLANS = {
             size=1,
             apps=(App("c3", interval_seconds=0.47, mix="writes"),),
             faults=(
-                Fault("slow_disk", 2.9, 3.5, variant="slow", amount=0.36),
-                Fault("pause", 3.1, 26.2),
+                PlannedFault("slow_disk", 2.9, 3.5, variant="slow", amount=0.36),
+                PlannedFault("pause", 3.1, 26.2),
             ),
         ),
     ),
@@ -172,7 +178,7 @@ PLANS = {
                 App(f"c{n}", interval_seconds=6.4, mix="writes", recipes=("watch",))
                 for n in range(6)
             ),
-            faults=(Fault("partition_clients", 9.1, 14.8, targets=(1, 2), variant="two_way"),),
+            faults=(PlannedFault("black_hole", 9.1, 14.8, targets=(1, 2), variant="two_way"),),
         ),
     ),
     "one_slow_call_blinds_checks": (
@@ -183,7 +189,7 @@ PLANS = {
                 App("c1", recipes=("jobs",)),
                 App("c5", idle_after_seconds=14.4, recipes=("watch", "jobs")),
             ),
-            faults=(Fault("latency", 8.1, 14.6, targets=(1,), variant="peers", amount=0.52),),
+            faults=(PlannedFault("delay", 8.1, 14.6, targets=(1,), variant="peers", amount=0.52),),
         ),
     ),
     "stream_checks_stay_backed_off": (
@@ -192,7 +198,7 @@ PLANS = {
             128,
             access="zones",
             apps=(App("c4", recipes=("watch",)),),
-            faults=(Fault("latency", 11.6, 23.5, variant="peers", amount=0.12),),
+            faults=(PlannedFault("delay", 11.6, 23.5, variant="peers", amount=0.12),),
         ),
     ),
     "slow_write_diverts_writes": (
@@ -201,7 +207,7 @@ PLANS = {
             91,
             access="zones",
             apps=(App("c6", interval_seconds=0.24, mix="writes"),),
-            faults=(Fault("slow_disk", 10.5, 21.7, variant="slow", amount=1.1),),
+            faults=(PlannedFault("slow_disk", 10.5, 21.7, variant="slow", amount=1.1),),
         ),
     ),
     "streams_delay_graceful_stop": (
@@ -209,7 +215,7 @@ PLANS = {
         Plan(
             227,
             apps=(App("c6", recipes=("lease",)),),
-            faults=(Fault("restart", 3.6, 20.2, targets=(1,)),),
+            faults=(PlannedFault("rolling_restart", 3.6, 20.2, targets=(1,)),),
         ),
     ),
     "move_leader_retry_is_dropped": (
@@ -218,7 +224,7 @@ PLANS = {
             701,
             peer_latency_seconds=0.03,
             apps=(App("c1", interval_seconds=0.22, mix="writes"),),
-            faults=(Fault("move_leader", 5.2, 17.1, targets=(2,), variant="drops"),),
+            faults=(PlannedFault("move_leader", 5.2, 17.1, targets=(2,), variant="drops"),),
         ),
     ),
     "timer_outlives_close": (
@@ -226,7 +232,7 @@ PLANS = {
         Plan(
             87,
             apps=(App("c3", is_new=True),),
-            faults=(Fault("partition_clients", 5.8, 28.7, targets=(1,), variant="outbound"),),
+            faults=(PlannedFault("black_hole", 5.8, 28.7, targets=(1,), variant="outbound"),),
         ),
     ),
     "candidates_back_off_too_far": (
@@ -236,8 +242,8 @@ PLANS = {
             access="checked_load_balancer",
             apps=(App("c5", interval_seconds=1.5, mix="reads", recipes=("lock",)),),
             faults=(
-                Fault("partition_clients", 7.3, 10.2, targets=(1,), variant="inbound"),
-                Fault("partition_clients", 8.4, 21.2, targets=(0, 2), variant="two_way"),
+                PlannedFault("black_hole", 7.3, 10.2, targets=(1,), variant="inbound"),
+                PlannedFault("black_hole", 8.4, 21.2, targets=(0, 2), variant="two_way"),
             ),
         ),
     ),
@@ -247,7 +253,7 @@ PLANS = {
             354,
             peer_latency_seconds=0.03,
             apps=(App("c6", interval_seconds=0.19, recipes=("watch",)),),
-            faults=(Fault("pause_clients", 6.9, 17.4), Fault("kill", 9.2, 20.2)),
+            faults=(PlannedFault("pause_clients", 6.9, 17.4), PlannedFault("kill", 9.2, 20.2)),
         ),
     ),
     "held_writes_go_to_unproven_members": (
@@ -261,8 +267,8 @@ PLANS = {
                 App("c3", interval_seconds=0.25, mix="writes", recipes=("watch", "cache", "lease")),
             ),
             faults=(
-                Fault("pause", 6.3, 24.3, targets=(0, 1, 2)),
-                Fault("slow_disk", 7.4, 29.5, variant="stalled", amount=0.75),
+                PlannedFault("pause", 6.3, 24.3, targets=(0, 1, 2)),
+                PlannedFault("slow_disk", 7.4, 29.5, variant="stalled", amount=0.75),
             ),
         ),
     ),
@@ -277,9 +283,11 @@ PLANS = {
                 App("c6", interval_seconds=2.0, zone=1),
             ),
             faults=(
-                Fault("latency", 7.1, 4.5, targets=(1,), variant="peers", amount=0.25),
-                Fault("move_leader", 8.2, 23.9, targets=(1,), variant="drops"),
-                Fault("slow_disk", 9.6, 13.0, targets=(1, 2), variant="stalled", amount=0.39),
+                PlannedFault("delay", 7.1, 4.5, targets=(1,), variant="peers", amount=0.25),
+                PlannedFault("move_leader", 8.2, 23.9, targets=(1,), variant="drops"),
+                PlannedFault(
+                    "slow_disk", 9.6, 13.0, targets=(1, 2), variant="stalled", amount=0.39
+                ),
             ),
         ),
     ),
@@ -289,7 +297,7 @@ PLANS = {
             749,
             access="dns",
             apps=(App("c6", interval_seconds=1.1, mix="writes", large_bytes=310000),),
-            faults=(Fault("bandwidth", 4.3, 20.4, variant="clients", amount=34000.0),),
+            faults=(PlannedFault("bandwidth", 4.3, 20.4, variant="clients", amount=34000.0),),
         ),
     ),
     "checks_miss_a_narrow_peer_link": (
@@ -308,7 +316,9 @@ PLANS = {
                     recipes=("watch",),
                 ),
             ),
-            faults=(Fault("bandwidth", 9.6, 22.2, targets=(2,), variant="peers", amount=60000.0),),
+            faults=(
+                PlannedFault("bandwidth", 9.6, 22.2, targets=(2,), variant="peers", amount=60000.0),
+            ),
         ),
     ),
 }

@@ -6,9 +6,10 @@ from etcd_pinwheel import AsyncClient
 from etcd_pinwheel.benchmarks.failover import faults, measures
 from etcd_pinwheel.benchmarks.failover.audit import violations
 from etcd_pinwheel.benchmarks.failover.clients import HEALTH_AWARE, PINNED_MULTI, ROUND_ROBIN
-from etcd_pinwheel.benchmarks.failover.scenario import Fault, Kind, Scenario
+from etcd_pinwheel.benchmarks.failover.scenario import Scenario
 from etcd_pinwheel.benchmarks.failover.schema import with_options
 from etcd_pinwheel.benchmarks.failover.simulated import run_simulated
+from etcd_pinwheel.server_stub.faults import Fault, Kind
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 

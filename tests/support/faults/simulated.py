@@ -3,13 +3,15 @@
 import asyncio
 import inspect
 from contextlib import contextmanager
-from enum import StrEnum, auto
 from itertools import count
 
 import pytest
 
 from etcd_pinwheel import AsyncClient, CallError, OutcomeUnknown
+from etcd_pinwheel.server_stub.faults import LEADER
+from etcd_pinwheel.server_stub.simulation.member_faults import SimulatedFaults
 from tests.support.effort import scaled
+from tests.support.faults.kinds import BLACK_HOLE, PARTITION, PAUSE
 from tests.support.faults.staging import serves_stream
 
 simulated = pytest.mark.etcd_simulation(seeds=scaled(1, 5), deadline_seconds=300)
@@ -95,47 +97,22 @@ async def settle(cluster, without=None):
             await client.get("k")
 
 
-class Fault(StrEnum):
-    """A fault of a follower, or of the leader if the name says so."""
-
-    KILLED = auto()
-    LEADER_KILLED = auto()
-    STOPPED = auto()
-    PAUSED = auto()
-    BLACK_HOLE = auto()
-    """The network drops the packets between the member and the test's host."""
-    PARTITIONED = auto()
-    """The member reaches clients, but not its peers."""
-
-    async def assign_role(self, cluster, member):
-        """Make a member the leader or a follower, as the fault requires."""
-        if self is Fault.LEADER_KILLED:
-            await cluster.move_leader(member)
-        elif member is cluster.leader():
-            await cluster.move_leader(followers(cluster)[0])
-
-    async def inject(self, cluster, member):
-        """Start the fault, and wait for a new leader if it takes one."""
-        match self:
-            case Fault.KILLED:
-                member.kill()
-            case Fault.LEADER_KILLED:
-                member.kill()
-                await cluster.wait_for_leader(ELECTION)
-            case Fault.STOPPED:
-                await member.stop()
-            case Fault.PAUSED:
-                member.pause()
-            case Fault.BLACK_HOLE:
-                cluster.cut(cluster.app, member, two_way=True)
-            case Fault.PARTITIONED:
-                cluster.isolate(member)
+async def assign_role(cluster, member, fault):
+    """Make a member the leader or a follower, as the fault's target requires."""
+    if fault.target == LEADER:
+        await cluster.move_leader(member)
+    elif member is cluster.leader():
+        await cluster.move_leader(followers(cluster)[0])
 
 
-CLOSING_FAULTS = (Fault.KILLED, Fault.LEADER_KILLED, Fault.STOPPED)
-"""The faults that close the client's connection."""
-SILENT_FAULTS = (Fault.PAUSED, Fault.BLACK_HOLE, Fault.PARTITIONED)
-WATCH_FAILOVER = {Fault.PAUSED: 3.5, Fault.BLACK_HOLE: 3.5, Fault.PARTITIONED: 6.0}
+async def inject(cluster, member, fault):
+    """Start a fault, and wait for a new leader if it takes one."""
+    await SimulatedFaults(cluster).inject(member.name, fault)
+    if fault.target == LEADER:
+        await cluster.wait_for_leader(ELECTION)
+
+
+WATCH_FAILOVER = {PAUSE: 3.5, BLACK_HOLE: 3.5, PARTITION: 6.0}
 """The documented seconds in which an idle watch leaves a follower, with default settings."""
 
 

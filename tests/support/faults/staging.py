@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -110,40 +110,6 @@ def behind_proxies(cluster: LocalCluster) -> Iterator[Stage]:
             cluster,
             {each.name: stack.enter_context(FaultProxy(each.endpoint)) for each in cluster},
         )
-
-
-@dataclass(frozen=True)
-class Fault:
-    """A fault of one member, and how to undo it."""
-
-    name: str
-    inject: Callable[[Stage, AnyMember], object]
-    undo: Callable[[Stage, AnyMember], object]
-    of_leader: bool = False
-    proxied: bool = False
-
-
-def _start(_: Stage, member: AnyMember) -> None:
-    member.start()
-
-
-FAULTS: Final = (
-    Fault("killed", lambda _, member: member.kill(), _start),
-    Fault("leader_killed", lambda _, member: member.kill(), _start, of_leader=True),
-    Fault("stopped", lambda _, member: member.stop(), _start),
-    Fault("paused", lambda _, member: member.pause(), lambda _, member: member.resume()),
-    Fault(
-        "black_hole",
-        lambda stage, member: stage.proxies[member.name].stall(),
-        lambda stage, member: stage.proxies[member.name].heal(),
-        proxied=True,
-    ),
-    Fault(
-        "partitioned",
-        lambda stage, member: stage.cluster.isolate(member),
-        lambda stage, _: stage.cluster.heal(),
-    ),
-)
 
 
 def serves_stream(client: Any, url: str) -> bool:

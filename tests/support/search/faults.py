@@ -1,4 +1,7 @@
-"""The kinds of faults. Each is a coroutine that injects its fault, waits, and repairs it."""
+"""The search's faults. Each is a coroutine that injects its fault, waits, and repairs it.
+
+Those that server_stub/faults.py also has keep its names, and add variants such as one-way cuts.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -18,7 +21,7 @@ BUMP_REVISIONS = 1_000_000
 DIRECTIONS = ("two_way", "resets", "inbound", "outbound")
 
 
-class Kind(NamedTuple):
+class Injector(NamedTuple):
     inject: Callable
     weight: int
     variants: tuple
@@ -32,7 +35,7 @@ def kind(weight=1, variants=(None,), amounts=None):
     """Register a kind of fault, with its relative frequency and the values to draw from."""
 
     def register(function):
-        KINDS[function.__name__] = Kind(function, weight, variants, amounts)
+        KINDS[function.__name__] = Injector(function, weight, variants, amounts)
         return function
 
     return register
@@ -72,7 +75,7 @@ async def stop(world, fault, members):
 
 
 @kind()
-async def restart(world, fault, members):
+async def rolling_restart(world, fault, members):
     """Restart the members one at a time."""
     for member in members:
         async with _launched_afterward(world, [member]):
@@ -129,18 +132,18 @@ async def _launched_afterward(world, members):
 
 
 @kind(weight=3, variants=(*DIRECTIONS, "one_link"))
-async def partition_peers(world, fault, members):
+async def partition(world, fault, members):
     links = _links(world, members, "peers")
     await _cut(world, fault, links[:1] if fault.variant == "one_link" else links)
 
 
 @kind(weight=2, variants=DIRECTIONS)
-async def partition_clients(world, fault, members):
+async def black_hole(world, fault, members):
     await _cut(world, fault, _links(world, members, "clients"))
 
 
 @kind(weight=2, variants=("peers", "clients"), amounts=(0.02, 2))
-async def latency(world, fault, members):
+async def delay(world, fault, members):
     """Delay the links by ``amount`` seconds in each direction."""
     usual = world.plan.peer_latency_seconds if fault.variant == "peers" else 0
     await _degrade(world, fault, members, world.cluster.delay, usual)

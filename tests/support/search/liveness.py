@@ -157,10 +157,10 @@ def _check_maintenance(record):
     if record.plan.size == 1:
         return
     for start, end, name in () if record.plan.has_grpc_balancer else record.stops:
-        if end - start > STOP_SECONDS and kinds(start, end) == ["restart"]:
+        if end - start > STOP_SECONDS and kinds(start, end) == ["rolling_restart"]:
             yield Violation("liveness.stop", None, start, f"{name} took {end - start:.1f} s")
     for call in record.calls:
-        if call.error and kinds(call.start, call.end) in (["restart"], ["move_leader"]):
+        if call.error and kinds(call.start, call.end) in (["rolling_restart"], ["move_leader"]):
             was_in_flight = call.is_write and call.is_unknown and call.error.attempts == 1
             if has_failed(record, call) and not was_in_flight:
                 yield Violation("liveness.maintenance", call.app, call.start, str(call))

@@ -74,7 +74,7 @@ class App:
 
 
 @dataclass(frozen=True)
-class Fault:
+class PlannedFault:
     """A fault. The function of its kind in faults.py explains ``variant`` and ``amount``."""
 
     kind: str
@@ -105,7 +105,7 @@ class Plan:
     stream_timeout_seconds: float | None = None
     """The age at which a gRPC balancer cuts a stream."""
     apps: tuple[App, ...] = ()
-    faults: tuple[Fault, ...] = ()
+    faults: tuple[PlannedFault, ...] = ()
 
     def has_fault(self, kind):
         return any(fault.kind == kind for fault in self.faults)
@@ -274,12 +274,12 @@ def _configure(dice, app, plan):
 
 def _draw_targeted_fault(dice, size):
     """Return a fault that lets leases expire, a follower lag or every member restart, or None."""
-    kinds = {None: 16, "partition_clients": 3, "pause_clients": 1, "latency": 2, "restart": 2}
+    kinds = {None: 16, "black_hole": 3, "pause_clients": 1, "delay": 2, "rolling_restart": 2}
     kind = dice.pick("kind", kinds)
     if kind is None:
         return None
     fault = replace(_draw_fault(dice, size, kind), seconds=dice.uniform("seconds", 5, 20))
-    if kind == "latency":
+    if kind == "delay":
         return replace(fault, targets=(size - 1,), variant="peers")
     return replace(fault, targets=tuple(range(size)))
 
@@ -310,7 +310,7 @@ def _draw_fault(dice, size, name=None):
     name = name or dice.pick("kind", {name: kind.weight for name, kind in KINDS.items()})
     kind = KINDS[name]
     count = min(size, dice.pick("count", {1: 5, 2: 1, math.inf: 3}))
-    return Fault(
+    return PlannedFault(
         name,
         start_seconds=dice.uniform("start", 2, 12),
         seconds=dice.uniform("seconds", *dice.pick("length", {(0.2, 5): 1, (8, 30): 4})),

@@ -158,7 +158,7 @@ def balances(plan, _):
 def loses_a_member(plan, _):
     """Return whether one member stops responding or committing, while the others keep serving."""
     return any(
-        fault.kind in ("pause", "partition_clients", "partition_peers", "slow_disk")
+        fault.kind in ("pause", "black_hole", "partition", "slow_disk")
         and fault.variant != "resets"
         and len(fault.targets) == 1
         and fault.seconds >= 8
@@ -166,10 +166,8 @@ def loses_a_member(plan, _):
     )
 
 
-is_isolated = suffers("partition_clients", seconds=11, on_all=True)
-has_an_outage = suffers(
-    "partition_clients", "partition_peers", "pause", "kill", "stop", seconds=8, on_all=True
-)
+is_isolated = suffers("black_hole", seconds=11, on_all=True)
+has_an_outage = suffers("black_hole", "partition", "pause", "kill", "stop", seconds=8, on_all=True)
 
 
 # Wrappers
@@ -346,7 +344,7 @@ BUGS = {
     ),
     "lease_is_trusted_for_two_ttls": Bug(
         "safety.lease",
-        all_of(uses("leased_key"), suffers("partition_clients", "pause_clients", on_all=True)),
+        all_of(uses("leased_key"), suffers("black_hole", "pause_clients", on_all=True)),
         wrapping("client.streams.keep_alive.Renewal.record_response", with_two_ttls),
     ),
     "key_ttl_is_ignored": Bug(
@@ -537,7 +535,7 @@ BUGS = {
     ),
     "leader_change_fails_writes": Bug(
         "liveness.call",
-        all_of(writes_often, balances, suffers("restart", "move_leader", "restore")),
+        all_of(writes_often, balances, suffers("rolling_restart", "move_leader", "restore")),
         wrapping("AsyncNamespace.put", only_in_the_first_term),
     ),
     "watch_stalls_after_an_outage": Bug(
@@ -547,17 +545,17 @@ BUGS = {
     ),
     "leader_transfer_fails_writes": Bug(
         "liveness.maintenance",
-        all_of(writes_often, balances, suffers("restart", "move_leader")),
+        all_of(writes_often, balances, suffers("rolling_restart", "move_leader")),
         wrapping("AsyncNamespace.put", only_in_the_first_term),
     ),
     "streams_ignore_goaway": Bug(
         "liveness.stop",
-        all_of(balances, suffers("restart")),
+        all_of(balances, suffers("rolling_restart")),
         returning("client.channel.pool.Pool._review_streams"),
     ),
     "writes_never_follow_a_new_leader": Bug(
         "recovery.call",
-        all_of(writes_often, suffers("kill", "stop", "restart", on_all=True)),
+        all_of(writes_often, suffers("kill", "stop", "rolling_restart", on_all=True)),
         wrapping("AsyncNamespace.put", only_in_the_first_term),
     ),
     "streams_are_not_checked": Bug(

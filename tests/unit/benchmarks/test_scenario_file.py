@@ -11,8 +11,9 @@ from hypothesis import strategies as st
 from etcd_pinwheel import ConfigError
 from etcd_pinwheel.benchmarks.failover import faults, schema
 from etcd_pinwheel.benchmarks.failover.random_faults import DEFAULT_BASE, random_schedule
-from etcd_pinwheel.benchmarks.failover.scenario import ROLES, Cluster, Fault, Kind, Via
+from etcd_pinwheel.benchmarks.failover.scenario import Cluster, Via
 from etcd_pinwheel.benchmarks.failover.scenario_file import format_scenario, read_scenario
+from etcd_pinwheel.server_stub.faults import ROLES, Fault, Kind
 from tests.support.benchmarks.failover_runs import documented_scenario
 from tests.support.paths import ROOT
 

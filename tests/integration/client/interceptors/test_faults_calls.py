@@ -3,6 +3,7 @@
 tests/simulated covers every policy, and how long failover takes.
 """
 
+import asyncio
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -12,8 +13,10 @@ from uuid import uuid4
 import pytest
 
 from etcd_pinwheel import CallError, NoLeader, NotSent, OutcomeUnknown
+from etcd_pinwheel.server_stub.faults import LEADER
+from etcd_pinwheel.server_stub.local.member_faults import LocalFaults
+from tests.support.faults.kinds import BLACK_HOLE, FAULTS
 from tests.support.faults.staging import (
-    FAULTS,
     SOON,
     Stage,
     behind_proxies,
@@ -46,7 +49,9 @@ def cluster(cluster_of, make):
 @pytest.fixture
 def stage(cluster, fault):
     with ExitStack() as stack:
-        yield stack.enter_context(behind_proxies(cluster)) if fault.proxied else Stage(cluster)
+        yield (
+            stack.enter_context(behind_proxies(cluster)) if fault == BLACK_HOLE else Stage(cluster)
+        )
 
 
 def wait_until_all_eligible(client):
@@ -102,22 +107,25 @@ def load(client):
     assert acknowledged <= set(seen) <= acknowledged | unknown
 
 
-@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.name)
+@pytest.mark.parametrize("fault", FAULTS, ids=str)
 def test_calls_and_streams_leave_a_faulted_member_until_it_recovers(fault, stage, connect):
-    client = warm_client(connect, stage.endpoints)
+    client, faults = (
+        warm_client(connect, stage.endpoints),
+        LocalFaults(stage.cluster, stage.proxies),
+    )
     with load(client):
         url, *_ = eventually(lambda: [u for u in client.endpoints if serves_stream(client, u)])
         member = stage.member_at(url)
-        if fault.of_leader != (stage.cluster.wait_for_leader() is member):
-            stage.lead(member if fault.of_leader else stage.others(member)[0])
+        if (fault.target == LEADER) != (stage.cluster.wait_for_leader() is member):
+            stage.lead(member if fault.target == LEADER else stage.others(member)[0])
         lease = client.lease(TTL).open()
-        fault.inject(stage, member)
+        asyncio.run(faults.inject(member.name, fault))
         settle(stage.cluster, without=member)
         eventually(lambda: not client.endpoints[url].status.eligible)
         for number in range(6):
             client.put("leased", str(number), lease=lease)
         assert client.leases.keep_alive_once(lease.id) == TTL
-    fault.undo(stage, member)
+    asyncio.run(faults.repair(member.name, fault))
     wait_until_all_eligible(client)
     assert not lease.lost.is_set()
     client.close()

@@ -8,10 +8,11 @@ from random import Random
 import pytest
 
 from etcd_pinwheel import AsyncClient, CallError
-from tests.support.faults.simulated import Fault, followers, now, simulated
+from tests.support.faults.kinds import PARTITION, PAUSE
+from tests.support.faults.simulated import followers, inject, now, simulated
 
 pytestmark = simulated
-faults = pytest.mark.parametrize("fault", [Fault.PAUSED, Fault.PARTITIONED])
+faults = pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
 
 INTERVAL_SECONDS = 0.04
 WARM_UP_ROUNDS, FAULT_ROUNDS = 50, 75
@@ -54,7 +55,7 @@ async def failed_share(cluster, host, fault, member):
 
     task = host.create_task(application())
     await is_warm.wait()
-    await fault.inject(cluster, member)
+    await inject(cluster, member, fault)
     results = (await task)[2 * WARM_UP_ROUNDS :]
     return sum(isinstance(each, CallError) for each in results) / len(results)
 

@@ -8,19 +8,20 @@ import pytest
 
 from etcd_pinwheel import CallError, NotSent, TimedOut
 from etcd_pinwheel.client.channel.checks import health
+from tests.support.faults.kinds import PARTITION, PAUSE
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
     WATCH_FAILOVER,
-    Fault,
     followers,
+    inject,
     simulated,
     until,
     warm,
 )
 
 pytestmark = simulated
-faults = pytest.mark.parametrize("fault", [Fault.PAUSED, Fault.PARTITIONED])
+faults = pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
 
 
 @pytest.fixture
@@ -48,7 +49,7 @@ def sockets(cluster):
 @pytest.mark.parametrize("call", ["get", "get_prefix", "put"])
 async def test_a_call_completes_on_a_new_connection(cluster, connect, member, front, fault, call):
     client = await warm(connect(front.endpoint, retry="exactly_once", timeout=60))
-    await fault.inject(cluster, member)
+    await inject(cluster, member, fault)
     front.backends = list(cluster)
     async with asyncio.timeout(3):
         await getattr(client, call)("k")
@@ -66,7 +67,7 @@ async def test_a_second_load_balancer_does_not_prevent_failover(
     if is_down:
         cluster.isolate(second, resets=True)
     client = await warm(connect([front.endpoint, second.endpoint], retry="exactly_once"))
-    await fault.inject(cluster, member)
+    await inject(cluster, member, fault)
     front.backends = second.backends = followers(cluster)[1:]
     assert (await client.put("k", "v", timeout=3)).header.member_id != member.id
 
@@ -79,7 +80,7 @@ async def test_streams_move_although_candidates_land_on_the_same_member(
     async with client.watch("w") as watch, client.lease(10) as lease:
         await asyncio.sleep(3)
         before = sockets(cluster)
-        await fault.inject(cluster, member)
+        await inject(cluster, member, fault)
         await writer.put("w", "v")
         await until(lambda: count(cluster, "forwarded") > 2, WATCH_FAILOVER[fault])
         front.backends = [cluster.leader()]
@@ -93,7 +94,7 @@ async def test_streams_move_although_candidates_land_on_the_same_member(
 async def test_a_new_client_leaves_the_member_that_it_reaches_first(
     cluster, connect, member, front, fault
 ):
-    await fault.inject(cluster, member)
+    await inject(cluster, member, fault)
     await asyncio.sleep(3)
     put = asyncio.create_task(connect(front.endpoint).put("k", "v", timeout=2))
     await asyncio.sleep(PROMPT)
@@ -170,7 +171,7 @@ async def test_closing_the_client_closes_its_candidates(cluster, connect, member
     client = await warm(connect(front.endpoint))
     await client.watch("w").open()
     member.pause()
-    await until(lambda: count(cluster, "forwarded") > 1, WATCH_FAILOVER[Fault.PAUSED])
+    await until(lambda: count(cluster, "forwarded") > 1, WATCH_FAILOVER[PAUSE])
     async with asyncio.timeout(PROMPT):
         await client.close()
     await asyncio.sleep(0.01)

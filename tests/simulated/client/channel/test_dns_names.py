@@ -17,12 +17,14 @@ from etcd_pinwheel import (
 )
 from etcd_pinwheel.balancers import HealthAware
 from etcd_pinwheel.client.balancing import BUILT_IN
+from tests.support.faults.kinds import SILENT_FAULTS
 from tests.support.faults.simulated import (
     PROMPT,
-    SILENT_FAULTS,
     WATCH_FAILOVER,
     Load,
+    assign_role,
     followers,
+    inject,
     others,
     simulated,
     until,
@@ -86,14 +88,14 @@ def failures_logged(cluster):
     return [each for each in cluster.timeline if each.name == "endpoint_failing"]
 
 
-@pytest.mark.parametrize("fault", SILENT_FAULTS)
+@pytest.mark.parametrize("fault", SILENT_FAULTS, ids=str)
 async def test_requests_and_watches_leave_a_silent_member(cluster, etcd, direct, fault):
     async with (await warm(etcd)).watch("k") as watch:
         (member,) = (each for each in cluster if view_of(etcd, each).streams)
-        await fault.assign_role(cluster, member)
+        await assign_role(cluster, member, fault)
         await warm(direct)
         await watch.next_event(PROMPT)
-        await fault.inject(cluster, member)
+        await inject(cluster, member, fault)
         await direct.put("k", "after")
         assert (await watch.next_event(WATCH_FAILOVER[fault])).text == "after"
     async with Load(etcd) as load:
@@ -225,7 +227,7 @@ async def test_a_replaced_pod_is_found_while_the_others_work(cluster, etcd, dns)
 
 
 @pytest.mark.parametrize("size", [1, 3])
-@pytest.mark.parametrize("fault", ["failed", "empty", "hung"])
+@pytest.mark.parametrize("fault", ["failed", "empty", "hung"], ids=str)
 async def test_a_bad_lookup_keeps_the_known_addresses(cluster, etcd, dns, fault, size):
     del dns.hosts[size:]
     await warm(etcd)
@@ -238,7 +240,7 @@ async def test_a_bad_lookup_keeps_the_known_addresses(cluster, etcd, dns, fault,
     await asyncio.wait_for(etcd.close(), PROMPT)
 
 
-@pytest.mark.parametrize("fault", ["failed", "empty", "hung"])
+@pytest.mark.parametrize("fault", ["failed", "empty", "hung"], ids=str)
 async def test_an_unresolved_name_is_the_reason_for_a_failed_call(etcd, dns, fault):
     dns.fault = fault
     for call in (etcd.get, etcd.maintenance.status):

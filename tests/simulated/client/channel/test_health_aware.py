@@ -6,13 +6,13 @@ import pytest
 
 from etcd_pinwheel import NotSent, StaleRead, TimedOut
 from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
+from tests.support.faults.kinds import KILL, SILENT_FAULTS
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
-    SILENT_FAULTS,
-    Fault,
     Load,
     followers,
+    inject,
     raises_after,
     recover,
     simulated,
@@ -38,11 +38,11 @@ async def reads_served(client, member, count, **options):
     return view_of(client, member).calls - before
 
 
-@pytest.mark.parametrize("fault", [Fault.KILLED, *SILENT_FAULTS])
+@pytest.mark.parametrize("fault", [KILL, *SILENT_FAULTS], ids=str)
 async def test_a_faulted_follower_is_ejected_and_readmitted_under_load(cluster, etcd, fault):
     member = followers(cluster)[0]
     async with Load(await warm(etcd)) as load:
-        await fault.inject(cluster, member)
+        await inject(cluster, member, fault)
         await until(lambda: not view_of(etcd, member).status.eligible, 4)
         ejected_at = load.started
         await load.progress(40)

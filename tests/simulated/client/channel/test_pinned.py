@@ -3,9 +3,11 @@
 import pytest
 
 from etcd_pinwheel import TimedOut
+from tests.support.faults.kinds import KILL, PARTITION, PAUSE
 from tests.support.faults.simulated import (
     PROMPT,
-    Fault,
+    assign_role,
+    inject,
     others,
     pinned,
     raises_after,
@@ -24,13 +26,13 @@ LONG_HOLD = {"dial_timeout_seconds": 60}
 """Options of pinned_single that keep an endpoint on the unhealthy list until the test ends."""
 
 
-@pytest.fixture(params=[Fault.PAUSED, Fault.PARTITIONED])
+@pytest.fixture(params=[PAUSE, PARTITION], ids=str)
 def time_out(request, cluster):
     """Provide a function that faults and returns the pinned member, and times out a read."""
 
     async def read_during_the_fault(client):
         member = pinned(cluster, client)
-        await request.param.inject(cluster, member)
+        await inject(cluster, member, request.param)
         with raises_after(0.25, TimedOut):
             await client.get("k", timeout=0.25)
         return member
@@ -95,7 +97,7 @@ async def test_calls_and_watches_leave_a_killed_pin(cluster, connect, policy):
     options = LONG_HOLD if policy == "pinned_single" else {}
     client = await warm(connect(balancer=policy, balancer_options=options))
     member = pinned(cluster, client)
-    await Fault.KILLED.assign_role(cluster, member)
+    await assign_role(cluster, member, KILL)
     async with client.watch("k") as watch:
         member.kill()
         assert (await client.get("k", timeout=PROMPT)).text == "v"

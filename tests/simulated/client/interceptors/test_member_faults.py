@@ -7,10 +7,11 @@ import pytest
 
 from etcd_pinwheel import CallError
 from etcd_pinwheel.balancers.health_aware import HealthAwareOptions
+from tests.support.faults.kinds import CLOSING_FAULTS, SILENT_FAULTS
 from tests.support.faults.simulated import (
-    CLOSING_FAULTS,
     PROMPT,
-    SILENT_FAULTS,
+    assign_role,
+    inject,
     others,
     pinned,
     recover,
@@ -25,13 +26,13 @@ pytestmark = simulated
 WRITES = 6
 
 
-async def inject(fault, cluster, connect, policy):
+async def inject_on_stream(fault, cluster, connect, policy):
     """Return a client, and the faulted member. Pings are off, so the policy must detect faults."""
     client = await warm(connect(balancer=policy, keepalive_time=None))
     member = pinned(cluster, client) or cluster[0]
-    await fault.assign_role(cluster, member)
+    await assign_role(cluster, member, fault)
     await warm(client)
-    await fault.inject(cluster, member)
+    await inject(cluster, member, fault)
     await asyncio.sleep(0.001)  # for a FIN to reach the client
     return client, member
 
@@ -54,9 +55,9 @@ async def check_recovery(cluster, client):
     assert (await client.get("recovered", timeout=PROMPT)).text == "v"
 
 
-@pytest.mark.parametrize("fault", CLOSING_FAULTS)
+@pytest.mark.parametrize("fault", CLOSING_FAULTS, ids=str)
 async def test_no_call_fails_after_a_member_exits(cluster, connect, policy, fault):
-    client, member = await inject(fault, cluster, connect, policy)
+    client, member = await inject_on_stream(fault, cluster, connect, policy)
     assert await failed_writes(client, member) == []
     for _ in range(WRITES):
         assert await client.get("k", timeout=PROMPT)
@@ -64,29 +65,29 @@ async def test_no_call_fails_after_a_member_exits(cluster, connect, policy, faul
     await check_recovery(cluster, client)
 
 
-@pytest.mark.parametrize("fault", SILENT_FAULTS)
+@pytest.mark.parametrize("fault", SILENT_FAULTS, ids=str)
 class TestSilentMember:
     async def test_pinned_multi_loses_every_write(self, cluster, connect, fault):
-        client, member = await inject(fault, cluster, connect, "pinned_multi")
+        client, member = await inject_on_stream(fault, cluster, connect, "pinned_multi")
         assert await failed_writes(client, member) == list(range(WRITES))
         assert pinned(cluster, client) is member
         await check_recovery(cluster, client)
 
     async def test_pinned_single_loses_the_first_write(self, cluster, connect, fault):
-        client, member = await inject(fault, cluster, connect, "pinned_single")
+        client, member = await inject_on_stream(fault, cluster, connect, "pinned_single")
         assert await failed_writes(client, member) == [0]
         assert pinned(cluster, client) in others(cluster, member)
         await check_recovery(cluster, client)
 
     async def test_round_robin_loses_every_third_write(self, cluster, connect, fault):
-        client, member = await inject(fault, cluster, connect, "round_robin")
+        client, member = await inject_on_stream(fault, cluster, connect, "round_robin")
         assert await failed_writes(client, member) in ([0, 3], [1, 4], [2, 5])
         assert pinned(cluster, client) is None
         await check_recovery(cluster, client)
 
     async def test_health_aware_loses_no_write_after_the_ejection(self, cluster, connect, fault):
         probing = partial(connect, balancer_options={"probe_interval": 1})
-        client, member = await inject(fault, cluster, probing, "health_aware")
+        client, member = await inject_on_stream(fault, cluster, probing, "health_aware")
         assert len(await failed_writes(client, member)) <= HealthAwareOptions().eject_after
         await until(lambda: not view_of(client, member).status.eligible, 4)
         assert await failed_writes(client, member) == []

@@ -7,25 +7,19 @@ import pytest
 
 from etcd_pinwheel import ConnectionLost, TimedOut
 from etcd_pinwheel.client.streams.server_stream import MIN_BEGIN_SECONDS
-from tests.support.faults.simulated import (
-    PROMPT,
-    SILENT_FAULTS,
-    Fault,
-    pinned,
-    simulated,
-    warm,
-)
+from tests.support.faults.kinds import BLACK_HOLE, KILL, PAUSE, SILENT_FAULTS
+from tests.support.faults.simulated import PROMPT, inject, pinned, simulated, warm
 from tests.support.faults.staging import PINNED
 
 pytestmark = simulated
 
 
-@pytest.mark.parametrize("fault", [Fault.KILLED, Fault.PAUSED, Fault.BLACK_HOLE])
+@pytest.mark.parametrize("fault", [KILL, PAUSE, BLACK_HOLE], ids=str)
 async def test_a_new_snapshot_fails_over_unless_it_is_pinned_to_a_silent_member(
     cluster, connect, policy, fault, tmp_path
 ):
     client = await warm(connect(balancer=policy, keepalive_time=None, timeout=3))
-    await fault.inject(cluster, pinned(cluster, client) or cluster[0])
+    await inject(cluster, pinned(cluster, client) or cluster[0], fault)
     if policy in PINNED and fault in SILENT_FAULTS:
         with pytest.raises(TimedOut):
             async with asyncio.timeout(3 + MIN_BEGIN_SECONDS):  # the last attempt's minimum

@@ -8,11 +8,12 @@ import pytest
 from etcd_pinwheel import Client
 from etcd_pinwheel.client.streams.stream import StreamMachine
 from etcd_pinwheel.client.transport.http2.async_driver import Http2Stream
+from tests.support.faults.kinds import PARTITION, PAUSE
 from tests.support.faults.simulated import (
     PROMPT,
     WATCH_FAILOVER,
-    Fault,
     followers,
+    inject,
     now,
     others,
     simulated,
@@ -70,7 +71,7 @@ def moves(monkeypatch):
 
 
 @routes
-@pytest.mark.parametrize("fault", [Fault.PAUSED, Fault.PARTITIONED])
+@pytest.mark.parametrize("fault", [PAUSE, PARTITION], ids=str)
 @pytest.mark.parametrize("login", [{}, ALICE], ids=["anonymous", "password"])
 async def test_streams_leave_a_faulted_follower_in_time(cluster, connect, via, fault, login):
     if login:
@@ -81,7 +82,7 @@ async def test_streams_leave_a_faulted_follower_in_time(cluster, connect, via, f
         await asyncio.sleep(PROMPT)
         route.widen(client)
         await asyncio.sleep(cluster.random.uniform(1, 4))
-        await fault.inject(cluster, route.member)
+        await inject(cluster, route.member, fault)
         started = now()
         await writer.put("a/k", "v")
         await watch.next_event(LAG_SECONDS)
@@ -102,7 +103,7 @@ async def test_new_streams_do_not_fall_into_step_with_a_round_robin(cluster, con
         await asyncio.sleep(cluster.random.uniform(1, 20))
         route.member.pause()
         await writer.put("a", "v")
-        await watch.next_event(WATCH_FAILOVER[Fault.PAUSED] + 2)
+        await watch.next_event(WATCH_FAILOVER[PAUSE] + 2)
 
 
 @routes
@@ -122,7 +123,7 @@ def test_the_streams_of_a_blocking_client_leave_a_hung_follower_in_time(etcd_clu
         writer.put("k", "v")
         watch.next_event(LAG_SECONDS)
         seconds = etcd_cluster.timeline.seconds - started
-        assert seconds < route.allowance(WATCH_FAILOVER[Fault.PAUSED])
+        assert seconds < route.allowance(WATCH_FAILOVER[PAUSE])
         assert not lease.lost.wait(12)
         route.member.resume()
 
@@ -157,7 +158,7 @@ async def test_a_watch_that_starts_in_the_future_is_checked_too(cluster, connect
         for _ in range(2):
             await direct.put("k", "v")
         assert (await watch.next_event(LAG_SECONDS)).kv.mod_revision == revision + 2
-        assert now() - started < route.allowance(WATCH_FAILOVER[Fault.PAUSED])
+        assert now() - started < route.allowance(WATCH_FAILOVER[PAUSE])
 
 
 @pytest.mark.parametrize(

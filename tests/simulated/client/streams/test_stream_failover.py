@@ -5,11 +5,20 @@ import asyncio
 import pytest
 
 from etcd_pinwheel import LossReason, WaitTimedOut
+from tests.support.faults.kinds import (
+    BLACK_HOLE,
+    FAULTS,
+    KILL_LEADER,
+    PARTITION,
+    PAUSE,
+    SILENT_FAULTS,
+    STOP,
+)
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
-    SILENT_FAULTS,
-    Fault,
+    assign_role,
+    inject,
     pinned,
     recover,
     simulated,
@@ -23,21 +32,21 @@ pytestmark = simulated
 
 TTL = 9
 STUCK_WATCHES = {
-    Fault.PAUSED: (*PINNED, "round_robin"),
-    Fault.BLACK_HOLE: (*PINNED, "round_robin"),
-    Fault.PARTITIONED: PINNED,  # "no leader" ends the stream, but they reopen it on the pin
+    PAUSE: (*PINNED, "round_robin"),
+    BLACK_HOLE: (*PINNED, "round_robin"),
+    PARTITION: PINNED,  # "no leader" ends the stream, but they reopen it on the pin
 }
 """The policies whose watch gets no events during a fault, without pings or other calls."""
 WATCH_FAILOVER_SECONDS = 7
 """A partitioned member takes up to six election timeouts to end its streams."""
 
 
-async def inject(fault, cluster, client):
+async def inject_on_stream(fault, cluster, client):
     """Fault the member that serves the client's stream, and return that member."""
     (member,) = await until(lambda: streaming(cluster, client), TTL)
-    await fault.assign_role(cluster, member)
+    await assign_role(cluster, member, fault)
     assert streaming(cluster, client) == [member]
-    await fault.inject(cluster, member)
+    await inject(cluster, member, fault)
     return member
 
 
@@ -58,7 +67,7 @@ async def expect(watch, numbers, seconds):
         assert [int((await watch.next_event()).value) for _ in numbers] == list(numbers)
 
 
-@pytest.mark.parametrize("fault", Fault)
+@pytest.mark.parametrize("fault", FAULTS, ids=str)
 async def test_a_watch_delivers_each_event_once_across_a_fault(
     cluster, connect, write, policy, fault
 ):
@@ -66,7 +75,7 @@ async def test_a_watch_delivers_each_event_once_across_a_fault(
     async with client.watch("n") as watch:
         await write(range(3))
         await expect(watch, range(3), PROMPT)
-        member = await inject(fault, cluster, client)
+        member = await inject_on_stream(fault, cluster, client)
         await write(range(3, 8))
         if is_stuck := policy in STUCK_WATCHES.get(fault, ()):
             with pytest.raises(WaitTimedOut):
@@ -85,7 +94,7 @@ async def test_a_watch_delivers_each_event_once_across_a_fault(
 async def test_pings_move_a_watch_away_from_a_paused_member(cluster, connect, write, policy):
     client = await warm(connect(balancer=policy, keepalive_time=5, keepalive_timeout=1))
     async with client.watch("n") as watch:
-        member = await inject(Fault.PAUSED, cluster, client)
+        member = await inject_on_stream(PAUSE, cluster, client)
         await write(range(5))
         await expect(watch, range(5), 5 + 1 + 0.5)
         assert member not in (*streaming(cluster, client), pinned(cluster, client))
@@ -94,13 +103,13 @@ async def test_pings_move_a_watch_away_from_a_paused_member(cluster, connect, wr
         await expect(watch, range(5, 10), PROMPT)
 
 
-@pytest.mark.parametrize("fault", [Fault.LEADER_KILLED, Fault.STOPPED, *SILENT_FAULTS])
+@pytest.mark.parametrize("fault", [KILL_LEADER, STOP, *SILENT_FAULTS], ids=str)
 async def test_a_lease_survives_unless_it_is_pinned_to_a_silent_member(
     cluster, connect, policy, fault
 ):
     client = await warm(connect(balancer=policy, keepalive_time=None))
     async with client.lease(TTL) as lease:
-        member = await inject(fault, cluster, client)
+        member = await inject_on_stream(fault, cluster, client)
         if policy in PINNED and fault in SILENT_FAULTS:
             assert await lease.lost.wait(TTL)
             assert lease.lost.reason is LossReason.UNANSWERED

@@ -7,7 +7,8 @@ import pytest
 from etcd_pinwheel import WatchInterrupted
 from etcd_pinwheel.protos import errors
 from etcd_pinwheel.server_stub.services.authentication import Authenticator
-from tests.support.faults.simulated import RECONNECT, Fault, outage, raises_after, simulated
+from tests.support.faults.kinds import KILL, STOP
+from tests.support.faults.simulated import RECONNECT, inject, outage, raises_after, simulated
 from tests.support.secured.simulated import ROOT, enable_auth
 
 pytestmark = simulated(size=1)
@@ -30,13 +31,13 @@ async def test_an_outage_before_the_first_event_loses_nothing(cluster, etcd, dir
         await expect(watch, range(5))
 
 
-@pytest.mark.parametrize("fault", [Fault.KILLED, Fault.STOPPED])
+@pytest.mark.parametrize("fault", [KILL, STOP], ids=str)
 async def test_a_watch_resumes_after_a_restart(cluster, etcd, connect, fault):
     """microsoft/etcd3#31, #72: no more events arrived after a stream ended normally."""
     async with etcd.watch("w") as watch:
         await write(connect(), range(10))
         await expect(watch, range(4))
-        await fault.inject(cluster, cluster[0])
+        await inject(cluster, cluster[0], fault)
         await cluster.start()
         await write(connect(), range(10, 20))
         await expect(watch, range(4, 20))
