@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.client.availability.routes import NAME
 from etcd_pinwheel import NotSent
 from etcd_pinwheel.benchmarks.failover.dns_stub import dns_record
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -21,6 +20,7 @@ from tests.support.plugins.servers import BINARIES, QUICK
 
 pytestmark = pytest.mark.process
 
+NAME = "etcd.test"
 MOUNT = 'mount --bind "$0" /etc/hosts && exec "$@"'
 
 
