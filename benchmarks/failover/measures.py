@@ -18,6 +18,8 @@ from .results import BEFORE, Outcome
 
 DETECTION_SECONDS: Final = 2.0
 """The time that a health-checking policy is allowed for detecting a fault."""
+END_SECONDS: Final = 0.5
+"""Failures that continue until this close to the end of a fault never stopped."""
 SWITCH_SECONDS: Final = 1.0
 """Connections made this soon after the pinned one was lost are part of the switch."""
 
@@ -38,7 +40,7 @@ def _number(value: float) -> str:
 
 
 def _seconds(value: float) -> str:
-    return f"{value:.1f} s"
+    return "never" if value == inf else f"{value:.1f} s"
 
 
 _FORMATS: Final = {"%": percent, "ms": duration, "s": _seconds, "x": "{:.2f}".format, "": _number}
@@ -102,20 +104,27 @@ def responses_by_member(outcome: Outcome, phase: str) -> Counter[str]:
 
 
 def _outage_ms(outcome: Outcome) -> float:
+    """Return the longest time without a success. Gets cannot hide an outage of puts."""
     start, end = outcome.injected_at, outcome.seconds
     successes = (call.ended for call in outcome.calls() if not call.error)
-    return 1000 * longest_gap([start, *(at for at in successes if start < at < end), end])
+    silence = longest_gap([start, *(at for at in successes if start < at < end), end])
+    return 1000 * max(silence, _longest_wait(outcome, PUT), _longest_wait(outcome, GET))
 
 
-def _kind_outage_ms(outcome: Outcome) -> float:
-    """Return the longest time from a put or a get until any request of the same kind succeeded."""
-    waits = [0.0]
-    for calls in (outcome.calls(PUT), outcome.calls(GET)):
-        successes = [*sorted(call.ended for call in calls if not call.error), inf]
-        for due in (call.due for call in calls if call.ended > outcome.injected_at):
-            next_success = successes[bisect_left(successes, due)]
-            waits.append(min(next_success, outcome.seconds) - due)
-    return 1000 * max(waits)
+def _longest_wait(outcome: Outcome, kind: str) -> float:
+    """Return the longest time from a request until any request of the same kind succeeded."""
+    calls = outcome.calls(kind)
+    successes = [*sorted(call.ended for call in calls if not call.error), inf]
+    dues = (call.due for call in calls if call.ended > outcome.injected_at)
+    waits = (min(successes[bisect_left(successes, due)], outcome.seconds) - due for due in dues)
+    return max(waits, default=0.0)
+
+
+def _recovery_seconds(outcome: Outcome) -> float:
+    """Return the time from the fault until the last failed request was due, or inf at the end."""
+    last = max((call.due for call in outcome.exposed if call.error), default=outcome.injected_at)
+    has_stopped = last <= outcome.window_end - END_SECONDS
+    return max(last - outcome.injected_at, 0.0) if has_stopped else inf
 
 
 def _degraded_after_detection(outcome: Outcome) -> float:
@@ -268,8 +277,12 @@ def _backward_reads(outcome: Outcome) -> float | None:
 def _worst_event_delay(outcome: Outcome) -> float | None:
     """Return the longest time from a put's acknowledgment to its event, in seconds."""
     arrivals = {event.number: event.at for event in outcome.recording.watched or ()}
-    puts = (put for put in outcome.watched_puts if not put.error and put.number in arrivals)
-    return max((arrivals[put.number] - put.ended for put in puts), default=None)
+    watched = outcome.watched_puts or outcome.calls(PUT)
+    puts = (put for put in watched if not put.error and put.number in arrivals)
+    delays = [max(arrivals[put.number] - put.ended, 0.0) for put in puts]
+    if outcome.calls(PUT):  # while none of its own puts succeeds, the watch may be stuck too
+        delays.append(_longest_wait(outcome, PUT))
+    return max(delays, default=None)
 
 
 def _wrong_events(outcome: Outcome) -> float | None:
@@ -290,7 +303,7 @@ P99: Final = Measure(
 OUTAGE: Final = Measure("Longest outage", "ms", _outage_ms)
 
 # Thresholds and particular faults
-KIND_OUTAGE: Final = Measure("longest outage of puts or of gets", "ms", _kind_outage_ms)
+RECOVERY: Final = Measure("time until requests stop failing", "s", _recovery_seconds)
 FAILED_PUT_RATE: Final = Measure("failed puts", "%", _failure_rate(PUT))
 FAILED_GET_RATE: Final = Measure("failed gets", "%", _failure_rate(GET))
 RELATIVE_LATENCIES: Final = tuple(

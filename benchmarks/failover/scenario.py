@@ -85,6 +85,10 @@ class Thresholds:
     failed_percent: float | None = None
     longest_outage: float | None = None
     lost_leases: int | None = None
+    longest_event_delay: float | None = None
+
+    def __bool__(self) -> bool:
+        return self != Thresholds()
 
 
 @dataclass(frozen=True)
@@ -107,6 +111,11 @@ class Scenario:
         """Whether the clients hold a watch and a lease. A learner serves neither."""
         return not self.cluster.learner
 
+    @property
+    def tests_streams(self) -> bool:
+        """Whether the streams must start on the member that will fail."""
+        return self.workload.watch_only or self.thresholds.longest_event_delay is not None
+
     def has(self, *kinds: Kind) -> bool:
         return any(fault.kind in kinds for fault in self.faults)
 
@@ -114,8 +123,14 @@ class Scenario:
     def threshold_seconds(self) -> float:
         """The time after a fault that the load must last, so that every threshold can fail."""
         lease_ttl = None if self.thresholds.lost_leases is None else self.workload.lease_ttl
-        limits = filter(None, (self.thresholds.longest_outage, lease_ttl))
-        return max((seconds + 1.0 for seconds in limits), default=0.0)
+        limits = (self.thresholds.longest_outage, self.thresholds.longest_event_delay, lease_ttl)
+        return max((seconds + 1.0 for seconds in limits if seconds), default=0.0)
+
+    @property
+    def couples_clients(self) -> bool:
+        """Whether clients change each other's results, through a fault or a proxy's rotation."""
+        has_proxy = self.cluster.via in (Via.LOAD_BALANCER, Via.GRPC_BALANCER)
+        return has_proxy or any(fault.kind.depends_on_clients for fault in self.faults)
 
     def load_seconds(self, rolling_step_seconds: float = ROLLING_STEP_SECONDS) -> float:
         """Return the duration of the load, given the time per member of rolling operations."""

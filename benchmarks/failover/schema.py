@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import reprlib
+import unicodedata
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -72,9 +73,15 @@ def _zones(value: object) -> tuple[float, ...] | None:
     return None if None in round_trips else round_trips
 
 
+def is_visible(character: str) -> bool:
+    """Like ``str.isprintable``, but accept every kind of space, and the joiners of some scripts."""
+    is_spacing = unicodedata.category(character) == "Zs" or character in "\u200c\u200d"
+    return is_spacing or character.isprintable()
+
+
 def _title(value: object) -> object:
-    is_line = isinstance(value, str) and value.isprintable() and 0 < len(value) <= MAX_TITLE_LENGTH
-    return value if is_line else None
+    is_short = isinstance(value, str) and 0 < len(value) <= MAX_TITLE_LENGTH
+    return value if is_short and all(map(is_visible, str(value))) else None
 
 
 _BOOLEAN: Final = Rule("true or false", lambda value: value if isinstance(value, bool) else None)
@@ -104,6 +111,7 @@ TABLES: Final[Mapping[str, Mapping[str, Rule]]] = {
         "failed_percent": _number(0, 100),
         "longest_outage": _seconds(0, MAX_SECONDS),
         "lost_leases": integer(0, 100),
+        "longest_event_delay": _seconds(0, MAX_SECONDS),
     },
 }
 OPTIONS: Final = ("members", "tls", "auth", "via", "rate", "duration", "write_ratio", "value_size")
@@ -154,9 +162,17 @@ def check_consistency(scenario: Scenario) -> None:
     if scenario.load_seconds() < needed:
         problem = f"must be at least {needed:g} s, or the thresholds could never be exceeded"
         raise ConfigError(f"{scenario.name}: workload.duration", problem)
+    has_events = scenario.workload.write_ratio or scenario.workload.watch_only
+    if scenario.thresholds.longest_event_delay is not None and not has_events:
+        key = f"{scenario.name}: thresholds.longest_event_delay"
+        raise ConfigError(key, "needs events; raise workload.write_ratio above 0")
     conflicts = {
         "workload.watch_only": ("thresholds.failed_percent", "thresholds.longest_outage"),
-        "cluster.learner": ("thresholds.lost_leases", "workload.watch_only"),
+        "cluster.learner": (
+            "thresholds.lost_leases",
+            "thresholds.longest_event_delay",
+            "workload.watch_only",
+        ),
     }
     for key, others in conflicts.items():
         for other in others:

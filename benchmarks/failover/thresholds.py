@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass
 from typing import Final
 
-from .measures import FAILURE_RATE, KIND_OUTAGE, LEASES_LOST, OUTAGE
+from .measures import FAILURE_RATE, LEASES_LOST, OUTAGE, WORST_EVENT_DELAY
 from .plan import Plan
 from .results import Results
 
-_UNITS: Final = {"failed_percent": "%", "longest_outage": " s"}
+_UNITS: Final = {"failed_percent": "%", "longest_outage": " s", "longest_event_delay": " s"}
 
 
 @dataclass(frozen=True)
@@ -31,16 +31,14 @@ class ThresholdCheck:
 def threshold_checks(plan: Plan, results: Results) -> list[ThresholdCheck]:
     """Judge each policy by its worst run, and by the leases that it lost in all runs."""
     limits = asdict(plan.faults[0].thresholds)  # a plan has at most one scenario file
-    if all(limit is None for limit in limits.values()):
-        return []
     checks = []
     for policy in plan.judged:
         runs = [run for run in results.outcomes if run.client == policy]
         observed = {
             "failed_percent": max(FAILURE_RATE.values(runs), default=0.0),
-            "longest_outage": max(OUTAGE.values(runs) + KIND_OUTAGE.values(runs), default=0.0)
-            / 1000,
+            "longest_outage": max(OUTAGE.values(runs), default=0.0) / 1000,
             "lost_leases": sum(LEASES_LOST.values(runs)),
+            "longest_event_delay": max(WORST_EVENT_DELAY.values(runs), default=0.0),
         }
         checks += [
             ThresholdCheck(policy, key, limit, observed[key], passed=observed[key] <= limit)

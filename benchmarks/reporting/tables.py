@@ -26,7 +26,8 @@ class Table:
         return max((len(row[0]) for row in self.rows), default=0) <= NARROW
 
     def _is_text(self, column: int) -> bool:
-        return not column or any(row[column].lstrip("`")[:1].isalpha() for row in self.rows)
+        cells = {row[column].lstrip("`") for row in self.rows} - {"never"}  # that is a duration
+        return not column or any(cell[:1].isalpha() for cell in cells)
 
     def rich(self) -> rich.table.Table:
         table = rich.table.Table(title=self.title, caption=self.note or None, title_justify="left")
