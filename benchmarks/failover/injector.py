@@ -31,6 +31,7 @@ REJOIN_SECONDS: Final = 15.0
 """The longest time that a restart waits for its member, which cannot rejoin without a quorum."""
 ELECTION_SECONDS: Final = 4.0
 TRANSFER_SECONDS: Final = 5.0
+LEADER_POLL_SECONDS: Final = 0.25
 
 
 def select_members(
@@ -48,6 +49,10 @@ def select_members(
     return by_role.get(fault.target, [fault.target])
 
 
+def _may_change_leader(fault: Injection) -> bool:
+    return fault.risks_leader or fault.risks_quorum or fault.kind == Kind.MOVE_LEADER
+
+
 class Injector:
     """Injects and repairs the faults of one run. Times are in seconds since ``began``."""
 
@@ -55,6 +60,7 @@ class Injector:
         self.injections: list[Injection] = []
         self.election_seconds: float | None = None
         """The time from the first loss of the leader until another member led."""
+        self.leader_changes: list[float] = []
         self.load_finished = asyncio.Event()
         """Set this to end the remaining faults."""
         self._testbed, self._leader, self._began = testbed, leader, began
@@ -69,12 +75,23 @@ class Injector:
         """Return the current leader. Members that a fault has removed do not count."""
         voters = filter(self._faults.can_vote, self._testbed.voters)
         leader = await self._testbed.leader(sorted(voters, key=lambda name: name != self._leader))
-        self._leader = leader or self._leader
+        if leader and leader != self._leader:
+            self._leader = leader
+            self.leader_changes.append(self.now)
         return leader
+
+    async def follow_leader(self) -> None:
+        """Notice leader changes until the load ends. Polling costs the leader CPU time."""
+        while not self.load_finished.is_set():
+            await self._wait(LEADER_POLL_SECONDS)
+            if any(map(_may_change_leader, self.injections)):
+                await self.find_leader()
 
     async def inject(self, fault: Fault) -> None:
         """Wait until a fault is due, inject it, and return when it has ended."""
-        await asyncio.sleep(fault.at - self.now)
+        await self._wait(fault.at - self.now)
+        if self.load_finished.is_set():  # an overloaded run ends early
+            return
         if fault.kind.is_rolling:
             await self._roll(fault)
             return

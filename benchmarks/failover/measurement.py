@@ -1,7 +1,6 @@
 """The steps of a run: several clients under the same load, and a timeline of faults.
 
-All clients experience the same faults at the same time, so any difference in their results comes
-from the clients.
+The clients of one cluster experience the same faults at the same time.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from ... import environment
-from ...loadgen.stats import SLOW_SECONDS
+from ...loadgen.stats import SLOW_SECONDS, Call
 from ...server_stub.faults import Fault, Kind
 from .clients import ROUND_ROBIN, ClientSpec
 from .injector import Injector, select_members
@@ -23,13 +22,22 @@ from .recording import Recording, stored_keys
 from .results import Missing, Outcome, Results
 from .scenario import BASELINE_SECONDS, MAX_ROLLING_STEP_SECONDS, RECOVERY_SECONDS, Via
 from .testbed import DNS_NAME, KEY_PREFIX, Testbed, Worker
-from .validity import Leadership
+from .validity import Leadership, starvation
 from .worker_process import WorkerFailed
 
 WRITER_PREFIX: Final = f"{KEY_PREFIX}writer/"
 START_DELAY_SECONDS: Final = 0.3
 """From BEGIN to the first request, so that all workers start together."""
 _ADDRESS: Final = re.compile(r"(?:\d+\.){3}\d+:\d+")
+
+
+def _check_requests(calls: Sequence[Call], injected_at: float, *, has_faults: bool) -> None:
+    """Raise WorkerFailed if the requests say nothing about the fault."""
+    baseline = [call for call in calls if call.due < injected_at - SLOW_SECONDS]
+    if has_faults and baseline and all(call.error for call in baseline):
+        raise WorkerFailed(f"every request failed even before the fault ({baseline[0].error})")
+    if all(call.ended <= injected_at for call in calls):
+        raise WorkerFailed("no request met the fault; raise the rate or the duration")
 
 
 class Measurement:
@@ -96,6 +104,7 @@ class Measurement:
         injector = Injector(testbed, self.leadership.expected, began)
         async with asyncio.TaskGroup() as tasks:
             faults = [(each, tasks.create_task(injector.inject(each))) for each in scenario.faults]
+            tasks.create_task(injector.follow_leader())
             rolling = [task for fault, task in faults if fault.kind.is_rolling]
             if rolling and scenario.workload.duration is None:
                 await asyncio.wait(rolling)
@@ -124,17 +133,17 @@ class Measurement:
         # Without a fault, the whole load counts, except for the time to learn the zones' latencies.
         warm_up = min(BASELINE_SECONDS, seconds / 2) if self._scenario.cluster.zones else 0.0
         injected_at = injections[0].began if injections else warm_up
-        baseline = [call for call in recording.calls if call.due < injected_at - SLOW_SECONDS]
-        if injections and baseline and all(call.error for call in baseline):
-            raise WorkerFailed(f"every request failed even before the fault ({baseline[0].error})")
-        if not writer and all(call.ended <= injected_at for call in recording.calls):
-            raise WorkerFailed("no request met the fault; raise the rate or the duration")
+        # A sustained fault is repaired after the last request, which may end just before the load
+        is_sustained = any(fault.is_sustained for fault in self._scenario.faults)
+        repairs = [] if is_sustained else [each.ended for each in injections]
+        if not (writer or starvation(recording)):
+            _check_requests(recording.calls, injected_at, has_faults=bool(injections))
         return Outcome(
             fault=self._scenario.name,
             client=worker.client.name,
             repeat=self._repeat,
             injected_at=injected_at,
-            recovered_at=min(seconds, max((each.ended for each in injections), default=seconds)),
+            recovered_at=min(seconds, max(repairs, default=seconds)),
             seconds=seconds,
             faulted=self._members[0],
             members=list(self._testbed.members),
@@ -142,6 +151,7 @@ class Measurement:
             election_seconds=injector.election_seconds,
             watched_puts=writer.calls if writer else (),
             injections=injections,
+            leader_changes=injector.leader_changes,
         )
 
     def _member_name(self, alias: str) -> str:
@@ -170,7 +180,7 @@ class Measurement:
             job = replace(job, endpoints=[f"{DNS_NAME}:2379"], dns_name=DNS_NAME)
         elif self._testbed.load_balancer:
             job = replace(job, endpoints=[self._testbed.load_balancer])
-        elif client.pins or not scenario.has_requests:
+        elif client.pins or scenario.tests_streams:
             job = replace(job, pin=job.members[0])
         if scenario.has_requests:
             share = 0.5 if workload.compare_members else 1.0  # the reference client sends the rest

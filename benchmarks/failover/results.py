@@ -52,6 +52,8 @@ class Outcome:
     watched_puts: Sequence[Call] = ()
     """The puts of another client that a watch-only client watched."""
     injections: Sequence[Injection] = ()
+    leader_changes: Sequence[float] = ()
+    """When the testbed noticed each new leader."""
 
     def calls(self, kind: str = "") -> list[Call]:
         """Return the requests of one kind, or all of them."""

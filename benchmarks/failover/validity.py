@@ -61,6 +61,13 @@ def starvation(recording: Recording) -> str:
     return ""
 
 
+def sustainable_rate(outcomes: Sequence[Outcome], rate: float) -> int:
+    """Suggest a rate after an overload: about half of what the slowest client completed."""
+    successes = ([call.ended for call in run.calls() if not call.error] for run in outcomes)
+    lowest = min([rate, *(len(times) / max(times) for times in successes if times)])
+    return max(int(float(f"{lowest / 2:.1g}")), 1)
+
+
 def _slow_baseline(outcomes: Sequence[Outcome], scenario: Scenario) -> str:
     """Detect members that could not keep up with any client even before the first fault."""
     limit = SLOW_SECONDS + _ZONE_ROUND_TRIPS * max(scenario.cluster.zones, default=0.0)

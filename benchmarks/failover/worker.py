@@ -34,6 +34,7 @@ from .recording import (
     WatchEvent,
     stored_keys,
 )
+from .validity import MAX_LATE_SECONDS
 
 WARM_UP_SECONDS: Final = 1.0
 """Between the first request and the load, so that every connection is up."""
@@ -276,9 +277,11 @@ async def _send_requests(
     async with asyncio.TaskGroup() as running:
         for loop in loops:
             running.create_task(loop.run(began, job.seconds, stopped))
-        with suppress(TimeoutError):
-            async with asyncio.timeout_at(began + job.seconds):
-                await stopped.wait()
+        while not stopped.is_set() and (left := began + job.seconds - environment.monotonic()) > 0:
+            if any(loop.late_seconds > MAX_LATE_SECONDS for loop in loops):
+                stopped.set()  # the run is invalid, and more load would only delay its audit
+            with suppress(TimeoutError):
+                await asyncio.wait_for(stopped.wait(), min(left, SAMPLE_SECONDS))
 
 
 def first_error(error: BaseException) -> BaseException:
