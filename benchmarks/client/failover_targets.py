@@ -8,19 +8,14 @@ from typing import Final
 
 from etcd_pinwheel.benchmarks.failover import faults, measures
 from etcd_pinwheel.benchmarks.failover.claims import Expectation
-from etcd_pinwheel.benchmarks.failover.clients import ClientSpec
+from etcd_pinwheel.benchmarks.failover.clients import with_defaults
 from etcd_pinwheel.benchmarks.failover.measures import Measure
 from etcd_pinwheel.benchmarks.failover.plan import Plan
 from etcd_pinwheel.benchmarks.failover.results import Results
 from etcd_pinwheel.benchmarks.failover.scenario import Scenario
 from etcd_pinwheel.benchmarks.reporting.tables import Table
-from etcd_pinwheel.client.config import Config
 
-BASELINE, DEFAULT = CLIENTS = tuple(
-    ClientSpec(name, {"balancer": name, "timeout": Config.timeout}, require_leader=True)
-    for name in ("round_robin", "health_aware")
-)
-"""Both policies with the library's default settings."""
+BASELINE, DEFAULT = CLIENTS = with_defaults("round_robin"), with_defaults("health_aware")
 
 
 @dataclass(frozen=True)
@@ -63,7 +58,7 @@ def targets_plan(plan: Plan) -> Plan:
     return replace(plan, clients=CLIENTS)
 
 
-def targets_table(results: Results) -> Table:
+def targets_table(results: Results, *, has_ranges: bool = True) -> Table:
     """Compare each measured target with its limit."""
     rows = []
     for target in TARGETS:
@@ -71,19 +66,20 @@ def targets_table(results: Results) -> Table:
         baseline, values = (measure.values(results.of(fault.name, each.name)) for each in CLIENTS)
         if not values:
             continue
-        observed, judged = measure.median_and_range(values), values
+        summarize = measure.median_and_range if has_ranges else measure.median
+        observed, judged = summarize(values), values
         if target.is_relative:
             judged = [own / other for own, other in zip(values, baseline, strict=True)]
-            observed += f"; ratio {_RATIO(judged)}"
+            observed += f"; ratio {_RATIO(judged)}" * has_ranges
         mark = "✓" if target.expected.is_met_by(judged) else "✗"
-        cells = measure.median_and_range(baseline), observed, f"{target.expected.text} {mark}"
+        cells = summarize(baseline), observed, f"{target.expected.text} {mark}"
         rows.append((f"{fault.title}: {measure.name[0].lower()}{measure.name[1:]}", *cells))
     return Table("", ("Measure", f"`{BASELINE.name}`", f"`{DEFAULT.name}`", "Target"), rows)
 
 
 def measurements_table(results: Results) -> Table:
-    """Return the measurements of ``targets_table`` without the limits, for the docs."""
-    table = targets_table(results)
+    """Return the medians of ``targets_table`` without the limits, for the docs."""
+    table = targets_table(results, has_ranges=False)
     return Table("", table.header[:-1], [row[:-1] for row in table.rows])
 
 

@@ -63,7 +63,7 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     add(
         "--only",
         choices=("claims", "numbers"),
-        help="claims: same as --claims; numbers: the load of --peers, without third-party clients",
+        help="claims: same as --claims; numbers: add exactly_once, and run on etcd",
     )
     add("--every-ms", type=float, default=EVERY_MS, help="interval between puts, and between gets")
     add(
@@ -87,7 +87,7 @@ def _add_scenario_arguments(parser: argparse.ArgumentParser) -> None:
     ):
         for flag in flags:
             add(flag, type=kind)
-    for flag in ("--tls", "--auth", "--simulate", "--print-scenario"):
+    for flag in ("--tls", "--auth", "--simulate", "--historical", "--print-scenario"):
         add(flag, action="store_true", default=None)
 
 
@@ -99,7 +99,7 @@ def plan_of(options: argparse.Namespace) -> Plan:
     preset = FAULT_NAMES if options.targets else QUICK_FAULTS if options.quick else ()
     claims = options.claims or options.quick or options.only == "claims" or is_watch_only
     if options.write_docs and not (preset or claims):
-        preset = PUBLISHED_FAULTS
+        preset, compares_clients = PUBLISHED_FAULTS, True
     etcd = options.etcd
     if etcd == "" or (etcd is None and (compares_clients or options.write_docs)):
         etcd = etcd_binary()
@@ -116,10 +116,12 @@ def plan_of(options: argparse.Namespace) -> Plan:
         simulate=bool(options.simulate),
         seed=options.seed,
         schedules=options.schedules,
+        historical=bool(options.historical),
     )
     if options.targets:
         return targets_plan(plan)
-    return comparison_plan(plan, with_peers=options.peers) if compares_clients else plan
+    with_peers = options.peers or options.write_docs
+    return comparison_plan(plan, with_peers=with_peers) if compares_clients else plan
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 from math import inf
@@ -17,6 +18,7 @@ from ...server_stub.faults import Kind
 from ..reporting import hardware
 from . import claim_tables, observations
 from .chart import CHART_FILE, draw_chart
+from .clients import ClientSpec
 from .comparison import comparison_table, label, measured
 from .export import RESULTS_FILE, describe_machine, prepare_output, save_results
 from .focus import focus_tables
@@ -26,8 +28,10 @@ from .random_report import save_schedule, totals_table, worst_schedule
 from .results import Results
 from .run import not_measured, run_fault
 from .scenario import Scenario
+from .schema import is_visible
 from .thresholds import threshold_checks
 from .timelines import draw_timelines
+from .validity import sustainable_rate
 from .verdicts import Finding, Verdict, findings
 
 COLUMNS: Final = 80
@@ -50,6 +54,7 @@ class Benchmark:
         self.output = output or Path("results", f"failover-{datetime.now():%Y%m%d-%H%M%S}")
         self._is_new_directory = not self.output.exists()
         self.results = Results()
+        self._finished_runs = 0
         self.machine = describe_machine()
         # Policy names and error messages are not rich markup.
         self._console = Console(markup=False, emoji=False, highlight=False)
@@ -74,8 +79,9 @@ class Benchmark:
         try:
             self._measure(time_limit_seconds)
         except KeyboardInterrupt:
-            finished = {(run.fault, run.repeat) for run in self.results.outcomes}
-            self._print(f"\nInterrupted. {len(finished)} of {len(self.plan.runs)} runs finished.")
+            self._print(
+                f"\nInterrupted. {self._finished_runs} of {len(self.plan.runs)} runs finished."
+            )
             self.report()
             raise
         return self.report()
@@ -113,6 +119,8 @@ class Benchmark:
             f"cluster of {plan.server} ({plan.describe_clusters()}). "
             f"Estimated time: {rough_time(seconds)}."
         )
+        if not plan.is_simulated and any(len(plan.groups(each)) > 1 for each in plan.faults):
+            self._print("Where policies could change each other's results, they run in turn.")
         if plan.is_simulated and any(scenario.cluster.tls for scenario in plan.faults):
             self._print("TLS cannot be simulated, so the connections are in plaintext.")
         if plan.is_simulated and any(
@@ -131,21 +139,33 @@ class Benchmark:
         progress = Progress(self._console, [plan.seconds_for(each) for _, each in plan.runs])
         for repeat, scenario in plan.runs:
             with progress.run(scenario.title):
-                results = self._run(scenario, repeat, deadline)
-                # A laptop's brief stall should not cost the result. Any other error is final.
-                if results.invalid and len(results.invalid) == len(results.missing):
-                    _, reason = results.invalid[0]
-                    discarded = [(run, reason) for run in results.outcomes]
-                    self.results.invalid += results.invalid + discarded
-                    self._print(f"Repeating the run, because {reason}.")
-                    results = self._run(scenario, repeat, deadline)
-                self.results.add(results)
+                for clients in plan.groups(scenario):
+                    results = self._run_until_valid(scenario, clients, repeat, deadline)
+                    self.results.add(results)
+                    if results.invalid and not self.results.outcomes:  # later, it is a stall
+                        self._print("Stopping, because this machine cannot sustain the load.")
+                        return
+            self._finished_runs += 1
 
-    def _run(self, scenario: Scenario, repeat: int, deadline: float) -> Results:
+    def _run_until_valid(
+        self, scenario: Scenario, clients: Sequence[ClientSpec], repeat: int, deadline: float
+    ) -> Results:
+        results = self._run(scenario, clients, repeat, deadline)
+        # A laptop's brief stall should not cost the result. Any other error is final.
+        if not results.invalid or len(results.invalid) < len(results.missing):
+            return results
+        _, reason = results.invalid[0]
+        self.results.invalid += results.invalid + [(run, reason) for run in results.outcomes]
+        self._print(f"Repeating the run, because {reason}.")
+        return self._run(scenario, clients, repeat, deadline)
+
+    def _run(
+        self, scenario: Scenario, clients: Sequence[ClientSpec], repeat: int, deadline: float
+    ) -> Results:
         plan = self.plan
-        if time.monotonic() + plan.seconds_for(scenario) > deadline:
-            return not_measured(scenario, plan.clients, repeat, "time limit reached")
-        return run_fault(scenario, plan.clients, binary=plan.binary, repeat=repeat, seed=plan.seed)
+        if time.monotonic() + plan.seconds_on_cluster(scenario, clients) > deadline:
+            return not_measured(scenario, clients, repeat, "time limit reached")
+        return run_fault(scenario, clients, binary=plan.binary, repeat=repeat, seed=plan.seed)
 
     def _show_comparison(self, plan: Plan) -> None:
         with_requests = [each for each in measured(plan, self.results) if each[0].has_requests]
@@ -185,9 +205,11 @@ class Benchmark:
         for problem in problems:
             self._print(f"Error: {problem}", indent="  ", style="red")
         if {run.reason for run in missing} & {reason for _, reason in self.results.invalid}:
+            overloaded = [run for run, _ in self.results.invalid]
+            rate = sustainable_rate(overloaded, self.plan.faults[0].workload.rate)
             self._print(
-                "The usual cause is an overloaded machine. Close other programs, lower --rate, "
-                "run fewer policies with --balancer, or use --simulate."
+                f"The usual cause is an overloaded machine. Try --rate {rate} or --simulate, close "
+                "other programs, or run fewer policies with --balancer."
             )
         return bool(problems)
 
@@ -222,7 +244,7 @@ class Benchmark:
 
     def _print(self, text: str, *, indent: str = "", style: str | None = None) -> None:
         """Print a paragraph, after a blank line if it starts with a newline."""
-        printable = "".join(char if char.isprintable() else " " for char in text.lstrip("\n"))
+        printable = "".join(char if is_visible(char) else " " for char in text.lstrip("\n"))
         wrapped = fill(
             printable,
             self._console.width,

@@ -13,14 +13,12 @@ from ...client.config import Config, resolve_config
 from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
 
-TIMEOUT_SECONDS: Final = 3.0
 MAX_TIMEOUT_SECONDS: Final = 300.0
 """A run waits for its last request, so a longer timeout would look like a hang."""
-PING_SECONDS: Final = 5.0
-"""The shortest keepalive interval that etcd tolerates."""
-PING_TIMEOUT_SECONDS: Final = 2.0
 
-_PINGS: Final = {"keepalive_time": PING_SECONDS, "keepalive_timeout": PING_TIMEOUT_SECONDS}
+_HISTORICAL_TIMEOUT_SECONDS: Final = 3.0
+_PINGS: Final = {"keepalive_time": 5.0, "keepalive_timeout": 2.0}
+"""The interval is the shortest that etcd tolerates."""
 # The timeout also applies to the pings that probe a silent member, so it has to be disabled too.
 _NO_PINGS: Final = {"keepalive_time": 1e6, "keepalive_timeout": 1e6}
 _CLUSTER_SETTINGS: Final = frozenset(
@@ -33,39 +31,39 @@ _CLUSTER_SETTINGS: Final = frozenset(
 """Settings that describe the user's cluster. The benchmark connects only to its own."""
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(frozen=True)
 class ClientSpec:
     """One client in a run."""
 
     name: str
-    settings: Mapping[str, Any] = field(default_factory=dict)
+    settings: Mapping[str, Any] = field(default_factory=dict, hash=False)
     """Keyword arguments for ``Config``, except the endpoints."""
-    require_leader: bool = False
+    require_leader: bool = True
     """Whether its watch leaves a member that has no leader. In clientv3 that is opt-in."""
     is_configured: bool = False
     """Whether the user's configuration selects this policy."""
-    command: Sequence[str] = ()
+    command: Sequence[str] = field(default=(), hash=False)
     """The worker command, if this is another project's client."""
 
     @property
     def timeout_seconds(self) -> float:
-        return float(self.settings.get("timeout", TIMEOUT_SECONDS))
+        return float(self.settings.get("timeout", Config.timeout))
 
     @property
     def pins(self) -> bool:
         return self.settings.get("balancer") in ("pinned_multi", "pinned_single")
 
 
-def _preset(policy: str, *, pings: bool, require_leader: bool = False) -> ClientSpec:
-    settings = {"balancer": policy, "timeout": TIMEOUT_SECONDS, **(_PINGS if pings else _NO_PINGS)}
-    return ClientSpec(policy, settings, require_leader)
+def _historical(policy: str, *, pings: bool, require_leader: bool = False) -> ClientSpec:
+    settings = {"balancer": policy, "timeout": _HISTORICAL_TIMEOUT_SECONDS}
+    return ClientSpec(policy, settings | (_PINGS if pings else _NO_PINGS), require_leader)
 
 
-# The three historical policies ping only if the clientv3 generation that they model relied on it.
-PINNED_MULTI: Final = _preset("pinned_multi", pings=False)
-PINNED_SINGLE: Final = _preset("pinned_single", pings=True)
-ROUND_ROBIN: Final = _preset("round_robin", pings=False)
-HEALTH_AWARE: Final = _preset("health_aware", pings=True, require_leader=True)
+# The historical settings. A policy pings only if the clientv3 that it models relied on pings.
+PINNED_MULTI: Final = _historical("pinned_multi", pings=False)
+PINNED_SINGLE: Final = _historical("pinned_single", pings=True)
+ROUND_ROBIN: Final = _historical("round_robin", pings=False)
+HEALTH_AWARE: Final = _historical("health_aware", pings=True, require_leader=True)
 EXACTLY_ONCE: Final = replace(
     HEALTH_AWARE, name="exactly_once", settings={**HEALTH_AWARE.settings, "retry": "exactly_once"}
 )
@@ -73,10 +71,22 @@ EXACTLY_ONCE: Final = replace(
 POLICIES: Final = (PINNED_MULTI, PINNED_SINGLE, ROUND_ROBIN, HEALTH_AWARE)
 PRESETS: Final = (*POLICIES, EXACTLY_ONCE)
 BY_NAME: Final = {preset.name: preset for preset in PRESETS}
+POLICY_NAMES: Final = tuple(policy.name for policy in POLICIES)
+
+
+def with_defaults(name: str) -> ClientSpec:
+    """Return a client with the library's default settings, except for its policy.
+
+    Raises:
+        ConfigError: There is no such policy, or it cannot be built without options.
+    """
+    selection = _selection(name)
+    _check_policy(selection["balancer"], {})
+    return ClientSpec(name, {**selection, "timeout": Config.timeout})
 
 
 def named(name: str) -> ClientSpec:
-    """Return a preset, or a custom policy with ``health_aware``'s settings.
+    """Return a client with its historical settings. A custom policy gets ``health_aware``'s.
 
     Raises:
         ConfigError: There is no such policy, or it cannot be built without options.
@@ -84,7 +94,14 @@ def named(name: str) -> ClientSpec:
     if name in BY_NAME:
         return BY_NAME[name]
     _check_policy(name, {})
-    return _preset(name, pings=True, require_leader=True)
+    return _historical(name, pings=True, require_leader=True)
+
+
+def _selection(name: str) -> dict[str, str]:
+    """Return the settings that a name on the command line stands for."""
+    if name == EXACTLY_ONCE.name:
+        return {"balancer": HEALTH_AWARE.name, "retry": "exactly_once"}
+    return {"balancer": name}
 
 
 def from_file(path: PathLike, names: Sequence[str]) -> list[ClientSpec]:
@@ -101,10 +118,8 @@ def from_file(path: PathLike, names: Sequence[str]) -> list[ClientSpec]:
     # A name that only the benchmark knows would fail in the application.
     _check_policy(selected, _read(path).balancer_options)
     clients = []
-    for name in names or dict.fromkeys([*(policy.name for policy in POLICIES), selected]):
-        overrides = {"balancer": name}
-        if name == EXACTLY_ONCE.name:
-            overrides = {"balancer": HEALTH_AWARE.name, "retry": "exactly_once"}
+    for name in names or dict.fromkeys([*POLICY_NAMES, selected]):
+        overrides = _selection(name)
         config = _read(path, **overrides)
         _check_policy(overrides["balancer"], config.balancer_options)
         if config.timeout > MAX_TIMEOUT_SECONDS:
@@ -112,7 +127,7 @@ def from_file(path: PathLike, names: Sequence[str]) -> list[ClientSpec]:
             raise ConfigError("timeout", f"{limit}; got {config.timeout:g}")
         portable = (each.name for each in fields(Config) if each.name not in _CLUSTER_SETTINGS)
         settings = {setting: getattr(config, setting) for setting in portable}
-        clients.append(ClientSpec(name, settings, True, is_configured=name == selected))
+        clients.append(ClientSpec(name, settings, is_configured=name == selected))
     return clients
 
 

@@ -58,6 +58,7 @@ def as_json(
         "scenarios": [asdict(scenario) for scenario in plan.faults if not plan.is_external],
         "repeats": plan.repeats,
         "every_ms": plan.every_ms,
+        "settings": plan.settings,
         "clients": {client.name: without_secrets(client.settings) for client in plan.clients},
         "comparison": [
             {
@@ -141,6 +142,7 @@ def _outcome(outcome: Outcome, *, is_audited: bool) -> dict[str, Any]:
         "victim": outcome.faulted,
         "faults": [_injection(each) for each in outcome.injections],
         "led_after": outcome.election_seconds,
+        "leader_changes": outcome.leader_changes,
         "latest_start": recording.latest_start,
         "operations": {kind: _operation(outcome, kind) for kind in (PUT, GET)},
         "answered": {phase: responses_by_member(outcome, phase) for phase in PHASES},

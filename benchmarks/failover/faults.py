@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from ...server_stub.faults import LEADER, MAJORITY, Fault, Kind
-from .scenario import Cluster, Scenario, Via, Workload
+from .scenario import BASELINE_SECONDS, Cluster, Scenario, Via, Workload
 
 
 def _single(name: str, title: str, fault: Fault, **workload: Any) -> Scenario:
@@ -118,3 +118,17 @@ FAULTS: Final = (
     QUORUM_LOSS,
 )
 BY_NAME: Final = {scenario.name: scenario for scenario in FAULTS}
+
+
+SILENT_FAULT_SECONDS: Final = 12.0
+"""Default keepalive pings leave a silent member within 10 s, and clientv3's fastest within 11 s."""
+_SILENT: Final = (HANG, PARTITION, BLACK_HOLE, HANG_LOAD_BALANCER)
+
+
+def for_comparison(scenario: Scenario) -> Scenario:
+    """Return a built-in scenario in the form that shows which policies recover by themselves."""
+    variant = scenario.sustained() if scenario in WITH_CLAIMS else scenario
+    if scenario not in _SILENT:
+        return variant
+    seconds = BASELINE_SECONDS + SILENT_FAULT_SECONDS
+    return replace(variant, workload=replace(variant.workload, duration=seconds))

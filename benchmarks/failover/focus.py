@@ -9,7 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from . import faults, measures
-from .comparison import label, measured, new_table
+from .comparison import cell, label, measured, new_table
 from .measures import Measure
 from .plan import Plan
 from .results import Results
@@ -30,7 +30,7 @@ def focus_measures(scenario: Scenario) -> tuple[Measure, ...]:
 
 
 def focus_tables(plan: Plan, results: Results) -> Iterator[Table]:
-    """Yield a table for each fault that has its own measures. Values are medians of the repeats."""
+    """Yield a table for each fault that has its own measures."""
     for fault, by_client in measured(plan, results):
         if chosen := focus_measures(fault):
             table = new_table(plan)
@@ -38,6 +38,6 @@ def focus_tables(plan: Plan, results: Results) -> Iterator[Table]:
             for measure in chosen:
                 table.add_column(measure.name.capitalize(), justify="right")
             for client, outcomes in by_client.items():
-                cells = (measure.median(measure.values(outcomes)) for measure in chosen)
+                cells = (cell(plan, measure, outcomes) for measure in chosen)
                 table.add_row(Text(label(client)), *cells)
             yield table

@@ -8,15 +8,12 @@ from typing import Final
 
 from ...loadgen.stats import SLOW_SECONDS
 from .audit import audit_events, audit_writes, violations
-from .measures import Measure, is_slow
+from .measures import END_SECONDS, Measure, is_slow
 from .plan import Plan
 from .results import Missing, Outcome, Results
-from .scenario import Thresholds
 
 LATE_SECONDS: Final = 0.5
 """A request that starts this late shows that the machine was overloaded."""
-END_SECONDS: Final = 0.5
-"""Failures that continue until this close to the end of a fault never stopped."""
 SLOW: Final = f"over {SLOW_SECONDS * 1000:.0f} ms"
 
 _ELECTION: Final = Measure(
@@ -36,14 +33,15 @@ def method(plan: Plan) -> str:
     notes = [
         f"Measured {period}, at {workloads[0].rate:g} requests per second "
         f"with a {timeout:g} s timeout. Latency includes failed requests. An outage is a "
-        f"period without a successful request. Slow means {SLOW}."
+        f"period without a successful put, or without a successful get. Slow means {SLOW}."
     ]
     if any(workload.serializable_reads for workload in workloads):
         notes.append("Serializable gets, where a fault has them, are in addition to that rate.")
     if any(workload.compare_members for workload in workloads):
         notes.append("Where members are compared, half of the requests go to the members directly.")
     if plan.repeats > 1:
-        notes.append("The table shows medians, and the counts below are totals of all repeats.")
+        shown = "the worst runs" if plan.has_thresholds else "medians"
+        notes.append(f"The table shows {shown}, and the counts below are totals of all repeats.")
     if any(client.is_configured for client in plan.clients):
         notes.append("* marks the policy that your configuration selects.")
     return " ".join(notes)
@@ -130,8 +128,7 @@ def problems(plan: Plan, results: Results) -> list[str]:
     for (fault, reason), group in by_reason.items():
         names = ", ".join(dict.fromkeys(each.client for each in group))
         found.append(f"{titles[fault]}: could not measure {names}: {reason}")
-    has_thresholds = plan.faults[0].thresholds != Thresholds()
-    if has_thresholds and not plan.is_random and skipped_operations(results.outcomes):
+    if plan.has_thresholds and not plan.is_random and skipped_operations(results.outcomes):
         found.append("the thresholds were not tested, because part of the timeline did not run")
     own = {client.name: client for client in plan.clients if not client.command}
     for run in (*results.outcomes, *(run for run, _ in results.invalid)):

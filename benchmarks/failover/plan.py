@@ -55,6 +55,8 @@ class Plan:
     server: str = BUNDLED
     config: str = ""
     """The file that the clients' settings came from, if any."""
+    is_historical: bool = False
+    """Whether each policy has the settings of the clientv3 generation that it models."""
     seed: int | None = None
     """The seed of the first repeat's simulations, or None for live runs."""
     is_random: bool = False
@@ -69,6 +71,34 @@ class Plan:
         """The clients that thresholds apply to. The first one determines the worst schedule."""
         configured = [client.name for client in self.clients if client.is_configured]
         return configured or self.balancers or [presets.HEALTH_AWARE.name]
+
+    @property
+    def has_thresholds(self) -> bool:
+        return any(each.thresholds for each in self.faults)
+
+    @property
+    def settings(self) -> str:
+        """The origin of the clients' settings: ``default``, ``historical`` or ``config``."""
+        if self.config or self.is_external:
+            return "config"
+        return "historical" if self.is_historical else "default"
+
+    def describe_settings(self) -> str:
+        source = f" from {Path(self.config).name}" if self.config else ""
+        return f"client settings{source}" if source else f"{self.settings} client settings"
+
+    def groups(self, scenario: Scenario) -> list[Sequence[ClientSpec]]:
+        """Return the clients that share each cluster of a run.
+
+        Sharing saves real time, and exposes all clients to the same election. A client has its own
+        cluster if others would change its results, or if its results must be reproducible.
+        """
+        if self.is_simulated or scenario.couples_clients:
+            return [[client] for client in self.clients]
+        judged = self.judged if scenario.thresholds else ()
+        alone = [[client] for client in self.clients if client.name in judged]
+        together = [client for client in self.clients if client.name not in judged]
+        return [group for group in (*alone, together) if group]
 
     @property
     def is_simulated(self) -> bool:
@@ -97,12 +127,16 @@ class Plan:
 
     def seconds_for(self, scenario: Scenario) -> float:
         """Estimate the real time that one run takes."""
+        return sum(self.seconds_on_cluster(scenario, group) for group in self.groups(scenario))
+
+    def seconds_on_cluster(self, scenario: Scenario, clients: Sequence[ClientSpec]) -> float:
+        """Estimate the real time that one cluster of a run takes."""
         if self.is_simulated:
-            requests = _requests(scenario) * len(self.clients) + SIMULATED_SETUP_REQUESTS
+            requests = _requests(scenario) * len(clients) + SIMULATED_SETUP_REQUESTS
             return requests * scenario.cluster.members * SIMULATED_REQUEST_SECONDS
         seconds = SETUP_SECONDS + scenario.load_seconds()
         if any(fault.is_sustained for fault in scenario.faults):  # the last request may time out
-            seconds += max(client.timeout_seconds for client in self.clients)
+            seconds += max(client.timeout_seconds for client in clients) / 2
         if scenario.cluster.learner or scenario.cluster.data_mb:
             seconds += SETUP_SECONDS
         return seconds
@@ -122,6 +156,7 @@ def make_plan(
     simulate: bool = False,
     seed: int | None = None,
     schedules: int | None = None,
+    historical: bool = False,
 ) -> Plan:
     """Check the command-line options and turn them into a plan.
 
@@ -141,6 +176,7 @@ def make_plan(
     is_random = RANDOM in faults
     for flag, is_invalid, problem in (
         ("--seed", seed is not None and not simulate, "requires --simulate"),
+        ("--historical", historical and config, "cannot be combined with --config"),
         ("--fault random", is_random and not simulate, "requires --simulate"),
         ("--fault random", is_random and len({*faults}) > 1, "must be the only fault"),
         ("--repeats", is_random and repeats > 1, "use --schedules with --fault random"),
@@ -163,12 +199,13 @@ def make_plan(
     balancers = list(dict.fromkeys(balancers))
     plan = Plan(
         faults=scenarios,
-        clients=_clients(balancers, config, claims=claims),
+        clients=_clients(balancers, config, claims=claims, historical=historical),
         repeats=repeats,
         checks_claims=claims,
         binary=binary,
         server=BUNDLED if binary is None else _server_name(binary),
         config="" if config is None else str(config),
+        is_historical=historical or claims,
         seed=(seed or 0) if simulate else None,
         is_random=is_random,
         balancers=balancers,
@@ -236,20 +273,20 @@ def _built_in(names: Sequence[str], *, claims: bool) -> list[Scenario]:
     chosen = [known[name] for name in dict.fromkeys(names)]
     if claims:
         return chosen or list(catalog.WITH_CLAIMS)
-    return [
-        each.sustained() if each in catalog.WITH_CLAIMS else each
-        for each in chosen or catalog.DEFAULT
-    ]
+    return [catalog.for_comparison(each) for each in chosen or catalog.DEFAULT]
 
 
-def _clients(names: Sequence[str], config: PathLike | None, *, claims: bool) -> list[ClientSpec]:
+def _clients(
+    names: Sequence[str], config: PathLike | None, *, claims: bool, historical: bool
+) -> list[ClientSpec]:
     if len(names) > MAX_CLIENTS:
         raise ConfigError("--balancer", f"at most {MAX_CLIENTS} can run together; got {len(names)}")
     if config is not None:
         return presets.from_file(config, names)
-    if names:
-        return [presets.named(name) for name in names]
-    return list(presets.PRESETS if claims else presets.POLICIES)
+    if claims:
+        return [presets.named(name) for name in names or presets.BY_NAME]
+    client = presets.named if historical else presets.with_defaults
+    return [client(name) for name in names or presets.POLICY_NAMES]
 
 
 def _find_binary(etcd: PathLike) -> Path:

@@ -57,6 +57,7 @@ def save_schedule(plan: Plan, scenario: Scenario, output: Path) -> Path:
     path = output / WORST_FILE
     command = ["pinwheel", "bench", "failover", "--simulate", f"--seed={plan.seed}"]
     command += [f"--scenario={path}", *([f"--config={plan.config}"] if plan.config else [])]
+    command += ["--historical"] * plan.is_historical
     command += [f"--balancer={name}" for name in plan.balancers]
     comment = "".join(char if char.isprintable() else "?" for char in shlex.join(command))
     path.write_text(f"# {comment}\n{format_scenario(scenario)}", "utf-8")

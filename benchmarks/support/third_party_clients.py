@@ -45,6 +45,8 @@ PYTHON_ETCD3_MASTER = Peer(
 )
 """python-etcd3's master branch, which was released only under this name."""
 ETCD_CLIENT_PY = Peer("etcd-client-py", "etcd-client-py", ("etcd-client-py==0.5.1",))
+CLIENTV3 = f"clientv3 {BUILT['3.7']}"
+"""The name of etcd's Go client in tables."""
 
 
 class PeerUnavailable(Exception):

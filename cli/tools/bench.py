@@ -46,6 +46,12 @@ def bench() -> None:
 @click.option(
     "--config", type=FILE, metavar="FILE", help="Use the client settings in this TOML file."
 )
+@click.option(
+    "--historical",
+    is_flag=True,
+    help="Give each policy the keepalive settings of the clientv3 that it models, and a 3 s"
+    " timeout.  [default: the client's default settings]",
+)
 @click.option("--etcd", type=FILE, help="Run this etcd binary instead of the bundled server.")
 @click.option("--repeats", default=1, metavar="COUNT", show_default=True, help="Runs per fault.")
 @click.option(

@@ -1,4 +1,4 @@
-// The failover benchmark's worker for Go's clientv3, with its default settings: open-loop puts.
+// The failover benchmark's worker for Go's clientv3: open-loop puts and gets.
 //
 // Usage: clientv3_worker JOB.json. The protocol is described in benchmarks/failover/job.py.
 package main
@@ -19,15 +19,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const timeout = 3 * time.Second
-
 type job struct {
-	Endpoints []string
-	Prefix    string
-	Recording string
-	Seconds   float64
-	EveryMs   float64 `json:"every_ms"`
-	ValueSize int     `json:"value_size"`
+	Endpoints  []string
+	Prefix     string
+	Recording  string
+	Seconds    float64
+	EveryMs    float64 `json:"every_ms"`
+	GetEveryMs float64 `json:"get_every_ms"`
+	ValueSize  int     `json:"value_size"`
+	Settings   map[string]float64
 }
 
 type call struct {
@@ -56,34 +56,50 @@ func monotonic() float64 {
 	return float64(now.Nano()) / 1e9
 }
 
+// schedule returns the calls of one kind, delayed by a share of their interval.
+func schedule(kind string, seconds, everyMs, phase float64) (calls []call) {
+	for n := 0; everyMs > 0 && n < int(math.Round(seconds*1000/everyMs)); n++ {
+		calls = append(calls, call{Due: (float64(n) + phase) * everyMs / 1000, Kind: kind, Number: n})
+	}
+	return calls
+}
+
 func main() {
 	var j job
 	check(json.Unmarshal(must(os.ReadFile(os.Args[1])), &j))
-	etcd := must(clientv3.New(clientv3.Config{Endpoints: j.Endpoints}))
-	put := func(key string) error {
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	seconds := func(name string) time.Duration { return time.Duration(j.Settings[name] * 1e9) }
+	etcd := must(clientv3.New(clientv3.Config{
+		Endpoints:            j.Endpoints,
+		DialKeepAliveTime:    seconds("keepalive_time"), // 0, the default, sends no pings
+		DialKeepAliveTimeout: seconds("keepalive_timeout"),
+		PermitWithoutStream:  seconds("keepalive_time") > 0,
+	}))
+	send := func(kind, key string) (err error) {
+		ctx, cancel := context.WithTimeout(context.Background(), seconds("timeout"))
 		defer cancel()
-		_, err := etcd.Put(ctx, j.Prefix+key, strings.Repeat("v", j.ValueSize))
+		if kind == "put" {
+			_, err = etcd.Put(ctx, j.Prefix+key, strings.Repeat("v", j.ValueSize))
+		} else {
+			_, err = etcd.Get(ctx, j.Prefix+"warm")
+		}
 		return err
 	}
-	check(put("warm"))
+	check(send("put", "warm"))
 	fmt.Println("ready")
 
 	parent := bufio.NewReader(os.Stdin)
 	var began float64
 	must(fmt.Fscanf(parent, "begin %g\n", &began))
-	calls := make([]call, int(math.Round(j.Seconds*1000/j.EveryMs)))
+	calls := append(schedule("put", j.Seconds, j.EveryMs, 0), schedule("get", j.Seconds, j.GetEveryMs, 0.5)...)
 	var inFlight sync.WaitGroup
-	for number := range calls {
-		due := float64(number) * j.EveryMs / 1000
-		time.Sleep(time.Duration((began + due - monotonic()) * 1e9))
+	for index := range calls {
 		inFlight.Go(func() {
-			result := call{Due: due, Kind: "put", Number: number}
-			if err := put(fmt.Sprintf("%08d", number)); err != nil {
-				result.Error = fmt.Sprintf("%T", err)
+			c := &calls[index]
+			time.Sleep(time.Duration((began + c.Due - monotonic()) * 1e9))
+			if err := send(c.Kind, fmt.Sprintf("%08d", c.Number)); err != nil {
+				c.Error = fmt.Sprintf("%T", err)
 			}
-			result.Ended = monotonic() - began
-			calls[number] = result
+			c.Ended = monotonic() - began
 		})
 	}
 	inFlight.Wait()

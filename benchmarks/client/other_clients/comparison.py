@@ -10,19 +10,13 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support import third_party_clients
-from benchmarks.support.real_etcd import BUILT
 from benchmarks.support.report import ROOT
-from benchmarks.support.third_party_clients import Peer, PeerUnavailable
+from benchmarks.support.third_party_clients import CLIENTV3, Peer, PeerUnavailable
 from etcd_pinwheel import ConfigError
-from etcd_pinwheel.benchmarks.failover.clients import (
-    EXACTLY_ONCE,
-    HEALTH_AWARE,
-    ROUND_ROBIN,
-    ClientSpec,
-)
+from etcd_pinwheel.benchmarks.failover import clients as presets
+from etcd_pinwheel.benchmarks.failover.clients import ClientSpec
 from etcd_pinwheel.benchmarks.failover.plan import Plan
 from etcd_pinwheel.benchmarks.failover.scenario import Via
-from etcd_pinwheel.benchmarks.failover.schema import with_options
 
 PEERS: Final = (
     third_party_clients.ETCD3AIO,
@@ -30,29 +24,37 @@ PEERS: Final = (
     third_party_clients.PYTHON_ETCD3_MASTER,
     third_party_clients.AETCD,
 )
-GO_CLIENT: Final = f"go.etcd.io/etcd/client/v3@v{BUILT['3.7']}"
-OWN: Final = (HEALTH_AWARE, EXACTLY_ONCE, ROUND_ROBIN)
+TUNED_CLIENTV3: Final = f"{CLIENTV3}, fastest keepalive"
+_FASTEST_KEEPALIVE: Final = {"keepalive_time": 10.0, "keepalive_timeout": 1.0}
+"""grpc-go raises a shorter interval to 10 s. The timeout is as long as etcd's election timeout."""
 
 
 def comparison_plan(plan: Plan, *, with_peers: bool) -> Plan:
-    """Return the plan with a load of puts only, and optionally with the other clients."""
-    clients = [client for client in OWN if client in plan.clients or client is EXACTLY_ONCE]
+    """Return the plan with exactly-once writes too, and optionally with the other clients."""
+    clients = list(plan.clients)
+    if not plan.config and all(client.name != "exactly_once" for client in clients):
+        clients.append(
+            (presets.named if plan.is_historical else presets.with_defaults)("exactly_once")
+        )
     if with_peers:
         clusters = [each.cluster for each in plan.faults]
         if plan.is_simulated or any(c.tls or c.auth or c.via is Via.DNS for c in clusters):
             raise ConfigError("--peers", "does not support --simulate, --tls, --auth or --via dns")
-        clients.append(_client(GO_CLIENT, _go_command))
-        clients += [_client(peer.requirements[0], partial(_python_command, peer)) for peer in PEERS]
-    scenarios = [with_options(each, {"write_ratio": 1}) for each in plan.faults]
-    return replace(plan, clients=clients, faults=scenarios)
+        client = partial(_client, timeout=clients[0].timeout_seconds)
+        clients += [
+            client(CLIENTV3, _go_command),
+            client(TUNED_CLIENTV3, _go_command, **_FASTEST_KEEPALIVE),
+        ]
+        clients += [client(peer.requirements[0], partial(_python_command, peer)) for peer in PEERS]
+    return replace(plan, clients=clients)
 
 
-def _client(name: str, command: Callable[[], list[str]]) -> ClientSpec:
+def _client(name: str, command: Callable[[], list[str]], **settings: float) -> ClientSpec:
     try:
-        return ClientSpec(name, command=command())
+        return ClientSpec(name, settings, command=command())
     except PeerUnavailable as error:
         # The run reports it like any other client that fails to start.
-        return ClientSpec(name, command=["sh", "-c", 'echo "$0" >&2', str(error)])
+        return ClientSpec(name, settings, command=["sh", "-c", 'echo "$0" >&2', str(error)])
 
 
 def _python_command(peer: Peer) -> list[str]:

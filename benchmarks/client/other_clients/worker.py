@@ -1,4 +1,4 @@
-"""The failover benchmark's worker for other Python clients: open-loop puts.
+"""The failover benchmark's worker for other Python clients: open-loop puts and gets.
 
 Usage, in that client's environment:
 
@@ -14,62 +14,73 @@ import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from etcd_pinwheel.benchmarks.failover.job import AUDIT, BEGIN, DONE, READY, Job
-from etcd_pinwheel.benchmarks.failover.recording import PUT, Recording
+from etcd_pinwheel.benchmarks.failover.recording import GET, PUT, Recording
 from etcd_pinwheel.loadgen.open_loop import OpenLoop
 
-TIMEOUT_SECONDS = 3.0
 MAX_CALL_SECONDS = 20.0
 """The limit for a client that does not enforce its own timeout."""
 THREADS = 1000
 """One for each request in flight, for a blocking client."""
 
-Put = Callable[[str], Awaitable[object]]
+Request = Callable[[bytes], Awaitable[object]]
+Requests = AsyncIterator[tuple[Request, Request]]
+"""The put and the linearizable get of a key."""
 
 
 @asynccontextmanager
-async def python_etcd3(endpoints: list[str], value: bytes) -> AsyncIterator[Put]:
+async def python_etcd3(endpoints: list[str], value: bytes, seconds: float) -> Requests:
     from pyetcd.client import Endpoint, MultiEndpointEtcd3Client  # type: ignore[import-not-found]
 
     split = [endpoint.rpartition(":") for endpoint in endpoints]
     known = [Endpoint(host, int(port), secure=False) for host, _, port in split]
-    etcd = MultiEndpointEtcd3Client(known, timeout=TIMEOUT_SECONDS, failover=True)
+    etcd = MultiEndpointEtcd3Client(known, timeout=seconds, failover=True)
     etcd._current_endpoint_label = known[0].netloc  # otherwise it picks one at random
     loop = asyncio.get_running_loop()
     with ThreadPoolExecutor(THREADS) as pool:
-        yield lambda key: loop.run_in_executor(pool, etcd.put, key, value)
+        yield (
+            lambda key: loop.run_in_executor(pool, etcd.put, key, value),
+            lambda key: loop.run_in_executor(pool, etcd.get, key),
+        )
     etcd.close()
 
 
 @asynccontextmanager
-async def etcd3aio(endpoints: list[str], value: bytes) -> AsyncIterator[Put]:
+async def etcd3aio(endpoints: list[str], value: bytes, seconds: float) -> Requests:
     from etcd3aio import Etcd3Client
 
     async with Etcd3Client(endpoints) as etcd:
         kv: Any = etcd.kv
-        yield lambda key: kv.put(key.encode(), value, timeout=TIMEOUT_SECONDS)
+        yield (
+            lambda key: kv.put(key, value, timeout=seconds),
+            lambda key: kv.get(key, timeout=seconds),
+        )
 
 
 @asynccontextmanager
-async def etcd_client_py(endpoints: list[str], value: bytes) -> AsyncIterator[Put]:
+async def etcd_client_py(endpoints: list[str], value: bytes, seconds: float) -> Requests:
     from etcd_client import Client, ConnectOptions  # type: ignore[import-not-found]
 
-    options = ConnectOptions().with_timeout(TIMEOUT_SECONDS)
+    options = ConnectOptions().with_timeout(seconds)
     client = Client([f"http://{endpoint}" for endpoint in endpoints], options)
     async with client.connect() as etcd:
-        yield lambda key: asyncio.wait_for(etcd.put(key.encode(), value), TIMEOUT_SECONDS)
+        yield (
+            lambda key: asyncio.wait_for(etcd.put(key, value), seconds),
+            lambda key: asyncio.wait_for(etcd.get(key), seconds),
+        )
 
 
 @asynccontextmanager
-async def aetcd(endpoints: list[str], value: bytes) -> AsyncIterator[Put]:
+async def aetcd(endpoints: list[str], value: bytes, seconds: float) -> Requests:
     import aetcd  # type: ignore[import-not-found]
 
     host, _, port = endpoints[0].rpartition(":")  # aetcd accepts only one endpoint
-    async with aetcd.Client(host, int(port), timeout=TIMEOUT_SECONDS) as etcd:
-        yield lambda key: etcd.put(key.encode(), value)
+    async with aetcd.Client(host, int(port), timeout=seconds) as etcd:
+        yield (lambda key: etcd.put(key, value)), etcd.get
 
 
 CLIENTS = {
@@ -86,19 +97,33 @@ async def main(client: str, job: Job) -> None:
     async def received() -> list[str]:
         return (await loop.run_in_executor(None, sys.stdin.readline)).split()
 
-    async with CLIENTS[client](list(job.endpoints), b"v" * job.value_size) as put:
+    prefix, value = job.prefix.encode(), b"v" * job.value_size
+    async with CLIENTS[client](list(job.endpoints), value, job.settings["timeout"]) as (put, get):
 
-        async def call(number: int) -> str:
-            await asyncio.wait_for(put(f"{job.prefix}{number:08}"), MAX_CALL_SECONDS)
+        async def call(kind: str, number: int) -> str:
+            request = put(prefix + b"%08d" % number) if kind == PUT else get(prefix + b"warm")
+            await asyncio.wait_for(request, MAX_CALL_SECONDS)
             return ""
 
-        await asyncio.wait_for(put(f"{job.prefix}warm"), MAX_CALL_SECONDS)
+        await asyncio.wait_for(put(prefix + b"warm"), MAX_CALL_SECONDS)
         print(READY, flush=True)
         word, when = await received()
         assert word == BEGIN
-        puts = OpenLoop(call, every_seconds=job.every_ms / 1000, kind=PUT)
-        await puts.run(float(when), job.seconds, asyncio.Event())
-        Recording(calls=puts.calls, began=float(when)).save(Path(job.recording))
+        loops = [
+            OpenLoop(
+                partial(call, kind),
+                every_seconds=ms / 1000,
+                first_seconds=phase * ms / 1000,
+                kind=kind,
+            )
+            for kind, ms, phase in ((PUT, job.every_ms, 0.0), (GET, job.get_every_ms, 0.5))
+            if ms
+        ]
+        await asyncio.gather(
+            *(each.run(float(when), job.seconds, asyncio.Event()) for each in loops)
+        )
+        calls = [call for each in loops for call in each.calls]
+        Recording(calls=calls, began=float(when)).save(Path(job.recording))
         print(DONE, flush=True)
         while (await received())[:1] not in ([AUDIT], []):
             pass

@@ -3,27 +3,27 @@
 from __future__ import annotations
 
 import statistics
+from itertools import product
 from pathlib import Path
 from typing import Final
 
 from benchmarks.support import report
-from etcd_pinwheel.benchmarks.failover import faults
-from etcd_pinwheel.benchmarks.failover.clients import POLICIES
 from etcd_pinwheel.benchmarks.failover.live import run_live
 from etcd_pinwheel.benchmarks.failover.measures import FAILURE_RATE
+from etcd_pinwheel.benchmarks.failover.plan import make_plan
 from etcd_pinwheel.benchmarks.failover.results import Results
 from etcd_pinwheel.benchmarks.failover.simulated import run_simulated
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
-FAULTS: Final = [fault.sustained() for fault in faults.DEFAULT]
+_PLAN: Final = make_plan()
+FAULTS, POLICIES = _PLAN.faults, _PLAN.clients
 
 
 def simulated(seeds: int) -> Results:
-    """Simulate each fault once per seed."""
+    """Simulate each fault and policy once per seed."""
     results = Results()
-    for fault in FAULTS:
-        for seed in range(seeds):
-            results.add(run_simulated(fault, POLICIES, seed=seed, repeat=seed))
+    for fault, policy, seed in product(FAULTS, POLICIES, range(seeds)):
+        results.add(run_simulated(fault, [policy], seed=seed, repeat=seed))
     return results
 
 
@@ -43,7 +43,8 @@ def table(in_simulation: Results, on_etcd: Results, repeats: int) -> Table:
 
     def cell(fault: str, policy: str) -> str:
         rates = (FAILURE_RATE.values(each.of(fault, policy)) for each in (in_simulation, on_etcd))
-        return " / ".join(f"{statistics.median(each):.1f}%" for each in rates)
+        predicted, observed = map(statistics.median, rates)
+        return f"{predicted - observed:+z.1f}"
 
     rows = [
         (f"`{policy.name}`", *(cell(fault.name, policy.name) for fault in FAULTS))
@@ -51,4 +52,4 @@ def table(in_simulation: Results, on_etcd: Results, repeats: int) -> Table:
     ]
     header = ("Policy", *(fault.title for fault in FAULTS))
     note = f"Medians of {report.counted(repeats, 'run')}."
-    return Table("Failed requests, simulated / live", header, rows, note)
+    return Table("Failed requests: simulated minus live, in percentage points", header, rows, note)
