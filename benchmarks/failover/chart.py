@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from textwrap import fill
-from typing import Final
+from typing import Any, Final
 
 import matplotlib
 from matplotlib.artist import Artist
@@ -21,7 +21,7 @@ from matplotlib.text import Annotation
 from ...loadgen.stats import Call, longest_gap
 from ..reporting import plots
 from ..reporting.plots import STEP_SECONDS
-from .comparison import label
+from .comparison import cell, label_lines
 from .measures import FAILURE_RATE, is_slow
 from .observations import SLOW
 from .plan import Plan
@@ -31,10 +31,15 @@ CHART_FILE: Final = "failover.svg"
 SUCCEEDED: Final = "#bfdbfe"
 FAULT_BAR: Final = "#cbd5e1"
 PANEL_WIDTH: Final = 205
-PANEL_HEIGHT: Final = 88
+PANEL_HEIGHT: Final = 96
 LABEL_WIDTH: Final = 135
 LANE_HEIGHT: Final = 20
 MAX_STEPS: Final = 240
+LINE_HEIGHT: Final = 14
+TITLE_CHARACTER_WIDTH: Final = 7.5
+SUBTITLE_CHARACTER_WIDTH: Final = 6.0
+LEADER_MARK: Final[dict[str, Any]] = {"marker": "v", "color": plots.VIOLET, "linestyle": ""}
+LEASE_MARK: Final[dict[str, Any]] = {"marker": "X", "color": plots.INK, "linestyle": ""}
 
 
 def draw_chart(plan: Plan, results: Results, path: Path) -> Path | None:
@@ -57,10 +62,12 @@ def _draw_figure(plan: Plan, results: Results) -> Figure:
     if has_timeline := len(names) == 1 and bool(outcomes) and len(outcomes[0].injections) > 1:
         heights.insert(0, LANE_HEIGHT * len(_lanes(outcomes[0].injections)))
     width = max(plots.WIDTH, LABEL_WIDTH + PANEL_WIDTH * len(names))
+    length = int((width - LABEL_WIDTH) / len(names) / TITLE_CHARACTER_WIDTH)
+    titles = [fill(scenario.title, length) for scenario in plan.faults]
     figure, rows = plots.grid(
         len(heights),
         len(names),
-        135 + sum(heights),
+        150 + sum(heights) + LINE_HEIGHT * max(title.count("\n") for title in titles),
         width=width,
         sharex="col",
         height_ratios=heights,
@@ -70,31 +77,35 @@ def _draw_figure(plan: Plan, results: Results) -> Figure:
     panels = rows[-len(plan.clients) :]
     missing = Counter((run.fault, run.client) for run in results.missing)
     for column, scenario in enumerate(plan.faults):
-        rows[0][column].set_title(scenario.title)
+        rows[0][column].set_title(titles[column])
         rows[-1][column].set_xlabel("Time since the load began", color=plots.PALE)
         seconds = (run.seconds for run in outcomes if run.fault == scenario.name)
         plots.show_seconds(rows[-1][column], max(seconds, default=scenario.load_seconds()))
         for row, client in zip(panels, plan.clients, strict=True):
             key = scenario.name, client.name
-            _draw_panel(row[column], results.of(*key), missing[key])
+            _draw_panel(row[column], plan, results.of(*key), missing[key])
             row[column].tick_params(labelleft=not column)
-    plots.name_rows(panels, [fill(label(client), 16) for client in plan.clients])
+    plots.name_rows(panels, ["\n".join(label_lines(client)) for client in plan.clients])
     mode = f" (simulated, seed {plan.seed})" if plan.is_simulated else ""
-    title = figure.suptitle(f"Share of requests by outcome{mode}\n", x=0.01, ha="left")
-    subtitle = _describe_source(plan, outcomes)
+    subtitle = fill(_describe_source(plan, outcomes), int(width / SUBTITLE_CHARACTER_WIDTH))
+    room = "\n" * len(subtitle.splitlines())
+    title = figure.suptitle(f"Share of requests by outcome{mode}{room}", x=0.01, ha="left")
     figure.add_artist(Annotation(subtitle, (0, 0.1), xycoords=title, color=plots.PALE))
     legend = _legend(plan, outcomes)
-    figure.legend(handles=legend, loc="outside lower center", ncols=len(legend), handlelength=1.6)
+    columns = len(legend) if len(legend) < 6 else 4
+    figure.legend(handles=legend, loc="outside lower center", ncols=columns, handlelength=1.6)
     return figure
 
 
 def _describe_source(plan: Plan, outcomes: Sequence[Outcome]) -> str:
     runs = 1 + max((outcome.repeat for outcome in outcomes), default=0)
     rate = f"{plan.faults[0].workload.rate:g} requests per second"
-    repeats = f"; labels are medians of {runs} runs" if runs > 1 else ""
+    shown = "the worst" if plan.has_thresholds else "medians"
+    repeats = f"; labels are {shown} of {runs} runs" if runs > 1 else ""
     if plan.is_external:
         return rate
-    return f"{plan.describe_clusters()}; {plan.server}; {rate}{repeats}"
+    cluster = f"{plan.describe_clusters()}; {plan.server}"
+    return f"With {plan.describe_settings()}; {cluster}; {rate}{repeats}"
 
 
 def _legend(plan: Plan, outcomes: Sequence[Outcome]) -> list[Artist]:
@@ -107,6 +118,10 @@ def _legend(plan: Plan, outcomes: Sequence[Outcome]) -> list[Artist]:
         legend.append(Line2D([], [], color=plots.INK, linestyle="--", label="Fault begins"))
     if any(run.recovered_at < run.seconds for run in outcomes):
         legend.append(Line2D([], [], color=plots.INK, linestyle=":", label="Fault ends"))
+    if any(run.leader_changes for run in outcomes):
+        legend.append(Line2D([], [], label="New leader", **LEADER_MARK))
+    if any(run.recording.lease.lost_at is not None for run in outcomes):
+        legend.append(Line2D([], [], label="Lease lost", **LEASE_MARK))
     if any(client.is_configured for client in plan.clients):
         legend.append(Line2D([], [], linestyle="", label="* Your policy"))
     return legend
@@ -154,8 +169,8 @@ def shares(
     return failed, slow
 
 
-def _draw_panel(panel: Axes, outcomes: Sequence[Outcome], missing: int) -> None:
-    panel.set_ylim(0, 125)  # the room above 100% holds the label
+def _draw_panel(panel: Axes, plan: Plan, outcomes: Sequence[Outcome], missing: int) -> None:
+    panel.set_ylim(0, 145)  # the room above 100% holds the marks and the label
     panel.set_yticks([0, 50, 100], ["0%", "50%", "100%"])
     calls = [call for run in outcomes for call in run.calls()]
     if missing or not calls:
@@ -177,5 +192,10 @@ def _draw_panel(panel: Axes, outcomes: Sequence[Outcome], missing: int) -> None:
         panel.vlines(first.injected_at, 0, 118, color=plots.INK, linestyles="--", linewidth=1)
     if first.recovered_at < first.seconds:
         panel.vlines(first.recovered_at, 0, 100, color=plots.INK, linestyles=":", linewidth=1)
-    rate = FAILURE_RATE.median(FAILURE_RATE.values(outcomes))
-    panel.text(seconds, 103, f"{rate} failed", ha="right", va="bottom", weight="bold")
+    elected = [at for run in outcomes for at in run.leader_changes]
+    lost = [at for run in outcomes if (at := run.recording.lease.lost_at) is not None]
+    for times, mark in ((elected, LEADER_MARK), (lost, LEASE_MARK)):
+        for at in times:  # the last requests outlast the load
+            panel.plot(min(at, seconds), 109, clip_on=False, **mark)
+    rate = cell(plan, FAILURE_RATE, outcomes)
+    panel.text(seconds, 120, f"{rate} failed", ha="right", va="bottom", weight="bold")

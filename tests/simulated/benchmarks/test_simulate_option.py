@@ -9,10 +9,15 @@ from pathlib import Path
 
 import pytest
 
+from etcd_pinwheel.benchmarks.failover.clients import ClientSpec
+from etcd_pinwheel.benchmarks.failover.comparison import label_lines
 from etcd_pinwheel.cli.program import run as pinwheel
 from tests.support.benchmarks.failover_runs import documented_scenario
 
 pytestmark = pytest.mark.usefixtures("default_transport")
+
+NEVER_RECOVERS = ("--balancer=pinned_multi", "--historical")
+"""Without pings, this client stays on a member that hangs."""
 
 POLICIES = """
 from dataclasses import replace
@@ -83,19 +88,80 @@ def test_thresholds_judge_the_configured_policy(bench, tmp_path, policy, exit_co
     assert {check["policy"] for check in saved()["thresholds"]} == {policy}
 
 
-@pytest.mark.parametrize("key", ["failed_percent", "longest_outage", "lost_leases"])
-def test_each_threshold_sets_the_exit_code(bench, key):
+@pytest.mark.parametrize(
+    ("key", "observed"),
+    [("failed_percent", "100%"), ("longest_outage", "6 s"), ("lost_leases", "1")],
+)
+def test_each_threshold_sets_the_exit_code(bench, key, observed):
     Path("s.toml").write_text(f'thresholds.{key} = 0\n[[fault]]\nkind = "pause"')
-    code, output = bench("--scenario=s.toml", "--rate=4", "--balancer=pinned_multi")
-    observed = {"failed_percent": "100%", "longest_outage": "6 s", "lost_leases": "1"}[key]
+    code, output = bench("--scenario=s.toml", "--rate=4", *NEVER_RECOVERS)
     assert (code, f"pinned_multi: {key} exceeded: {observed} (limit 0" in output) == (3, True)
 
 
-def test_successful_reads_do_not_hide_a_write_outage(bench):
+@pytest.mark.parametrize(("policy", "exit_code"), [("health_aware", 0), ("pinned_multi", 3)])
+def test_the_event_delay_threshold_judges_a_watch_on_the_faulty_member(bench, policy, exit_code):
+    fault = 'fault = [{kind = "pause"}]'
+    Path("s.toml").write_text(f"thresholds.longest_event_delay = 4\n{fault}")
+    assert bench("--scenario=s.toml", "--rate=4", f"--balancer={policy}")[0] == exit_code
+
+
+def test_the_table_shows_the_write_outage_that_is_judged_although_reads_succeed(bench):
     fault = 'fault = [{kind = "slow-disk", target = "all", latency = 10}]'
     Path("s.toml").write_text(f"thresholds.longest_outage = 1\n{fault}")
-    assert bench("--scenario=s.toml", "--rate=10", "--balancer=health_aware")[0] == 3
-    assert saved()["comparison"][0]["longest_outage_ms"] < [1000]
+    code, output = bench("--scenario=s.toml", "--rate=10", "--balancer=health_aware")
+    assert (code, "longest_outage exceeded: 6 s" in output) == (3, True)
+    assert saved()["comparison"][0]["longest_outage_ms"] == [6000]
+
+
+@pytest.mark.parametrize("policy", ["pinned_single", "round_robin"])
+def test_the_default_run_equals_a_configuration_that_only_names_the_balancer(bench, policy):
+    options = ("--fault=hang", "--rate=4", f"--balancer={policy}")
+    _, output = bench(*options)
+    default = saved()
+    assert (default["settings"], "default client settings" in output) == ("default", True)
+    assert "default client settings" in Path("out/failover.svg").read_text("utf-8")
+
+    Path("etcd.toml").write_text(f'balancer = "{policy}"')
+    bench(*options, "--config=etcd.toml")
+    assert (saved()["settings"], saved()["runs"]) == ("config", default["runs"])
+
+    bench(*options, "--historical")
+    assert saved()["settings"] == "historical"
+    assert saved()["runs"] != default["runs"]
+
+
+def test_other_policies_do_not_change_the_results_of_a_policy(bench):
+    stop, pause = 'kind = "stop", at = 2, duration = 6', 'kind = "pause", at = 2.3, duration = 2.5'
+    Path("s.toml").write_text(f"fault = [{{{stop}}}, {{{pause}}}]")
+    bench("--scenario=s.toml", "--rate=10", "--balancer=health_aware")
+    alone = saved()["runs"]
+    bench("--scenario=s.toml", "--rate=10")
+    assert [run for run in saved()["runs"] if run["policy"] == "health_aware"] == alone
+
+
+def test_the_chart_marks_events_and_keeps_names_whole(bench):
+    title = "Le\N{NO-BREAK SPACE}leader\N{IDEOGRAPHIC SPACE}hangs"
+    fault = 'fault = [{kind = "pause", target = "leader"}, {kind = "pause", at = 6}]'
+    Path("s.toml").write_text(f'title = "{title}"\n{fault}', "utf-8")
+    assert bench("--scenario=s.toml", "--rate=4", "--balancer=bench_policies:works")[0] == 0
+    chart = Path("out/failover.svg").read_text("utf-8")
+    for text in (title, "New leader", "Lease lost", "bench_policies:works"):
+        assert f">{text}<" in chart
+    assert len(saved()["runs"][0]["leader_changes"]) == 1
+
+
+def test_the_chart_shows_no_end_of_a_fault_that_outlasts_the_last_request(bench):
+    assert bench("--fault=hang", "--rate=2", "--balancer=health_aware")[0] == 0
+    assert "Fault ends" not in Path("out/failover.svg").read_text("utf-8")
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [["my_company.balancers:", "SameZoneFirst"], ["clientv3 3.7.4, fastest", "keepalive"]],
+)
+def test_long_names_break_between_words(lines):
+    name = "".join(line if line.endswith(":") else f"{line} " for line in lines).strip()
+    assert label_lines(ClientSpec(name)) == lines
 
 
 def test_the_worst_random_schedule_is_saved_and_replays_exactly(bench):
@@ -136,4 +202,4 @@ def test_an_exception_in_a_policy_shows_its_traceback(bench, policy, exit_code):
 )
 def test_a_short_run_does_not_pass_a_threshold(bench, kind, settings, exit_code):
     Path("s.toml").write_text(f'{settings}\n[[fault]]\nkind = "{kind}"')
-    assert bench("--scenario=s.toml", "--rate=4", "--balancer=pinned_multi")[0] == exit_code
+    assert bench("--scenario=s.toml", "--rate=4", *NEVER_RECOVERS)[0] == exit_code
