@@ -14,7 +14,7 @@ from typing import Final
 SECTIONS: Final = {
     "Client": {
         "failover": "Failed and slow requests of each policy during faults",
-        "client.availability": "Availability targets of the default policy",
+        "client.availability": "The default policy in the scenarios of examples/scenarios",
         "client.throughput": "CPU time per request and throughput, versus other clients",
         "client.throughput.bulk": "Throughput of bulk operations",
         "client.throughput.reads": "Batched gets and large scans, versus other clients",
@@ -25,7 +25,7 @@ SECTIONS: Final = {
         "client.leases": "Leases lost when thousands are renewed through a follower",
         "client.watch_resumption": "Time to resume many watches after a connection reset",
         "client.idle": "CPU time that idle clients cost etcd and themselves",
-        "client.fleet": "Simulated load of 10,000 clients during faults",
+        "client.fleet": "Simulated load of a large fleet during faults",
         "client.registry": "Service discovery during a full cluster restart",
         "client.simulation": "Speed and accuracy of simulate()",
     },

@@ -1,1 +1,0 @@
-"""The availability targets of the default policy, measured on a real etcd."""
