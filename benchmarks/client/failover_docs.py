@@ -3,21 +3,33 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
+from statistics import median
 from typing import Final
 
 from benchmarks.client.failover_targets import CLIENTS as TARGET_CLIENTS
 from benchmarks.client.failover_targets import measurements_table
-from benchmarks.client.other_clients.comparison import OWN
+from benchmarks.client.other_clients.comparison import TUNED_CLIENTV3
 from benchmarks.support import pages
+from benchmarks.support.headlines import Figures
 from benchmarks.support.report import counted
+from benchmarks.support.third_party_clients import CLIENTV3
 from etcd_pinwheel.benchmarks.failover import claim_tables
 from etcd_pinwheel.benchmarks.failover.benchmark import Benchmark
 from etcd_pinwheel.benchmarks.failover.chart import CHART_FILE, draw_chart
-from etcd_pinwheel.benchmarks.failover.faults import HANG
-from etcd_pinwheel.benchmarks.failover.measures import FAILURE_RATE, OUTAGE, P99
+from etcd_pinwheel.benchmarks.failover.clients import POLICY_NAMES, ClientSpec
+from etcd_pinwheel.benchmarks.failover.faults import HANG, SILENT_FAULT_SECONDS
+from etcd_pinwheel.benchmarks.failover.measures import (
+    FAILURE_RATE,
+    OUTAGE,
+    P99,
+    RECOVERY,
+    Measure,
+    percent,
+)
 from etcd_pinwheel.benchmarks.failover.plan import Plan
-from etcd_pinwheel.benchmarks.failover.results import Results
+from etcd_pinwheel.benchmarks.failover.results import MIN_WINDOW_SECONDS, Results
 from etcd_pinwheel.benchmarks.failover.verdicts import Verdict, findings
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
@@ -25,92 +37,70 @@ MODELS: Final = {
     "pinned_multi": "clientv3-grpc1.0 (etcd 3.1): pinned, a connection to every member",
     "pinned_single": "clientv3-grpc1.7 (etcd 3.2–3.3): pinned, one connection with pings",
     "round_robin": "clientv3-grpc1.23 (etcd 3.4+): round robin with retries",
-    "health_aware": "No etcd client. The default; leader-aware, avoids unhealthy members",
+    "health_aware": "The default: leader-aware, avoids unhealthy members",
+    CLIENTV3: "The Go client, which sends no pings by default",
+    TUNED_CLIENTV3: "A ping after 10 s, grpc-go's minimum, with a 1 s timeout",
 }
 
 
 def write_docs(benchmark: Benchmark, folder: Path = pages.PAGES) -> Path:
     """Replace the part of the page that this benchmark measured, and return the page's path."""
     plan, results = benchmark.plan, benchmark.results
-    page = "failover"
+    runs = f"{counted(plan.repeats, 'run')} on {plan.server}"
     if plan.checks_claims:
-        texts = {"claims": _claims(plan, results)}
-    elif plan.clients == TARGET_CLIENTS:
-        page, texts = "routing", {"targets-etcd": measurements_table(results).markdown()}
-    elif plan.faults[0].workload.write_ratio == 1:
-        texts = {"clients": _clients(plan, results), "clients-summary": _sentence(plan, results)}
-    else:
-        texts = {"latency": _latency(plan, results), "failover-summary": _summary(plan, results)}
-        draw_chart(plan, results, folder / CHART_FILE)
-    texts[next(iter(texts))] += f"\n\n{counted(plan.repeats, 'run')} on {plan.server}."
-    return pages.write_blocks(page, texts, folder)
+        return pages.write("failover", f"{_claims(plan, results)}\n\n{runs}.", folder, "claims")
+    if plan.clients == TARGET_CLIENTS:
+        text = f"{measurements_table(results).markdown()}\n\nMedians of {runs}."
+        return pages.write("routing", text, folder, "targets-etcd")
+    policies = [client for client in plan.clients if client.name in POLICY_NAMES]
+    headline = [client for client in plan.clients if client.name in MODELS]
+    others = [client for client in plan.clients if client not in headline]
+    failed = _table(benchmark, FAILURE_RATE, headline)
+    summary = Table(
+        "",
+        ("Client", "Description", *failed.header[1:]),
+        [(row[0], MODELS[c.name], *row[1:]) for c, row in zip(headline, failed.rows, strict=True)],
+        f"Failed requests, as medians of {runs}. The four policies have "
+        f"{plan.describe_settings()}. A follower's fault lasts {SILENT_FAULT_SECONDS:g} s, and a "
+        f"killed leader is measured for {MIN_WINDOW_SECONDS:g} s.",
+    )
+    tables = {
+        "failover-summary": summary,
+        "recovery": _table(benchmark, RECOVERY, headline),
+        "latency": _table(benchmark, P99, policies),
+        "outage": _table(benchmark, OUTAGE, policies),
+        "clients": _table(benchmark, FAILURE_RATE, others),
+    }
+    draw_chart(replace(plan, clients=policies), results, folder / CHART_FILE)
+    if any(client.command for client in others):
+        _compare(results, others, folder)
+    return pages.write_blocks("failover", {k: t.markdown() for k, t in tables.items()}, folder)
 
 
-def _markdown(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    return Table("", header, rows).markdown()
-
-
-def _summary(plan: Plan, results: Results) -> str:
+def _table(benchmark: Benchmark, measure: Measure, clients: Sequence[ClientSpec]) -> Table:
+    scenarios, results = benchmark.plan.faults, benchmark.results
     rows = [
         (
-            f"`{client.name}`",
-            MODELS.get(client.name, ""),
-            *(_failed(results, fault.name, client.name) for fault in plan.faults),
+            client.name if client.command else f"`{client.name}`",
+            *(measure.median(measure.values(results.of(f.name, client.name))) for f in scenarios),
         )
-        for client in plan.clients
+        for client in clients
     ]
-    table = _markdown(("Policy", "Models", *(fault.title for fault in plan.faults)), rows)
-    caption = (
-        f"Failed requests during a six-second fault, as the range of {plan.repeats} runs on "
-        f"{plan.server}. "
-        "The first three policies use the keepalive settings of the clients that they model."
-    )
-    return f"{table}\n\n{caption}"
+    return Table("", ("Client", *(scenario.title for scenario in scenarios)), rows)
 
 
-def _failed(results: Results, fault: str, client: str) -> str:
-    return FAILURE_RATE.range(FAILURE_RATE.values(results.of(fault, client)))
+def _compare(results: Results, others: Sequence[ClientSpec], folder: Path) -> None:
+    def failed(client: str) -> float:
+        return median(FAILURE_RATE.values(results.of(HANG.name, client)))
 
-
-def _latency(plan: Plan, results: Results) -> str:
-    def cell(fault: str, client: str) -> str:
-        runs = results.of(fault, client)
-        return " / ".join(measure.range(measure.values(runs)) for measure in (P99, OUTAGE))
-
-    rows = [
-        (f"`{client.name}`", *(cell(fault.name, client.name) for fault in plan.faults))
-        for client in plan.clients
-    ]
-    return _markdown(("Policy", *(fault.title for fault in plan.faults)), rows)
-
-
-def _clients(plan: Plan, results: Results) -> str:
-    rows = [
-        (
-            client.name if client.command else f"etcd-pinwheel, `{client.name}`",
-            *(_failed(results, f.name, client.name) for f in plan.faults),
-        )
-        for client in plan.clients
-    ]
-    return _markdown(("Client", *(fault.title for fault in plan.faults)), rows)
-
-
-def _sentence(plan: Plan, results: Results) -> str:
-    default = _failed(results, HANG.name, OWN[0].name)
-    others = ", ".join(
-        f"{_failed(results, HANG.name, client.name)} with `{client.name}`"
-        for client in plan.clients
-        if client.command
-    )
-    return (
-        f"While a follower hangs for six seconds, {default} of puts fail with this client, "
-        f"{others}. The others have their default keepalive settings."
-    )
+    peers = {client.name: failed(client.name) for client in others if client.command}
+    figures = Figures(failed("health_aware"), failed(CLIENTV3), peers)
+    pages.write_comparison("failover", figures, percent, folder)
 
 
 def _claims(plan: Plan, results: Results) -> str:
     found = findings(plan, results)
     summary = claim_tables.summary_table(found)
     unmet = [f"- {each.explanation()}" for each in found if each.verdict is Verdict.NOT_MET]
-    table = _markdown(summary.header, summary.rows)
+    table = replace(summary, title="").markdown()
     return "\n\n".join([table, "Checks that did not pass:", "\n".join(unmet)]) if unmet else table

@@ -1,23 +1,28 @@
 """Measure the CPU time that idle clients cost a three-member etcd cluster, and their own process.
 
-Takes about eight minutes. Each client holds a watch without events and a 30 s lease. The clients
-first wait until their probes have reached a steady rate.
+Takes about 11 minutes, and needs Go. Each client holds a watch without events and a 30 s lease.
+The clients first wait until their probes have reached a steady rate.
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
+import subprocess
 import sys
 import time
 from collections.abc import Sequence
 from contextlib import AsyncExitStack, ExitStack
+from pathlib import Path
 from typing import Final, NamedTuple
 
 import psutil
 
-from benchmarks.support import pages, report
+from benchmarks.client.other_clients import AETCD_IDLE, GO_SCRIPT
+from benchmarks.support import pages, report, third_party_clients
+from benchmarks.support.headlines import Figures
 from benchmarks.support.real_etcd import etcd_binary
+from benchmarks.support.third_party_clients import AETCD, CLIENTV3
 from etcd_pinwheel import AsyncClient, Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalCluster
@@ -36,17 +41,33 @@ class Cost(NamedTuple):
     clients: float
 
 
-def observe(seconds: float) -> Cost:
-    """Wait for the clients to settle, and measure this process and its children."""
+def observe(seconds: float, client_pid: int | None = None) -> Cost:
+    """Wait for the clients to settle, and measure their process and the members."""
+    clients = psutil.Process(client_pid)
+    members = [each for each in psutil.Process().children(recursive=True) if each != clients]
 
     def read() -> Cost:
-        members = psutil.Process().children(recursive=True)
-        return Cost(sum(sum(each.cpu_times()[:2]) for each in members), time.process_time())
+        return Cost(*(sum(sum(p.cpu_times()[:2]) for p in each) for each in (members, [clients])))
 
     time.sleep(SETTLE_FACTOR * seconds)
     before = read()
     time.sleep(seconds)
     return Cost(*((new - old) / seconds for new, old in zip(read(), before, strict=True)))
+
+
+def measure_other(
+    endpoints: Sequence[str], command: Sequence[Path], clients: int, seconds: float
+) -> Cost:
+    arguments = [*command, ",".join(endpoints), str(clients), str(TTL_SECONDS)]
+    with subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        try:
+            assert process.stdout is not None
+            cost = observe(seconds, process.pid) if process.stdout.readline() else None
+            if cost is None or process.poll() is not None:
+                raise RuntimeError(f"{command[-1].name} exited early")
+            return cost
+        finally:
+            process.kill()
 
 
 def measure_blocking(endpoints: Sequence[str], policy: str, clients: int, seconds: float) -> Cost:
@@ -71,11 +92,6 @@ def measure_async(endpoints: Sequence[str], policy: str, clients: int, seconds: 
     return asyncio.run(hold_streams())
 
 
-def compare(baseline: float, share: float) -> str:
-    ratio = f" ({share / baseline:.1f} times)" if baseline else ""
-    return f"{baseline:.1%} / {share:.1%}{ratio}"
-
-
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m benchmarks idle", description=__doc__)
     parser.add_argument("--clients", type=int, default=300, help="number of clients")
@@ -84,23 +100,30 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     if options.clients < 1 or not options.seconds > 0:
         parser.error("--clients and --seconds must be positive")
-    console, facts, rows = report.console(), report.machine_with_etcd(), []
+    console, facts, costs = report.console(), report.machine_with_etcd(), {}
+    peer, size = AETCD.requirements[0], (options.clients, options.seconds)
+    others = {
+        CLIENTV3: [third_party_clients.go_program(GO_SCRIPT)],
+        peer: [third_party_clients.interpreter(AETCD), AETCD_IDLE],
+    }
     with LocalCluster(binary=etcd_binary()) as cluster:
         for name, measure in (("AsyncClient", measure_async), ("Client", measure_blocking)):
-            costs = [
-                measure(cluster.endpoints, each, options.clients, options.seconds)
-                for each in POLICIES
-            ]
-            rows.append((f"`{name}`", *map(compare, *costs)))
+            for policy in POLICIES:
+                costs[f"{name}, {policy}"] = measure(cluster.endpoints, policy, *size)
+        for name, command in others.items():
+            costs[name] = measure_other(cluster.endpoints, command, *size)
     table = Table(
         f"CPU time of {options.clients:,} idle clients",
         ("Client", "etcd", "Clients"),
-        rows,
-        f"Shares of a core with round_robin / health_aware, in one run of {options.seconds:g} s.",
+        [(name, f"{cost.etcd:.1%}", f"{cost.clients:.1%}") for name, cost in costs.items()],
+        f"Shares of a core, in one run of {options.seconds:g} s.",
     )
     report.show(console, [table])
     console.print(f"results: {report.save_tables('idle', facts, [table])}")
     if options.write_docs:
+        own = costs["AsyncClient, health_aware"]
+        figures = Figures(own.etcd, costs[CLIENTV3].etcd, {peer: costs[peer].etcd})
+        pages.write_comparison("idle", figures, "{:.1%}".format)
         console.print(f"page: {pages.write('fleet', pages.section(facts, [table]), topic='idle')}")
     return 0
 

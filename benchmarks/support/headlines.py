@@ -1,16 +1,42 @@
-"""The README's headline results, which are copied from the benchmark pages."""
+"""The README's headline results, which repeat figures of the benchmark pages."""
 
 from __future__ import annotations
 
+import re
+from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
-HEADLINES: Final = {
-    "failover-summary": "failover",
-    "clients-summary": "failover",
-    "client-summary": "client",
-}
+HEADLINES: Final = {"failover-summary": "failover"}
 """The page that each topic is copied from."""
+ROWS: Final = {
+    "failover": "[Failed requests](docs/benchmarks/failover.md) while a follower hangs",
+    "cpu": "[CPU time per get](docs/benchmarks/client.md), 128 tasks, relative",
+    "batching": "[Gets per second](docs/benchmarks/reads.md) with `batch_reads`, relative",
+    "startup": "[A script](docs/benchmarks/client.md#startup-time) that gets one key",
+    "idle": "[etcd's CPU use](docs/benchmarks/fleet.md#idle-clients) with idle clients",
+}
+"""The rows of the comparison with other clients. Each benchmark writes its own."""
+
+
+class Figures(NamedTuple):
+    """One quantity, measured in one run for this client, clientv3 and other Python clients."""
+
+    own: float
+    clientv3: float
+    peers: Mapping[str, float]
+    is_higher_better: bool = False
+
+
+def replace_row(readme: str, row: str, figures: Figures, form: Callable[[float], str]) -> str:
+    """Replace a row of the comparison. Raises ValueError if the README does not have it."""
+    best = (max if figures.is_higher_better else min)(figures.peers, key=figures.peers.__getitem__)
+    numbers = map(form, (figures.own, figures.clientv3, figures.peers[best]))
+    line = f"| {' | '.join([ROWS[row], *numbers, best.partition('==')[0]])} |"
+    text, count = re.subn(rf"^\| {re.escape(ROWS[row])} .*", lambda _: line, readme, flags=re.M)
+    if count != 1:
+        raise ValueError(f"the README must have one row for {row}; found {count}")
+    return text
 
 
 def headlines(folder: Path) -> dict[str, str]:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from benchmarks.support.headlines import headlines
+from benchmarks.support.headlines import Figures, headlines, replace_row
 from benchmarks.support.report import ROOT
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
@@ -83,6 +83,14 @@ def write_blocks(name: str, texts: Mapping[str, str], folder: Path = PAGES) -> P
     for topic, text in texts.items():
         write(name, text, folder, topic=topic)
     return (folder / f"{name}.md").resolve()
+
+
+def write_comparison(
+    row: str, figures: Figures, form: Callable[[float], str], folder: Path = PAGES
+) -> None:
+    """Update one row of the README's comparison with other clients."""
+    readme = folder.parents[1] / "README.md"
+    readme.write_text(replace_row(readme.read_text(), row, figures, form))
 
 
 def write_headlines(folder: Path = PAGES) -> Path:

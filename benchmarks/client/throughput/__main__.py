@@ -157,6 +157,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         console.print("the pages were not updated because a client or server was skipped")
     elif options.write_docs:
         if plan.runtimes:
+            pages.write_comparison("cpu", page.comparison(turns, plan), "{:.2f}".format)
             console.print(f"chart: {page.draw(pages.PAGES / 'client.svg', turns, plan)}")
             console.print(f"page: {pages.write_blocks('client', page.client(turns, plan, facts))}")
         console.print(f"page: {pages.write_blocks('server', page.server(turns, plan, facts))}")

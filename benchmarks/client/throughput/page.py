@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from math import nan
 from pathlib import Path
 from typing import Final
 
 from benchmarks.client.throughput import tables
-from benchmarks.client.throughput.contenders import GO, THREADS, WIRE, Contender
+from benchmarks.client.throughput.contenders import GO, TASKS, WIRE, Contender
 from benchmarks.client.throughput.run import CLIENTS, Plan
 from benchmarks.client.throughput.servers import ETCD
 from benchmarks.client.throughput.turn import Cell, Turns
 from benchmarks.support import pages
-from benchmarks.support.report import counted, span
+from benchmarks.support.headlines import Figures
+from benchmarks.support.report import counted
 from etcd_pinwheel.benchmarks.reporting import plots
 from etcd_pinwheel.benchmarks.reporting.plots import BLUE, INK, PALE, TEAL
 from etcd_pinwheel.benchmarks.reporting.tables import Table
@@ -21,28 +23,15 @@ from etcd_pinwheel.benchmarks.reporting.tables import Table
 LEGEND: Final = {"etcd-pinwheel": BLUE, "other Python clients": PALE, "Go": TEAL}
 
 
-def summary(turns: Turns, plan: Plan) -> str:
-    """Summarize CPU time over all workloads against etcd. The README repeats this text."""
-    packages: list[str] = []
-    python: list[float | None] = []
-    go: list[float | None] = []
-    go_tasks: list[float | None] = []
-    go_threaded: list[float | None] = []
-    for runtime in plan.runtimes:
-        for other in runtime.others:
-            packages.append(f"`{other.title}`")
-            python += tables.cpu_ratios(turns, ETCD, runtime.default, other, plan)
-        ratios = tables.cpu_ratios(turns, ETCD, runtime.default, GO, plan)
-        concurrent = go_threaded if runtime.name == THREADS.name else go_tasks
-        for (_, callers), ratio in zip(plan.rows, ratios, strict=True):
-            (concurrent if callers > 1 else go).append(ratio)
-    many = span((callers for callers in plan.callers if callers > 1), "d")
-    return (
-        f"With the default balancer, a request takes {span(python, '.0%')} of the CPU time of "
-        f"{', '.join(packages[:-1])} and {packages[-1]}. Compared with {GO.title}, it takes "
-        f"{span(go, '.2f')} times as much with one caller, {span(go_tasks, '.2f')} with "
-        f"{many} asyncio tasks, and {span(go_threaded, '.2f')} with as many threads."
-    )
+def comparison(turns: Turns, plan: Plan) -> Figures:
+    """Return the CPU time of a get with the most tasks, relative to clientv3's."""
+    column = plan.rows.index(("get", max(plan.callers)))
+
+    def versus_go(client: Contender) -> float:
+        return tables.cpu_ratios(turns, ETCD, client, GO, plan)[column] or nan
+
+    peers = {other.title: versus_go(other) for other in TASKS.others}
+    return Figures(versus_go(TASKS.default), 1.0, peers)
 
 
 def client_excerpts(full: Sequence[Table]) -> list[Table]:
@@ -66,12 +55,9 @@ def server_excerpt(full: Table) -> Table:
 
 def client(turns: Turns, plan: Plan, facts: Mapping[str, str]) -> dict[str, str]:
     """Return the generated text of client.md by topic."""
-    return {
-        "client-summary": summary(turns, plan),
-        **pages.blocks(
-            "throughput", facts, client_excerpts(tables.client_tables(turns, ETCD, plan))
-        ),
-    }
+    return pages.blocks(
+        "throughput", facts, client_excerpts(tables.client_tables(turns, ETCD, plan))
+    )
 
 
 def server(turns: Turns, plan: Plan, facts: Mapping[str, str]) -> dict[str, str]:

@@ -32,6 +32,7 @@ from benchmarks.client.throughput.contenders import (
 from benchmarks.client.throughput.turn import rotated
 from benchmarks.client.throughput.worker import KEYS, VALUE
 from benchmarks.support import pages, real_etcd, report, third_party_clients
+from benchmarks.support.headlines import Figures
 from etcd_pinwheel import Client
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 from etcd_pinwheel.server_stub.local import LocalMember
@@ -210,8 +211,11 @@ def scaling_row(binary: Path | None, keys: int, rounds: int) -> list[str]:
 
 def scaling(keys: int, rounds: int) -> Table:
     rows = [[each.version, *scaling_row(each.etcd, keys, rounds)] for each in real_etcd.installed()]
-    columns = ("etcd", "pages vs. get_prefix", "pages vs. a tenth", "mirror vs. a tenth")
-    note = f"Medians of {report.counted(rounds, 'round')}. Linear time is 10 times a tenth's."
+    columns = ("etcd", "pages vs. get_prefix", "Growth of pages", "Growth of mirror")
+    note = (
+        f"Medians of {report.counted(rounds, 'round')}. Growth compares with a scan of "
+        f"{keys // 10:,} keys, so 10 is linear."
+    )
     return Table(f"Relative time to scan {keys:,} keys", columns, rows, note)
 
 
@@ -229,27 +233,21 @@ def excerpts(full: Sequence[Table]) -> list[Table]:
         dicts,
         scans,
         pages.excerpt(
-            gets, "Gets per second", "vs. Go", "CPU vs. Go", where=lambda name: "Client" in name
+            gets, "Gets per second", "vs. Go", "CPU vs. Go", where=lambda name: "batch" in name
         ),
         pages.excerpt(signals, "CPU vs. none", where=lambda name: name != "None"),
     ]
 
 
-def summary(samples: Samples, keys: int) -> str:
-    """Summarize the comparisons with clientv3."""
+def comparison(samples: Samples) -> Figures:
+    """Return the get throughput of 128 tasks, relative to clientv3's."""
 
-    def versus_go(case: Case, field: str) -> str:
-        return f"{samples.ratio(case, replace(case, client=GO), field):.2f}"
+    def versus_go(client: Contender) -> float:
+        return samples.ratio(Case(client, "get", callers=128), Case(GO, "get", callers=128), "rate")
 
-    tasks = Case(batching(TASKS.default), "get", callers=128)
-    threads = Case(batching(THREADS.default), "get", callers=32)
-    return (
-        f"With `batch_reads`, 128 tasks reach {versus_go(tasks, 'rate')} times the get throughput"
-        f" of clientv3's single calls, and 32 threads {versus_go(threads, 'rate')} times. Paging"
-        f" through {keys:,} keys takes {versus_go(Case(BLOCKING, 'pages', keys), 'seconds')} times"
-        " as long as clientv3's stream, and a watch that catches up on as many events"
-        f" {versus_go(Case(BLOCKING, 'watch', keys), 'seconds')} times as long as its watch."
-    )
+    peer = TASKS.others[0]
+    own = versus_go(batching(TASKS.default))
+    return Figures(own, 1.0, {peer.title: versus_go(peer)}, is_higher_better=True)
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -281,10 +279,8 @@ def main(argv: Sequence[str] | None = None) -> None:
     report.show(console, tables)
     console.print(f"results: {report.save_tables('reads', facts, tables)}")
     if options.write_docs:
-        blocks = {
-            "reads-summary": summary(samples, keys),
-            **pages.blocks("reads", facts, excerpts(tables)),
-        }
+        pages.write_comparison("batching", comparison(samples), "{:.2f}".format)
+        blocks = pages.blocks("reads", facts, excerpts(tables))
         console.print(f"page: {pages.write_blocks('reads', blocks)}")
 
 

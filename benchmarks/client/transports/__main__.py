@@ -50,6 +50,7 @@ def main() -> None:
     report.show(console, sections)
     console.print(f"results: {report.save_json('transports', results)}")
     if options.write_docs:
+        pages.write_comparison("startup", scripts.comparison(seconds), "{:.0f} ms".format)
         texts = pages.blocks("scripts", facts, sections[:1])
         texts |= pages.blocks("transports", facts, sections[1:2])
         console.print(f"page: {pages.write_blocks('client', texts)}")

@@ -7,12 +7,21 @@ import sys
 import tempfile
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from statistics import median
 from typing import Final
 
+from benchmarks.client.other_clients import GO_SCRIPT
 from benchmarks.client.throughput.turn import rotated
 from benchmarks.support import report, third_party_clients
-from benchmarks.support.third_party_clients import AETCD, PYTHON_ETCD3, Peer
+from benchmarks.support.headlines import Figures
+from benchmarks.support.third_party_clients import (
+    AETCD,
+    CLIENTV3,
+    PYTHON_ETCD3,
+    Peer,
+    PeerUnavailable,
+)
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 TIMEOUT_SECONDS: Final = 60.0
@@ -52,19 +61,24 @@ SCRIPTS: Final[Mapping[str, tuple[Peer | None, str]]] = {
 def measure(endpoint: str, runs: int) -> dict[str, list[float]]:
     """Return the seconds of each script's runs. An extra first run only caches the bytecode."""
     host, _, port = endpoint.rpartition(":")
-    pythons = {
-        name: str(third_party_clients.interpreter(peer)) if peer else sys.executable
-        for name, (peer, _) in SCRIPTS.items()
+    host = host.rpartition("/")[2]
+    commands = {
+        name: [
+            str(third_party_clients.interpreter(peer)) if peer else sys.executable,
+            *("-c", script.format(host=host, port=port)),
+        ]
+        for name, (peer, script) in SCRIPTS.items()
     }
-    seconds: dict[str, list[float]] = {name: [] for name in SCRIPTS}
+    with suppress(PeerUnavailable):  # Go is optional
+        commands[CLIENTV3] = [str(third_party_clients.go_program(GO_SCRIPT)), f"{host}:{port}"]
+    seconds: dict[str, list[float]] = {name: [] for name in commands}
     with tempfile.TemporaryDirectory() as compiled:
         for run in range(runs + 1):
-            for name in rotated(list(SCRIPTS), run):
-                script = SCRIPTS[name][1].format(host=host.rpartition("/")[2], port=port)
+            for name in rotated(list(commands), run):
                 began = time.perf_counter()
                 # With a timeout, only a pipe makes subprocess notice the exit without polling
                 subprocess.run(
-                    [pythons[name], "-c", script],
+                    commands[name],
                     check=True,
                     stdout=subprocess.PIPE,
                     env=report.compiling_to(compiled),
@@ -86,3 +100,10 @@ def table(seconds: Mapping[str, Sequence[float]]) -> Table:
     ]
     note = f"Medians of {report.counted(len(seconds[BASELINE]), 'run')}."
     return Table("A script that gets one key", ("Client", "Time (ms)", "vs. aetcd"), rows, note)
+
+
+def comparison(seconds: Mapping[str, Sequence[float]]) -> Figures:
+    """Return the median times in milliseconds."""
+    times = {name: median(found) * 1e3 for name, found in seconds.items()}
+    peers = {name: times[name] for name, (peer, _) in SCRIPTS.items() if peer}
+    return Figures(times["Client"], times[CLIENTV3], peers)

@@ -90,7 +90,29 @@ def test_the_default_compares_four_policies_under_three_faults():
     plan = make_plan()
     assert names(plan.faults) == ["hang", "partition", "kill-leader"]
     assert names(plan.clients) == POLICIES
-    assert sum(plan.seconds_for(fault) for _, fault in plan.runs) < 90
+    assert sum(plan.seconds_for(fault) for _, fault in plan.runs) < 60
+
+
+def test_the_clients_differ_only_in_their_balancer():
+    configs = [Config(**client.settings) for client in make_plan().clients]
+    assert configs == [Config(balancer=name) for name in POLICIES]
+    assert make_plan(historical=True).clients == list(PRESETS[:4])
+    assert make_plan(claims=True).settings == "historical"
+
+
+@pytest.mark.parametrize(
+    ("options", "sizes"),
+    [
+        ({"faults": ["hang"]}, [4]),
+        ({"faults": ["hang"], "simulate": True}, [1, 1, 1, 1]),
+        ({"faults": ["rolling-restart"]}, [1, 1, 1, 1]),
+        ({"faults": ["hang-load-balancer"]}, [1, 1, 1, 1]),
+        ({"scenario": pages.ROOT / "examples/scenarios/hung-follower.toml"}, [1, 3]),
+    ],
+)
+def test_policies_share_a_cluster_only_if_that_cannot_change_a_verdict(options, sizes):
+    plan = make_plan(**options)
+    assert [len(group) for group in plan.groups(plan.faults[0])] == sizes
 
 
 def test_a_compared_fault_outlasts_the_load_and_a_claims_fault_does_not():
@@ -290,6 +312,13 @@ def test_a_run_that_stays_invalid_has_no_numbers_in_the_report_the_chart_or_json
     assert ("not measured" in chart, "% failed" in chart) == (True, False)
 
 
+def test_an_overloaded_benchmark_stops_after_its_first_fault_and_suggests_a_rate(bench, fake_runs):
+    fake_runs(overloaded_runs(100))
+    code, output = bench("--balancer=round_robin")
+    assert (code, "[1/3]" in output, "[2/3]" in output) == (1, True, False)
+    assert re.search(r"Try --rate \d+ or --simulate", unwrapped(output))
+
+
 def test_repeating_an_invalid_run_does_not_hide_its_failed_audit(bench, fake_runs):
     fake_runs(overloaded_runs(1, stored={}))
     code, output = bench(*ONE_RUN)
@@ -440,7 +469,7 @@ def test_the_module_finds_the_etcd_of_the_checkout():
     assert plan_of("--etcd").server.startswith("etcd 3.")
     numbers = plan_of("--only", "numbers")
     assert numbers.server.startswith("etcd 3.")
-    assert names(numbers.clients) == ["health_aware", "exactly_once", "round_robin"]
+    assert names(numbers.clients) == [*POLICIES, "exactly_once"]
 
 
 def test_the_module_fails_if_its_time_limit_leaves_out_a_run(fake_runs, capsys):
@@ -468,8 +497,8 @@ def test_results_are_written_into_the_page_and_the_readme(tmp_path):
     readme = Path(shutil.copy(pages.ROOT / "README.md", tmp_path))
     on_etcd = replace(make_plan(faults=["hang"]), binary=Path("etcd"), server="etcd 9.9")
     for plan, line in (
-        (on_etcd, "| `pinned_multi` | 3.0 s / 2.1 s |"),
-        (comparison_plan(on_etcd, with_peers=False), "| etcd-pinwheel, `exactly_once` | 33% |"),
+        (on_etcd, "| `pinned_multi` | 3.0 s |"),
+        (comparison_plan(on_etcd, with_peers=False), "| `exactly_once` | 33% |"),
         (make_plan(faults=["hang"], claims=True), "expected at least 90%, observed 33%"),
     ):
         benchmark = Benchmark(plan)

@@ -69,23 +69,20 @@ def test_every_round_has_the_same_turns_and_another_order() -> None:
     assert second[0].contender == THREADS.pinwheel.name
 
 
-def test_the_summary_has_the_full_range_of_the_default_policy(tmp_path: Path) -> None:
+def test_the_readme_compares_the_default_policy_with_the_most_tasks(tmp_path: Path) -> None:
     assert Config().balancer == DEFAULT_POLICY
     turns = []
     for operation, callers in PLAN.rows:
         costs = {each.name: 200 for each in PLAN.contenders}
         costs |= {THREADS.default.name: 40, TASKS.default.name: 30, GO.name: 50}
         if (operation, callers) == ("get", 128):
-            costs[THREADS.default.name] = 90
+            costs[TASKS.default.name] = 90
         turns += [
             turn(Cell(CLIENTS, ETCD, name, operation, callers), 0, cpu_us=cost)
             for name, cost in costs.items()
         ]
-    summary = page.summary(Turns(turns), PLAN).replace("\N{EN DASH}", "-")
-    assert "15-45% of the CPU time of `etcd3==0.12.0`, " in summary
-    assert "0.60-0.80 times as much with one caller, 0.60 with 128 asyncio tasks" in summary
-    assert "0.80-1.80 with as many threads" in summary
-    assert len(summary.split()) <= 45
+    own, clientv3, peers, _ = page.comparison(Turns(turns), PLAN)
+    assert (own, clientv3, peers["aetcd==1.0.0"]) == pytest.approx((1.8, 1, 4))
     chart = page.draw(tmp_path / "chart.svg", Turns(turns), PLAN).read_text()
     assert "etcd3==0.12.0" in chart.replace("\N{WORD JOINER}", "")
 
