@@ -24,7 +24,7 @@ def readme_row(first_cell):
 def test_every_cell_is_within_ten_points_of_both_ends_of_the_readme_range():
     results = failover.simulated(scaled(1, 5))
     for policy in POLICIES:
-        live = dict(zip(readme_row("Policy"), readme_row(f"`{policy.name}`"), strict=True))
+        live = dict(zip(readme_row("Client"), readme_row(f"`{policy.name}`"), strict=True))
         for fault in failover.FAULTS:
             rate = statistics.median(FAILURE_RATE.values(results.of(fault.name, policy.name)))
             ends = map(float, re.findall(r"[\d.]+", live[fault.title]))
