@@ -93,7 +93,7 @@ bench-membership: $(STAMP)  ## write availability while adding a voter or a lear
 bench-startup: $(STAMP)  ## startup time of three members, versus etcd
 	$(BIN)/python -m benchmarks startup
 
-bench-fleet: $(STAMP)  ## simulated load of 10,000 clients during faults
+bench-fleet: $(STAMP)  ## simulated load of a large fleet during faults
 	$(BIN)/python -m benchmarks fleet
 
 bench-simulation: $(STAMP)  ## speed of simulate(); more with ARGS=--help

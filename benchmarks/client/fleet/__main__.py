@@ -1,32 +1,21 @@
-"""Simulate thousands of clients and their balancers while one cluster member fails.
+"""Simulate a fleet of real clients on the bundled server while one member fails.
 
-The results depend on the seed but not on the hardware. The model:
+The results depend on the seed but not on the hardware. A simulation of 10,000 clients would take
+hours, so by default, 500 clients run against members that are 20 times slower. The members are
+then equally busy, and counts are multiplied by 20. Queues are 20 times longer in time, which
+overstates the share of slow requests, and peaks vary more than in a large fleet.
 
-- Clients start within 12 s and send a request every 2 s on average, with a 3 s deadline. Half are
-  writes and half are linearizable reads. Each health_aware client detects a fault independently,
-  at a cost of one or two requests, so a busier client loses a smaller share.
-- A member processes requests sequentially. A request or a quorum check takes 0.3 ms, a new
-  connection 0.5 ms and a round trip 1 ms. Each member can serve about three times its even share.
+- Clients start within 12 s and send a request every 2 s on average, with a 3 s timeout. Half are
+  puts and half are linearizable gets.
+- A member processes requests sequentially. At normal speed, a request or a quorum check takes
+  0.3 ms and a new connection 0.5 ms, so each member can serve about three times its even share.
   Forwarded writes cost the leader nothing, which is the worst case for sending writes there.
 - A request that a member serves alone (a health check, Status or the cluster ID check) takes
   0.1 ms. On a follower of a five-member etcd 3.7 cluster, an empty transaction used about a
-  quarter of the mean CPU time of a put and a linearizable get.
-- Clients reconnect with exponential backoff from 0.1 s to 2 s, with up to 20% jitter.
-- The network between members is not simulated, and watches have no events.
+  quarter of the mean CPU time of a put and a linearizable get. Messages on streams are free.
 
-The faults:
-
-- Restart (5 s): the member is killed and all its connections break. Afterward, health_aware sends
-  it one request at a time until it responds, then ramps up over slow_start. This avoids failures
-  while the member accepts connections, but rebalances slightly later than round_robin. A restored
-  connection needs the cluster ID check but no probe. A new client first probes after 20 to 40 s.
-- Partition from clients (25 s): client traffic to the member is dropped. Keepalive pings detect
-  this after 5 to 15 s, unless the balancer does so first.
-- Partition from peers (15 s): the member serves only requests that need no quorum. It notices the
-  partition after 1.5 s.
-- Leader restart (5 s): during the 1.5 s election, reads wait and writes are dropped. health_aware
-  holds its writes, then sends them to the member that confirmed the new leader, so they arrive
-  evenly. The clients move to the new leader with their later writes.
+A follower or the leader is killed for 5 s, or a follower is partitioned from its clients for 25 s
+or from its peers for 15 s. ``--fault freeze`` pauses all members for 10 s.
 """
 
 from __future__ import annotations
@@ -39,10 +28,9 @@ from dataclasses import asdict
 
 from rich.progress import Progress
 
-from benchmarks.client.fleet import timelines
-from benchmarks.client.fleet.run import FAULTS, Fleet, simulate
+from benchmarks.client.fleet import timelines, watchers
+from benchmarks.client.fleet.run import FAULTS, FULL_SIZE, OPTIONAL_FAULTS, Fleet, simulate
 from benchmarks.client.fleet.tables import callers_table, members_table, overview, title
-from benchmarks.client.fleet.watchers import watchers_table, watching_fleets
 from benchmarks.support import pages, report
 from etcd_pinwheel.benchmarks.reporting import hardware
 from etcd_pinwheel.client.balancing import BUILT_IN
@@ -57,8 +45,7 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument(
         "--slowness",
         type=float,
-        default=1.0,
-        help="slow the members down by this factor, so that fewer clients cause the same load",
+        help=f"slow the members down by this factor (default: {FULL_SIZE} / clients)",
     )
     parser.add_argument(
         "--policy",
@@ -68,7 +55,10 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
         help="balancers to simulate",
     )
     parser.add_argument(
-        "--fault", nargs="+", choices=[fault.name for fault in FAULTS], help="faults to simulate"
+        "--fault", nargs="+", choices=[*FAULTS, *OPTIONAL_FAULTS], help="faults to simulate"
+    )
+    parser.add_argument(
+        "--connect-timeout", type=float, default=Fleet.connect_timeout, help="the clients' setting"
     )
     parser.add_argument("--seed", type=int, default=Fleet.seed, help="random seed")
     parser.add_argument(
@@ -77,7 +67,10 @@ def arguments(argv: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument(
         "--write-docs", action="store_true", help="update docs/benchmarks/fleet.md and its charts"
     )
-    return parser.parse_args(argv)
+    options = parser.parse_args(argv)
+    if options.clients < 1 or options.members < 3:
+        parser.error("--clients must be at least 1, and --members at least 3")
+    return options
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -87,19 +80,19 @@ def main(argv: Sequence[str] | None = None) -> int:
     fleet = Fleet(
         clients=options.clients,
         members=options.members,
-        slowness=options.slowness,
+        slowness=options.slowness or FULL_SIZE / options.clients,
+        connect_timeout=options.connect_timeout,
         seed=options.seed,
     )
     runs = [
-        (policy, number, fleet)
-        for number, fault in enumerate(FAULTS)
-        if not options.fault or fault.name in options.fault
+        (policy, name, (FAULTS | OPTIONAL_FAULTS)[name], fleet)
+        for name in options.fault or FAULTS
         for policy in options.policy
     ]
     compared = len(runs)
     if "health_aware" in options.policy and not options.fault:
-        partition = [fault.name for fault in FAULTS].index("partition from peers")
-        runs += [("health_aware", partition, each) for each in watching_fleets(fleet)]
+        fleets = watchers.watching_fleets(fleet)
+        runs += [("health_aware", watchers.FAULT_NAME, watchers.FAULT, each) for each in fleets]
     with (
         Progress(console=console, transient=True) as progress,
         ProcessPoolExecutor(options.jobs) as pool,
@@ -108,9 +101,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         for _ in progress.track(as_completed(futures), len(futures), description="simulating"):
             pass
     outcomes = [each.result() for each in futures[:compared]]
-    watchers = [watchers_table([each.result() for each in futures[compared:]])]
-    watchers = [table for table in watchers if table.rows]
-    report.show(console, [callers_table(outcomes), members_table(outcomes), *watchers])
+    watching = [each.result() for each in futures[compared:]]
+    checks = [watchers.watchers_table(watching)] if watching else []
+    report.show(console, [callers_table(outcomes), members_table(outcomes), *checks])
     results = {title(each): asdict(each) for each in outcomes}
     saved = report.save_json("fleet", {"machine": facts, "seed": fleet.seed, **results})
     console.print(f"results: {saved}")
@@ -118,8 +111,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     if options.write_docs:
         folder = pages.PAGES
         texts = {"fleet": overview(outcomes).markdown()}
-        if watchers:
-            texts["fleet-watchers"] = watchers[0].markdown()
+        if checks:
+            texts["fleet-watchers"] = checks[0].markdown()
         console.print(f"page: {pages.write_blocks('fleet', texts)}")
     for chart in timelines.draw(folder, outcomes):
         console.print(f"chart: {chart}")

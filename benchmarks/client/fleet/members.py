@@ -1,95 +1,96 @@
-"""A virtual clock, and simulated members that serve, queue and fail."""
+"""A limit on the capacity of simulated members, and counters of the traffic that they receive.
+
+Code takes no virtual time, so without this limit, a simulated member is never overloaded.
+"""
 
 from __future__ import annotations
 
-import heapq
+import asyncio
 from collections import Counter
-from collections.abc import Callable
-from dataclasses import dataclass, field
-from itertools import count
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+from unittest import mock
 
-SERVICE_SECONDS = 0.0003
+from etcd_pinwheel import environment
+from etcd_pinwheel.protos import rpcs
+from etcd_pinwheel.server_stub.api import interceptor
+from etcd_pinwheel.server_stub.api.call import Call, Method
+from etcd_pinwheel.server_stub.listener.connection import UnknownConnection
+from etcd_pinwheel.server_stub.simulation.member import CLIENT_PORT
+
+KEY: Final = b"fleet"
+"""The key of the applications' requests. A linearizable read of another key is a quorum check."""
+HEALTH_CHECK: Final = "/grpc.health.v1.Health/Check"
+"""Each probe has one, and a Status request."""
+SERVICE_SECONDS: Final = 0.0003
 """A member's service time per request. Requests are serial, so the limit is 3,300 per second."""
-LOCAL_SECONDS = 0.0001
+LOCAL_SECONDS: Final = 0.0001
 """The service time of a request that needs neither the disk nor peers, such as Status."""
-HANDSHAKE_SECONDS = 0.0005
+HANDSHAKE_SECONDS: Final = 0.0005
 """The service time of a new connection, mostly for TLS."""
-ROUND_TRIP_SECONDS = 0.001
-UNNOTICED_SECONDS = 1.5
-"""Time until a member notices that it is partitioned from its peers."""
-ELECTION_SECONDS = 1.5
-
-
-class Clock:
-    """Virtual time that jumps from event to event."""
-
-    def __init__(self) -> None:
-        self.now = 0.0
-        self._events: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
-        self._numbers = count()
-
-    def at(self, time: float, event: Callable[..., None], *arguments: Any) -> None:
-        """Call ``event`` at a time, which must not be in the past."""
-        heapq.heappush(self._events, (time, next(self._numbers), event, arguments))
-
-    def run(self, until: float) -> None:
-        """Run all events that are due by ``until``."""
-        events = self._events
-        while events and events[0][0] <= until:
-            self.now, _, event, arguments = heapq.heappop(events)
-            event(*arguments)
-        self.now = until
 
 
 @dataclass(eq=False)
-class Member:
-    """A simulated member, with per-second counters of the traffic that it receives."""
+class Server:
+    """The request queue of one member, with counters for each second."""
 
-    name: str
+    clock: Callable[[], float]
     slowness: float = 1.0
     """A factor for all its service times."""
-    running: bool = True
-    reachable: bool = True
-    """Whether client traffic arrives. If not, it is dropped without an error."""
-    partitioned_at: float | None = None
-    """The start of its partition from its peers."""
-    connections: int = 0
-    picks: Counter[int] = field(default_factory=Counter)
     dials: Counter[int] = field(default_factory=Counter)
     probes: Counter[int] = field(default_factory=Counter)
     checks: Counter[int] = field(default_factory=Counter)
-    """Quorum checks and leader lookups."""
-    held: dict[int, int] = field(default_factory=dict)
-    """The number of open connections at the end of each second."""
     _busy_until: float = 0.0
 
-    def response_seconds(self, now: float, work_seconds: float) -> float:
-        """Queue some work; return the time until the response arrives."""
+    def enqueue(self, work_seconds: float) -> float:
+        """Queue some work, and return the seconds until it is done."""
+        now = self.clock()
         self._busy_until = max(now, self._busy_until) + self.slowness * work_seconds
-        return self._busy_until - now + ROUND_TRIP_SECONDS
+        return self._busy_until - now
 
-    @property
-    def is_responsive(self) -> bool:
-        return self.running and self.reachable
+    def accept(self) -> float:
+        """Queue a handshake, and return the seconds until it is done."""
+        self.dials[int(self.clock())] += 1
+        return self.enqueue(HANDSHAKE_SECONDS)
 
-    def knows_a_leader(self, now: float) -> bool:
-        return self.partitioned_at is None or now - self.partitioned_at < UNNOTICED_SECONDS
+    async def serve(self, method: Method, request: Any, call: Call) -> Any:
+        """Serve a request in its turn. One that times out meanwhile has still used its time."""
+        is_linearizable = method.rpc is rpcs.KV_RANGE and not request.serializable
+        self.probes[int(self.clock())] += method.rpc.path == HEALTH_CHECK
+        self.checks[int(self.clock())] += is_linearizable and request.key != KEY
+        needs_quorum = is_linearizable or method.rpc is rpcs.KV_PUT
+        await asyncio.sleep(self.enqueue(SERVICE_SECONDS if needs_quorum else LOCAL_SECONDS))
+        return await method.serve(request, call)
 
 
-@dataclass
-class Cluster:
-    """The members and their leadership."""
+@contextmanager
+def limited_capacity(servers: Mapping[str, Server]) -> Iterator[None]:
+    """Send the unary requests and the connections of each member through its queue, by name."""
+    guarded, connection_made = interceptor.guarded, UnknownConnection.connection_made
 
-    members: list[Member]
-    leader: Member
-    """The leader, or the member that will win the election in progress."""
-    term: int = 1
-    elected_at: float = 0.0
+    def server() -> Server:
+        return servers[environment.current().name]  # type: ignore[attr-defined]
 
-    def id_of(self, member: Member) -> int:
-        return self.members.index(member) + 1
+    def queued(*arguments: Any) -> Method:
+        method = guarded(*arguments)
+        if method.rpc.server_streaming:
+            return method
+        return replace(method, serve=lambda *each: server().serve(method, *each), is_light=False)
 
-    def elect(self, winner: Member, now: float) -> None:
-        """Start an election. Until it ends, reads wait and writes are dropped."""
-        self.leader, self.term, self.elected_at = winner, self.term + 1, now + ELECTION_SECONDS
+    def accept(connection: UnknownConnection, transport: asyncio.Transport) -> None:
+        def begin() -> None:
+            if not transport.is_closing():
+                connection_made(connection, transport)
+                transport.resume_reading()
+
+        is_client = transport.get_extra_info("sockname")[1] == CLIENT_PORT
+        transport.pause_reading()
+        asyncio.get_running_loop().call_later(server().accept() if is_client else 0, begin)
+
+    with (
+        mock.patch.object(interceptor, "guarded", queued),
+        mock.patch.object(UnknownConnection, "connection_made", accept),
+    ):
+        yield

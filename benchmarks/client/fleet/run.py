@@ -2,57 +2,60 @@
 
 from __future__ import annotations
 
-import math
-from collections.abc import Callable
+import asyncio
+import logging
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass
-from random import Random
+from typing import Final
 
-from benchmarks.client.fleet.client import SimulatedClient, Tally
-from benchmarks.client.fleet.members import Clock, Cluster, Member
-from etcd_pinwheel.client.balancing import policy_of
-from etcd_pinwheel.client.error_handler.backoff import Backoff
+from benchmarks.client.fleet.applications import TIMEOUT_SECONDS, Traffic
+from benchmarks.client.fleet.members import Server, limited_capacity
+from etcd_pinwheel import AsyncClient, Config, testing
+from etcd_pinwheel.benchmarks.failover.injector import select_members
+from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
+from etcd_pinwheel.server_stub.faults import ALL, LEADER, Fault, Kind
+from etcd_pinwheel.server_stub.simulation.cluster import SimulatedCluster
+from etcd_pinwheel.server_stub.simulation.member_faults import SimulatedFaults
 
-PING_SECONDS, PING_TIMEOUT_SECONDS = 10.0, 5.0
-"""The client's keepalive interval and timeout, which detect dead connections."""
-EVEN_WITHIN = 0.1
-EVEN_SECONDS = 3
-"""The load is even when all followers stay within 10% of their mean for this many seconds."""
-
-
-@dataclass(frozen=True, slots=True)
-class Fault:
-    """A fault of the first member, and its duration."""
-
-    name: str
-    inject: Callable[[Run], None]
-    recover: Callable[[Run], None]
-    lasts_seconds: float
-    hits_leader: bool = False
-    """Whether the first member leads until the fault. Otherwise the last one leads throughout."""
+FULL_SIZE: Final = 10_000
+"""The number of clients that the default fleet stands for."""
+EVEN_WITHIN: Final = 0.2
+"""The load is even when all followers are within this share of their mean."""
+WINDOW_SECONDS: Final = 5
+"""Loads are means over this time, because a small fleet's rate varies a lot between seconds."""
+FAULTS: Final = {
+    "restart": Fault(Kind.KILL, at=20, duration=5),
+    "partition from clients": Fault(Kind.BLACK_HOLE, at=20, duration=25),
+    "partition from peers": Fault(Kind.PARTITION, at=20, duration=15),
+    "leader restart": Fault(Kind.KILL, LEADER, at=20, duration=5),
+}
+OPTIONAL_FAULTS: Final = {"freeze": Fault(Kind.PAUSE, ALL, at=20, duration=10)}
 
 
 @dataclass(frozen=True)
 class Fleet:
     """The size of a simulation."""
 
-    clients: int = 10_000
+    clients: int = 500
     members: int = 5
     calls_per_second: float = 0.5
     """The request rate of each client."""
-    slowness: float = 1.0
-    """A factor for the members' service times.
-
-    With members that are ten times slower, a tenth of the clients see the same queueing delay and
-    take a tenth of the time to simulate.
-    """
+    slowness: float = FULL_SIZE / clients
+    """A factor for the members' service times, so that fewer clients keep them equally busy."""
     start_seconds: float = 12.0
     """All clients start within this time."""
-    struck_at: float = 20.0
     seconds_after: float = 25.0
     """Simulated time after the fault ends."""
+    connect_timeout: float = Config.connect_timeout
     seed: int = 1
     watches: bool = False
-    """Whether each client holds an idle watch. It requires a request-aware balancer."""
+    """Whether each client holds an idle watch, with ``stream_check_interval=1``."""
+
+    def extrapolated(self, count: float) -> str:
+        """Format a count for the fleet that would keep members of normal speed equally busy."""
+        return f"{count * self.slowness:,.0f}"
 
     @property
     def even_picks(self) -> float:
@@ -60,61 +63,109 @@ class Fleet:
         return self.clients * self.calls_per_second / self.members
 
 
+def simulate(policy: str, name: str, fault: Fault, fleet: Fleet) -> Outcome:
+    """Simulate a fleet under one policy and one fault. The same arguments give the same outcome."""
+    run = Run(policy, name, fault, fleet)
+    with ExitStack() as stack:
+        stack.callback(logging.disable, logging.root.manager.disable)
+        logging.disable()
+        stack.enter_context(limited_capacity(run.servers))
+        return testing.simulate(run.measure, seed=fleet.seed, size=fleet.members)
+
+
 class Run:
-    """A fleet under one policy and one fault."""
+    """The state of one simulation."""
 
-    def __init__(self, policy: str, fault: Fault, fleet: Fleet) -> None:
-        self.policy, self.fault, self.fleet = policy, fault, fleet
-        self.random = Random(fleet.seed)
-        self.clock = Clock()
-        names = [f"http://m{number}:2379" for number in range(fleet.members)]
-        self.members = [Member(name, fleet.slowness) for name in names]
-        self.cluster = Cluster(self.members, self.members[0 if fault.hits_leader else -1])
-        self.tally = Tally()
-        chosen = policy_of(policy)
-        retry_rule = chosen.retry_rule(Backoff(self.random))
-        self.clients = [
-            SimulatedClient(
-                self.clock,
-                self.random,
-                self.cluster,
-                chosen,
-                retry_rule,
-                self.tally,
-                fleet.calls_per_second,
-                fleet.watches,
-            )
-            for _ in range(fleet.clients)
-        ]
+    def __init__(self, policy: str, name: str, fault: Fault, fleet: Fleet) -> None:
+        self._policy, self._name, self._fault, self._fleet = policy, name, fault, fleet
+        self._undone_at = fault.at + (fault.duration or 0)
+        self._began = 0.0
+        self._traffic = Traffic(self._now)
+        self._clients: list[AsyncClient] = []
+        names = (f"m{number + 1}" for number in range(fleet.members))
+        self.servers = {name: Server(self._now, fleet.slowness) for name in names}
 
-    @property
-    def faulted(self) -> Member:
-        return self.members[0]
+    def _now(self) -> float:
+        return asyncio.get_running_loop().time() - self._began
 
-    @property
-    def undone_at(self) -> float:
-        return self.fleet.struck_at + self.fault.lasts_seconds
+    async def measure(self, cluster: SimulatedCluster) -> Outcome:
+        fleet, traffic = self._fleet, self._traffic
+        leader = await cluster.wait_for_leader()
+        faulted = select_members(self._fault, list(self.servers), leader.name)
+        urls = {member.name: member.client_url for member in cluster}
+        self._began = asyncio.get_running_loop().time()
+        hosts = [cluster.add_host(f"client{number}") for number in range(fleet.clients)]
+        tasks = [host.create_task(self._application(cluster)) for host in hosts]
+        tasks.append(asyncio.create_task(self._inject(SimulatedFaults(cluster), faulted)))
+        seconds = range(int(self._undone_at + fleet.seconds_after))
+        held = {name: Counter[int]() for name in urls}
+        watching: list[int] = []
+        for second in seconds:
+            await asyncio.sleep(second + 0.999 - self._now())
+            endpoints = [client.endpoints for client in self._clients]
+            for name, url in urls.items():
+                held[name][second] = sum(e[url].state is ConnectivityState.READY for e in endpoints)
+            watching.append(sum(each[urls[faulted[0]]].streams > 0 for each in endpoints))
+        leader = await cluster.wait_for_leader()
+        for task in tasks:
+            if not task.cancel():
+                task.result()
+        await asyncio.wait(tasks)
+        order = sorted(urls, key=lambda name: (name != faulted[0], name == leader.name))
 
-    @property
-    def seconds(self) -> int:
-        return int(self.undone_at + self.fleet.seconds_after)
+        def by_second(counters: Iterable[Counter[int]]) -> list[list[int]]:
+            return [[each[second] for second in seconds] for each in counters]
 
-    def simulate(self) -> Outcome:
-        """Run the simulation and return its outcome."""
-        for client in self.clients:
-            self.clock.at(self.random.uniform(0.0, self.fleet.start_seconds), client.start)
-        self.clock.at(self.fleet.struck_at, self.fault.inject, self)
-        self.clock.at(self.undone_at, self.fault.recover, self)
-        for second in range(self.seconds):
-            self.clock.run(second + 1 - 1e-9)
-            for member in self.members:
-                member.held[second] = member.connections
-        return Outcome.of(self)
+        retries, failures = by_second([traffic.retries, traffic.failed])
+        return Outcome(
+            self._policy,
+            self._name,
+            fleet,
+            struck_at=self._fault.at,
+            undone_at=self._undone_at,
+            picks=by_second(traffic.picks[urls[name]] for name in order),
+            dials=by_second(self.servers[name].dials for name in order),
+            held=by_second(held[name] for name in order),
+            probes=by_second(self.servers[name].probes for name in order),
+            checks=by_second(self.servers[name].checks for name in order),
+            retries=retries,
+            failures=failures,
+            watching=watching,
+            calls=traffic.calls,
+            slow=traffic.slow,
+        )
+
+    async def _application(self, cluster: SimulatedCluster) -> None:
+        fleet = self._fleet
+        await asyncio.sleep(cluster.random.uniform(0.0, fleet.start_seconds))
+        config = Config(
+            balancer=self._policy,
+            balancer_options={"stream_check_interval": 1} if fleet.watches else {},
+            timeout=TIMEOUT_SECONDS,
+            connect_timeout=fleet.connect_timeout,
+            interceptors=[self._traffic],
+        )
+        async with AsyncClient(cluster.endpoints, config=config) as etcd:
+            self._clients.append(etcd)
+            if fleet.watches:
+                await etcd.watch("idle", timeout=self._fault.at).open()
+            if fleet.calls_per_second:
+                await self._traffic.send(etcd, cluster.random, fleet.calls_per_second)
+            await asyncio.Event().wait()
+
+    async def _inject(self, faults: SimulatedFaults, members: list[str]) -> None:
+        for at, step in ((self._fault.at, faults.inject), (self._undone_at, faults.repair)):
+            await asyncio.sleep(at - self._now())
+            for member in members:
+                await step(member, self._fault)
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """The results of a run. Lists are indexed by second, or by member and then by second."""
+    """The results of a run. Lists are indexed by second, or by member and then by second.
+
+    The first member is the faulted one, and the last one leads at the end.
+    """
 
     policy: str
     fault: str
@@ -126,39 +177,17 @@ class Outcome:
     held: list[list[int]]
     probes: list[list[int]]
     checks: list[list[int]]
+    """The quorum checks."""
     retries: list[int]
+    failures: list[int]
+    watching: list[int]
+    """The clients that have their watch on the faulted member."""
     calls: int
-    failed: int
     slow: int
-    moved_after: list[float]
-    """The seconds from the fault until each watch was drained from the faulted member."""
-    moved_needlessly: int
-    """The number of watches that were drained from a healthy member."""
 
-    @classmethod
-    def of(cls, run: Run) -> Outcome:
-        seconds, began = range(run.seconds), run.fleet.struck_at
-        moved = [
-            at - began for at, member in run.tally.moves if member is run.faulted and at > began
-        ]
-        return cls(
-            policy=run.policy,
-            fault=run.fault.name,
-            fleet=run.fleet,
-            struck_at=run.fleet.struck_at,
-            undone_at=run.undone_at,
-            picks=[[member.picks[second] for second in seconds] for member in run.members],
-            dials=[[member.dials[second] for second in seconds] for member in run.members],
-            held=[[member.held[second] for second in seconds] for member in run.members],
-            probes=[[member.probes[second] for second in seconds] for member in run.members],
-            checks=[[member.checks[second] for second in seconds] for member in run.members],
-            retries=[run.tally.retries[second] for second in seconds],
-            calls=run.tally.calls,
-            failed=run.tally.failed,
-            slow=run.tally.slow,
-            moved_after=moved,
-            moved_needlessly=len(run.tally.moves) - len(moved),
-        )
+    @property
+    def failed(self) -> int:
+        return sum(self.failures)
 
     @property
     def connections_before(self) -> int:
@@ -168,8 +197,7 @@ class Outcome:
     @property
     def peak_load(self) -> float:
         """The peak request rate of any member since the fault, relative to an even share."""
-        from_then = int(self.struck_at)
-        return max(max(picks[from_then:]) for picks in self.picks) / self.fleet.even_picks
+        return max(map(max, self._loads(self.struck_at))) / self.fleet.even_picks
 
     @property
     def peak_dials_after_recovery(self) -> int:
@@ -190,83 +218,27 @@ class Outcome:
         """The peak probes per second at the faulted member after it recovers."""
         return max(self.probes[0][int(self.undone_at) :])
 
-    @property
-    def probes_before(self) -> float:
-        """Probes per second over all members, in the last 5 s before the fault."""
+    def rate_before(self, counts: list[list[int]]) -> float:
+        """Return the rate over all members in the last 5 s before the fault."""
         quiet = range(int(self.struck_at) - 5, int(self.struck_at))
-        return sum(probes[second] for probes in self.probes for second in quiet) / len(quiet)
+        return sum(member[second] for member in counts for second in quiet) / len(quiet)
 
     @property
-    def checks_before(self) -> float:
-        """Quorum checks and leader lookups per second, in the last 5 s before the fault."""
-        quiet = range(int(self.struck_at) - 5, int(self.struck_at))
-        return sum(checks[second] for checks in self.checks for second in quiet) / len(quiet)
+    def seconds_until_moved(self) -> int | None:
+        """The whole seconds from the fault until its member has no watch left."""
+        during = self.watching[int(self.struck_at) : int(self.undone_at)]
+        return during.index(0) + 1 if 0 in during else None
 
     @property
     def seconds_until_even(self) -> float | None:
         """The seconds from recovery until the load is even, or None if not within the run."""
-        first = int(self.undone_at)
-        for second in range(first, len(self.retries) - EVEN_SECONDS + 1):
-            if all(self._is_even(second + more) for more in range(EVEN_SECONDS)):
-                return second - first
+        for seconds, (*followers, _) in enumerate(self._loads(self.undone_at)):
+            even = sum(followers) / len(followers)
+            if even and all(abs(each - even) <= EVEN_WITHIN * even for each in followers):
+                return seconds
         return None
 
-    def _is_even(self, second: int) -> bool:
-        picks = [each[second] for each in self.picks[:-1]]  # the last member leads by now
-        even = sum(picks) / len(picks)
-        # the square root allows for random variation
-        allowed = max(EVEN_WITHIN * even, 4.0 * math.sqrt(even))
-        return picks[0] > 0 and all(abs(each - even) <= allowed for each in picks)
-
-
-def _stop(run: Run) -> None:
-    run.faulted.running = False
-    for client in run.clients:
-        client.broken(run.faulted.name)
-
-
-def _stop_leader(run: Run) -> None:
-    run.cluster.elect(run.members[-1], run.clock.now)
-    _stop(run)
-
-
-def _start(run: Run) -> None:
-    run.faulted.running = True
-
-
-def _partition_from_clients(run: Run) -> None:
-    """Drop all client traffic. Each client notices when its next ping times out."""
-    run.faulted.reachable = False
-    for client in run.clients:
-        detected_after = run.random.uniform(0.0, PING_SECONDS) + PING_TIMEOUT_SECONDS
-        run.clock.at(run.clock.now + detected_after, _ping_lost, run, client)
-
-
-def _ping_lost(run: Run, client: SimulatedClient) -> None:
-    if not run.faulted.reachable:
-        client.broken(run.faulted.name)
-
-
-def _heal_clients(run: Run) -> None:
-    run.faulted.reachable = True
-
-
-def _partition_from_peers(run: Run) -> None:
-    run.faulted.partitioned_at = run.clock.now
-
-
-def _heal_peers(run: Run) -> None:
-    run.faulted.partitioned_at = None
-
-
-FAULTS = (
-    Fault("restart", _stop, _start, 5.0),
-    Fault("partition from clients", _partition_from_clients, _heal_clients, 25.0),
-    Fault("partition from peers", _partition_from_peers, _heal_peers, 15.0),
-    Fault("leader restart", _stop_leader, _start, 5.0, hits_leader=True),
-)
-
-
-def simulate(policy: str, fault: int, fleet: Fleet) -> Outcome:
-    """Simulate one run. The fault is passed by index, because it cannot be pickled."""
-    return Run(policy, FAULTS[fault], fleet).simulate()
+    def _loads(self, start: float) -> Iterator[list[float]]:
+        """Yield the request rate of each member, in the window that begins at each second."""
+        for first in range(int(start), len(self.retries) - WINDOW_SECONDS + 1):
+            yield [sum(each[first:][:WINDOW_SECONDS]) / WINDOW_SECONDS for each in self.picks]

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from benchmarks.client.fleet.run import EVEN_SECONDS, EVEN_WITHIN, Outcome
-from benchmarks.support.report import span
+from benchmarks.client.fleet.run import EVEN_WITHIN, WINDOW_SECONDS, Outcome
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
 
@@ -56,38 +55,35 @@ def members_table(outcomes: Sequence[Outcome]) -> Table:
             for each in outcomes
         ],
         "Open connections are the cluster's total before the fault. Peak load is the busiest "
-        "member's request rate relative to an even share. Connection attempts and probes are "
-        "counted at the faulted member once it is back; attempts at any other member count from "
-        "the start of the fault. The load is rebalanced once every follower stays within "
-        f"{EVEN_WITHIN:.0%} of their mean for {EVEN_SECONDS} s after the fault ends; "
-        '"never" means not within the run.',
+        f"member's request rate over {WINDOW_SECONDS} s, relative to an even share. Connections "
+        "and probes are counted at the faulted member once it is back; those of any other member "
+        "count from the start of the fault. The load is rebalanced once every follower is within "
+        f'{EVEN_WITHIN:.0%} of their mean; "never" means not within the run.',
     )
 
 
 def overview(outcomes: Sequence[Outcome]) -> Table:
-    """Tabulate each balancer's range over all faults, for the manual."""
-    rows = []
+    """Tabulate each balancer's worst results over all faults, for the manual."""
+    rows, fleet = [], outcomes[0].fleet
     for policy in dict.fromkeys(each.policy for each in outcomes):
         runs = [each for each in outcomes if each.policy == policy]
         rows.append(
             (
                 f"`{policy}`",
-                span((each.failed / each.calls for each in runs), ".2%"),
-                span((each.slow / each.calls for each in runs), ".2%"),
-                span((each.peak_retries for each in runs), ","),
-                span((each.peak_probes_after_recovery for each in runs), ","),
-                span((each.peak_load for each in runs), ".0%"),
+                f"{max(each.failed / each.calls for each in runs):.2%}",
+                f"{max(each.slow / each.calls for each in runs):.1%}",
+                f"{max(each.peak_load for each in runs):.0%}",
+                fleet.extrapolated(max(each.peak_retries for each in runs)),
+                fleet.extrapolated(max(each.peak_probes_after_recovery for each in runs)),
             )
         )
-    fleet = outcomes[0].fleet
-    slowed = "" if fleet.slowness == 1 else f" (slowness {fleet.slowness:g})"
     return Table(
-        f"{fleet.clients:,} clients, {fleet.members} members{slowed}",
-        ("Balancer", "Failed", "Slow", "Peak retries/s", "Peak probes/s", "Peak load"),
+        f"{fleet.clients:,} clients, extrapolated to {fleet.extrapolated(fleet.clients)}",
+        ("Balancer", "Failed", "Slow", "Peak load", "Peak retries/s", "Peak probes/s"),
         rows,
-        f"Ranges over the faults, one run each with seed {fleet.seed}. Slow requests took over "
-        "250 ms. Probes are counted at the recovered member. Peak load is the busiest member's "
-        "request rate relative to an even share.",
+        f"The worst of the faults, each run once on {fleet.members} members. Slow requests took "
+        "over 250 ms. Peak load is the busiest member's request rate relative to an even share. "
+        "Probes are counted at the recovered member.",
     )
 
 

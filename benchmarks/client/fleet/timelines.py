@@ -37,9 +37,9 @@ def draw(folder: Path, outcomes: Sequence[Outcome]) -> list[Path]:
         ),
         "fleet-connections": Chart(
             "Connections",
-            "Open connections per member; attempts per second",
+            "Open connections per member; new ones per second",
             _connections,
-            {**MEMBERS, "connection attempts (cluster)": ORANGE},
+            {**MEMBERS, "new connections (cluster)": ORANGE},
         ),
         "fleet-added": Chart(
             "Retries and probes",

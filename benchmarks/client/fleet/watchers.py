@@ -4,19 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from statistics import median
+from typing import Final
 
 from benchmarks.client.fleet.members import SERVICE_SECONDS
-from benchmarks.client.fleet.run import Fleet, Outcome
+from benchmarks.client.fleet.run import FAULTS, Fleet, Outcome
 from etcd_pinwheel.benchmarks.reporting.tables import Table
 
-SETTLE_SECONDS = 60.0
-"""The time before the fault, in which the check intervals adapt to the load."""
+FAULT_NAME: Final = "partition from peers"
+FAULT: Final = replace(FAULTS[FAULT_NAME], at=60)
+"""It is late, so that the check intervals have adapted to the load."""
 
 
 def watching_fleets(fleet: Fleet) -> list[Fleet]:
     """Return three fleets: watches only, watches with requests, and an overloaded cluster."""
-    busy = replace(fleet, watches=True, struck_at=SETTLE_SECONDS, seconds_after=1.0)
+    busy = replace(fleet, watches=True, seconds_after=1.0)
     idle = replace(busy, calls_per_second=0.0)
     return [idle, busy, replace(idle, slowness=2 * fleet.slowness)]
 
@@ -25,29 +26,17 @@ def watchers_table(outcomes: Sequence[Outcome]) -> Table:
     """Tabulate the checks before a partition, and how soon the watches left the member."""
     rows = []
     for each in outcomes:
-        fleet, moved = each.fleet, each.moved_after
+        fleet, moved, checks = each.fleet, each.seconds_until_moved, each.rate_before(each.checks)
         capacity = fleet.members / (SERVICE_SECONDS * fleet.slowness)
         rows.append(
             (
-                f"{fleet.clients * fleet.calls_per_second:,.0f}",
-                f"{capacity:,.0f}",
-                f"{each.checks_before:,.0f}",
-                f"{each.checks_before / capacity:.0%}",
-                f"{median(moved):.1f} s / {max(moved):.1f} s" if moved else "-",
-                f"{each.moved_needlessly:,}",
+                fleet.extrapolated(fleet.clients),
+                fleet.extrapolated(fleet.clients * fleet.calls_per_second),
+                fleet.extrapolated(checks),
+                f"{checks / capacity:.0%}",
+                "never" if moved is None else f"{moved} s",
             )
         )
-    return Table(
-        "Idle watchers",
-        (
-            "Requests/s",
-            "Capacity/s",
-            "Checks/s",
-            "Share of capacity",
-            "Moved after, median / max",
-            "Needless moves",
-        ),
-        rows,
-        "Checks are counted in the 5 s before a follower is partitioned from its peers. A needless "
-        "move takes a watch off a healthy member.",
-    )
+    header = ("Clients", "Requests/s", "Checks/s", "Share of capacity", "All moved within")
+    note = "Checks are counted in the 5 s before a follower is partitioned from its peers."
+    return Table("Idle watchers, extrapolated", header, rows, note)

@@ -1,0 +1,90 @@
+"""The load that thousands of health_aware clients add to a busy cluster.
+
+Slower members stand in for the size of the fleet: the clients times the slowness.
+"""
+
+import pytest
+
+from benchmarks.client.fleet import watchers
+from benchmarks.client.fleet.members import SERVICE_SECONDS
+from benchmarks.client.fleet.run import FAULTS, Fleet, simulate
+from etcd_pinwheel.server_stub.faults import ALL, Fault, Kind
+
+pytestmark = [pytest.mark.usefixtures("default_transport"), pytest.mark.timeout(900)]
+
+
+def run(name, fleet, policy="health_aware"):
+    return simulate(policy, name, FAULTS[name], fleet)
+
+
+def failures_after(found, seconds):
+    return sum(found.failures[int(found.undone_at + seconds) :])
+
+
+@pytest.mark.parametrize("fault", ["restart", "partition from peers"])
+def test_a_recovered_member_gets_few_probes_and_its_share_of_requests(fault):
+    found = run(fault, Fleet(seed=7))
+    assert found.rate_before(found.probes) < 0.2 * found.fleet.clients
+    assert found.peak_probes_after_recovery < 0.5 * found.fleet.clients
+    assert found.seconds_until_even is not None
+    assert found.seconds_until_even <= 15
+
+
+@pytest.mark.parametrize("fault", ["partition from clients", "partition from peers"])
+def test_each_client_learns_of_a_fault_from_one_or_two_requests(fault):
+    found = run(fault, Fleet(clients=300, slowness=1, seed=7, seconds_after=5))
+    lost = found.picks[0][int(found.struck_at) + 1 : int(found.undone_at)]
+    assert sum(lost) < 1.5 * found.fleet.clients
+    assert lost[-1] < 0.25 * found.fleet.even_picks
+
+
+def test_a_simultaneous_start_and_a_restart_cause_no_lasting_overload():
+    """The requests take 60% of the members' capacity, and a member's handshakes take 10 s."""
+    late_failures = calls = 0
+    for seed in (7, 8, 9):
+        # The run outlasts the first routine probes of the connections that were postponed
+        fleet = Fleet(clients=500, slowness=40, connect_timeout=20, seed=seed, seconds_after=35)
+        found = run("restart", fleet)
+        assert found.failed < 0.03 * found.calls, seed
+        assert found.held[0][-1] == fleet.clients, seed
+        assert sum(found.retries[45:50]) < 0.02 * 5 * 5 * fleet.even_picks, seed
+        probes = sum(sum(each[-5:]) for each in found.probes)
+        assert probes < 0.3 * 5 * 5 * fleet.even_picks, seed
+        late_failures, calls = late_failures + failures_after(found, 5), calls + found.calls
+    # These hit the few clients that reconnect just before the storm, so one seed says little
+    assert late_failures < 0.002 * calls
+
+
+@pytest.mark.parametrize(
+    ("stall_seconds", "options"),
+    [(2, {"slowness": 50}), (10, {"slowness": 25, "connect_timeout": 20})],
+)
+def test_a_busy_fleet_recovers_from_a_stall_of_all_members(stall_seconds, options):
+    """The longer stall ends every connection, and needs the setting that the manual recommends."""
+    fleet = Fleet(400, seed=7, start_seconds=30, seconds_after=45, **options)
+    found = simulate("health_aware", "stall", Fault(Kind.PAUSE, ALL, 40, stall_seconds), fleet)
+    assert failures_after(found, 40) < 0.001 * found.calls
+
+
+@pytest.mark.parametrize("seed", [8, 10])
+def test_few_requests_fail_although_the_writes_exceed_the_leaders_capacity(seed):
+    """Each client must see a slow write before it uses the followers, so the queue overshoots."""
+    fleet = Fleet(400, slowness=50, seed=seed, start_seconds=30, seconds_after=30)
+    found = simulate("health_aware", "none", Fault(Kind.DELAY, at=20, latency=0), fleet)
+    assert found.failed < 0.03 * found.calls
+
+
+def test_held_writes_do_not_overload_the_new_leader():
+    fleet = Fleet(seed=7)
+    found = run("leader restart", fleet)
+    assert max(found.picks[-1]) < 1 / (SERVICE_SECONDS * fleet.slowness)
+    assert found.failed < 0.05 * run("leader restart", fleet, "round_robin").failed
+
+
+def test_stream_checks_stay_within_their_rate_and_back_off_under_overload():
+    idle, _, slow = watchers.watching_fleets(Fleet(clients=200, slowness=50, seed=7))
+    found = [simulate("health_aware", "", watchers.FAULT, each) for each in (idle, slow)]
+    usual, overloaded = (each.rate_before(each.checks) for each in found)
+    assert 0.5 * idle.clients < usual <= idle.clients
+    assert overloaded < slow.members / (SERVICE_SECONDS * slow.slowness)
+    assert [row[-1] != "never" for row in watchers.watchers_table(found).rows] == [True, True]
