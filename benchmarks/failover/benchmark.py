@@ -141,8 +141,9 @@ class Benchmark:
             with progress.run(scenario.title):
                 for clients in plan.groups(scenario):
                     results = self._run_until_valid(scenario, clients, repeat, deadline)
+                    is_first = not self.results.outcomes
                     self.results.add(results)
-                    if results.invalid and not self.results.outcomes:  # later, it is a stall
+                    if results.invalid and is_first:  # after a valid run, it is only a stall
                         self._print("Stopping, because this machine cannot sustain the load.")
                         return
             self._finished_runs += 1

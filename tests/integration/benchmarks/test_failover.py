@@ -312,9 +312,17 @@ def test_a_run_that_stays_invalid_has_no_numbers_in_the_report_the_chart_or_json
     assert ("not measured" in chart, "% failed" in chart) == (True, False)
 
 
-def test_an_overloaded_benchmark_stops_after_its_first_fault_and_suggests_a_rate(bench, fake_runs):
-    fake_runs(overloaded_runs(100))
-    code, output = bench("--balancer=round_robin")
+@pytest.mark.parametrize("valid", [0, 1])
+def test_an_overloaded_benchmark_stops_after_its_first_fault_and_suggests_a_rate(
+    bench, fake_runs, valid
+):
+    def run(fault, clients, repeat, **_):
+        results = overloaded_runs(1)(fault, clients[valid:], repeat)
+        results.add(a_third_fails(fault, clients[:valid], repeat=repeat))
+        return results
+
+    fake_runs(run)
+    code, output = bench()
     assert (code, "[1/3]" in output, "[2/3]" in output) == (1, True, False)
     assert re.search(r"Try --rate \d+ or --simulate", unwrapped(output))
 
