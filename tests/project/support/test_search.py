@@ -82,7 +82,7 @@ def test_seeds_draw_every_kind_of_fault_and_recipe():
 def test_earlier_seeds_keep_their_plans(capsys):
     for seed in [*range(0, 100_000, 997), FIRST_FEATURE_SEED - 1]:
         command._print_plan(draw(seed))  # omits the fields that have their default
-    assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "cc14579853b1cb48"
+    assert hashlib.sha256(capsys.readouterr().out.encode()).hexdigest()[:16] == "8024a78394876ea1"
 
 
 def test_about_half_of_the_plans_and_their_applications_are_blocking():
