@@ -154,7 +154,7 @@ def test_the_manuals_scenario_runs_with_authentication(tmp_path, server):
 @pytest.mark.timeout(400)
 def test_a_slow_disk_a_transfer_and_a_lost_quorum_take_effect_behind_a_dns_name(tmp_path):
     faults = ("--fault=slow-disk", "--fault=move-leader", "--fault=quorum-loss")
-    options = ("--via=dns", "--tls", "--balancer=round_robin")
+    options = ("--via=dns", "--tls", "--balancer=round_robin", "--historical")  # a 3 s timeout
     disk, transfer, quorum = finished_runs(tmp_path, *faults, *options)
     assert disk["operations"]["put"]["latency"]["during"]["p50_ms"] >= 500
     assert [each["error"] for each in transfer["faults"]] == [""]
