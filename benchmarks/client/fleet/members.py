@@ -14,6 +14,7 @@ from typing import Any, Final
 from unittest import mock
 
 from etcd_pinwheel import environment
+from etcd_pinwheel.client.channel.checks.health import HEALTH_CHECK
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.server_stub.api import interceptor
 from etcd_pinwheel.server_stub.api.call import Call, Method
@@ -22,8 +23,6 @@ from etcd_pinwheel.server_stub.simulation.member import CLIENT_PORT
 
 KEY: Final = b"fleet"
 """The key of the applications' requests. A linearizable read of another key is a quorum check."""
-HEALTH_CHECK: Final = "/grpc.health.v1.Health/Check"
-"""Each probe has one, and a Status request."""
 SERVICE_SECONDS: Final = 0.0003
 """A member's service time per request. Requests are serial, so the limit is 3,300 per second."""
 LOCAL_SECONDS: Final = 0.0001
@@ -58,7 +57,7 @@ class Server:
     async def serve(self, method: Method, request: Any, call: Call) -> Any:
         """Serve a request in its turn. One that times out meanwhile has still used its time."""
         is_linearizable = method.rpc is rpcs.KV_RANGE and not request.serializable
-        self.probes[int(self.clock())] += method.rpc.path == HEALTH_CHECK
+        self.probes[int(self.clock())] += method.rpc.path == HEALTH_CHECK.path  # one per probe
         self.checks[int(self.clock())] += is_linearizable and request.key != KEY
         needs_quorum = is_linearizable or method.rpc is rpcs.KV_PUT
         await asyncio.sleep(self.enqueue(SERVICE_SECONDS if needs_quorum else LOCAL_SECONDS))
