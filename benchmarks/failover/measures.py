@@ -280,7 +280,7 @@ def _worst_event_delay(outcome: Outcome) -> float | None:
     watched = outcome.watched_puts or outcome.calls(PUT)
     puts = (put for put in watched if not put.error and put.number in arrivals)
     delays = [max(arrivals[put.number] - put.ended, 0.0) for put in puts]
-    if outcome.calls(PUT):  # while none of its own puts succeeds, the watch may be stuck too
+    if outcome.calls(PUT):  # without a successful put, a stuck watch would go unnoticed
         delays.append(_longest_wait(outcome, PUT))
     return max(delays, default=None)
 
