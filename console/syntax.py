@@ -18,7 +18,7 @@ from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.reader import ReaderError
 
 from ..client.errors import InvalidArgument
-from ..client.recipes.configuration.file_formats import format_of
+from ..client.formats.suffixes import format_of
 from ..nesting import MAX_DEPTH, TooDeep
 from ..yaml_tabs import TabScanner
 from .fields import Fields

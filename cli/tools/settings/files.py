@@ -10,11 +10,10 @@ from typing import Any, Final
 import click
 
 from ....client.errors import InvalidArgument
-from ....client.recipes.configuration.file_formats import FORMATS
+from ....client.formats.suffixes import FORMATS, Format
 from ....client.recipes.configuration.file_options import (
     DottedNames,
     FileOptions,
-    Format,
     OptionNeeded,
 )
 from ....client.recipes.configuration.files import (

@@ -11,9 +11,9 @@ from typing import Any, Final
 import click
 
 from ....client.errors import SettingsError
+from ....client.formats.suffixes import Format, format_of
 from ....client.keys import prefix_end, text_of
-from ....client.recipes.configuration.file_formats import format_of
-from ....client.recipes.configuration.file_options import FileOptions, Format
+from ....client.recipes.configuration.file_options import FileOptions
 from ....client.recipes.configuration.release import ROOT, Canary, Layer, Pointer, Release, layers
 from ....client.sync.client import Client
 from ...exits import BadArguments

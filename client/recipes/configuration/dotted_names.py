@@ -9,7 +9,7 @@ from functools import reduce
 from typing import Any, Final
 
 from ....nesting import MAX_DEPTH, TooDeep
-from .limits import Expansion
+from ...formats.limits import Expansion
 from .values import below
 
 WORD: Final = re.compile(r'"[^"]+"(?![^.\[])|[^\s.\[\]/*:@]+')

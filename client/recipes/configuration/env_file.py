@@ -18,7 +18,7 @@ from dotenv.parser import parse_stream
 from dotenv.variables import Variable, parse_variables
 
 from ....nesting import MAX_DEPTH, TooDeep
-from .limits import Expansion
+from ...formats.limits import Expansion
 from .values import below
 
 NESTED: Final = "__"

@@ -3,29 +3,13 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Mapping, Sequence
-from typing import Any, Final, get_args
+from typing import Any
 
 from ....nesting import parse_toml
-from .file_options import Format
-from .json_file import read_json
+from ...formats.json_file import read_json
+from ...formats.suffixes import Format
 from .values import all_values
-
-FORMATS: Final[tuple[Format, ...]] = get_args(Format)
-
-_BY_SUFFIX: Final[Mapping[str, Format]] = {"yml": "yaml", **{name: name for name in FORMATS}}
-_SUFFIX: Final = re.compile(
-    rf"(?:^|\.)({'|'.join(_BY_SUFFIX)})(?:\.(?:bak|default|dist|example|local|sample|template))*$"
-)
-_ENV_FILE: Final = re.compile(r"\.env[._-]|^\.flaskenv$")
-
-
-def format_of(name: str) -> Format | None:
-    """Return the format that a file name implies, such as ``env`` for ``.env.production``."""
-    if "." in name and (suffix := _SUFFIX.search(name.lower())):
-        return _BY_SUFFIX[suffix[1]]
-    return "env" if _ENV_FILE.search(name.lower()) else None
 
 
 def parse(
@@ -38,7 +22,7 @@ def parse(
         case "toml":
             return [parse_toml(text)], ()
         case "yaml":
-            from .yaml_file import read_yaml
+            from ...formats.yaml_file import read_yaml
 
             documents, warnings = read_yaml(text)
             return [each for each in documents if each is not None], warnings
@@ -65,7 +49,7 @@ def serialize(values: Mapping[str, Any], file_format: Format) -> str:
                     raise ValueError(f"{path} is null, which TOML cannot hold")
             return dumps(values)
         case "yaml":
-            from .yaml_file import write_yaml
+            from ...formats.yaml_file import write_yaml
 
             return write_yaml(values)
         case "env":

@@ -6,7 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-Format: TypeAlias = Literal["toml", "yaml", "json", "env", "properties", "jsonc"]
+from ...formats.suffixes import Format
+
 DottedNames: TypeAlias = Literal["nest", "keep"]
 Option: TypeAlias = Literal["encoding", "format", "profile", "dotted_names"]
 

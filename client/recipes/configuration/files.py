@@ -13,6 +13,8 @@ from ....nesting import TooDeep, check_depth
 from ....text_files import UndecodableText, decode_text, paste_hint
 from ...endpoints import PathLike
 from ...errors import InvalidArgument
+from ...formats.limits import MAX_FILE_BYTES
+from ...formats.suffixes import FORMATS, Format, format_of
 from ...runtime import events
 from .dotted_names import (
     SetTwice,
@@ -22,9 +24,8 @@ from .dotted_names import (
     name_with_dots,
     nest,
 )
-from .file_formats import FORMATS, format_of, parse, serialize
-from .file_options import DottedNames, FileOptions, Format, OptionNeeded
-from .limits import MAX_FILE_BYTES
+from .file_formats import parse, serialize
+from .file_options import DottedNames, FileOptions, OptionNeeded
 from .profiles import select_documents
 from .quarkus import unapplied_profiles
 from .release import check_size, stored_form

@@ -12,30 +12,11 @@ from ....nesting import MAX_DEPTH, TooDeep
 MAX_RELEASE_BYTES: Final = 1_000_000
 """Small enough that a release and the pointer fit into etcd's default 1.5 MiB request limit."""
 
-MAX_FILE_BYTES: Final = 4_000_000
-"""Larger than any release, even in UTF-16. It also limits a file's size after expansion."""
-
 MAX_PATHS_LENGTH: Final = 50_000_000
 """The total length of the paths of all settings, which diffs and flat formats spell out."""
 
 MAX_READABLE_DEPTH: Final = 250
 """The depth of the deepest readable release. Earlier versions published beyond ``MAX_DEPTH``."""
-
-
-class Expansion:
-    """The running size of a file's settings, as aliases, variables or dotted names are expanded."""
-
-    def __init__(self, cause: str) -> None:
-        self._cause = cause
-        self.size = 0
-        """The approximate length of the settings as JSON."""
-
-    def add(self, size: int) -> None:
-        """Count more characters. Raises ValueError beyond the limit."""
-        self.size += size
-        if self.size > MAX_FILE_BYTES:
-            limit = f"the limit of {MAX_FILE_BYTES:,} bytes"
-            raise ValueError(f"the file exceeds {limit} when its {self._cause} are expanded")
 
 
 def check_stored(values: object) -> None:

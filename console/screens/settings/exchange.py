@@ -7,8 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from ....client.errors import InvalidArgument
-from ....client.recipes.configuration.file_formats import FORMATS
-from ....client.recipes.configuration.file_options import Format
+from ....client.formats.suffixes import FORMATS, Format
 from ....client.recipes.configuration.files import Unrepresentable, encode_settings
 from ....client.recipes.configuration.release import Layer
 from ....client.recipes.configuration.values import merged

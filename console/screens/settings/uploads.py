@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Final, TypeVar, get_args
 
 from ....client.errors import InvalidArgument
-from ....client.recipes.configuration.file_formats import FORMATS
+from ....client.formats.suffixes import FORMATS
 from ....client.recipes.configuration.file_options import DottedNames, FileOptions, OptionNeeded
 from ....client.recipes.configuration.files import (
     check_dotted_names,

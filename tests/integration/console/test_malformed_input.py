@@ -10,7 +10,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from etcd_pinwheel.client.recipes.configuration.file_formats import FORMATS
+from etcd_pinwheel.client.formats.suffixes import FORMATS
 from etcd_pinwheel.console.screens import SCREENS
 from tests.support.malformed import EXTREME_JSON, as_bytes, each_extreme, mutated, mutated_json
 

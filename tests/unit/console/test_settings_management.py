@@ -8,8 +8,8 @@ import pytest
 from pydantic import BaseModel, SecretStr
 
 from etcd_pinwheel import InvalidArgument, load_settings
-from etcd_pinwheel.client.recipes.configuration.file_formats import FORMATS
-from etcd_pinwheel.client.recipes.configuration.limits import MAX_FILE_BYTES
+from etcd_pinwheel.client.formats.limits import MAX_FILE_BYTES
+from etcd_pinwheel.client.formats.suffixes import FORMATS
 from etcd_pinwheel.console.fields import Fields
 from etcd_pinwheel.console.screen import ActionRejected
 from etcd_pinwheel.console.screens.settings.creating import model_defaults, name_problem

@@ -7,10 +7,10 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from etcd_pinwheel.go_syntax import duration, duration_text
 from etcd_pinwheel.server_stub.config import FlagError, VersionRequested, parse, values
 from etcd_pinwheel.server_stub.config.flags import FLAGS
 from etcd_pinwheel.server_stub.config.restore_command import parse_restore
-from etcd_pinwheel.server_stub.go_syntax import duration, duration_text
 from tests.support.malformed import DEPTHS, as_bytes, each_extreme, mutated
 
 STRUCTURED = {

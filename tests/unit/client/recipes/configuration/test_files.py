@@ -10,12 +10,12 @@ import pytest
 from dotenv import dotenv_values
 
 from etcd_pinwheel import InvalidArgument
+from etcd_pinwheel.client.formats.json_file import json_problem
 from etcd_pinwheel.client.recipes.configuration.files import (
     load_settings,
     read_defaults,
     save_settings,
 )
-from etcd_pinwheel.client.recipes.configuration.json_file import json_problem
 
 VALUES = {"name": "Jürgen", "ratio": 0.5, "db": {"size": 10}}
 TEXTS = {

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, load_settings
-from etcd_pinwheel.client.recipes.configuration.json_file import read_json
+from etcd_pinwheel.client.formats.json_file import read_json
 
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(),

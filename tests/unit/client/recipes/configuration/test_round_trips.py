@@ -10,7 +10,8 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, SettingsError, load_settings, save_settings
-from etcd_pinwheel.client.recipes.configuration.file_formats import FORMATS, parse
+from etcd_pinwheel.client.formats.suffixes import FORMATS
+from etcd_pinwheel.client.recipes.configuration.file_formats import parse
 from etcd_pinwheel.client.recipes.configuration.file_options import FileOptions
 from etcd_pinwheel.client.recipes.configuration.files import read_settings, write_settings
 from etcd_pinwheel.client.recipes.configuration.release import (

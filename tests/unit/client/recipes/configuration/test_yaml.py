@@ -15,10 +15,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_pinwheel import InvalidArgument, load_settings, save_settings
+from etcd_pinwheel.client.formats.yaml_file import in_yaml_1_1, read_yaml, write_yaml
 from etcd_pinwheel.client.recipes.configuration import timestamps
 from etcd_pinwheel.client.recipes.configuration.files import MAX_WARNINGS
 from etcd_pinwheel.client.recipes.configuration.release import Release, stored_form
-from etcd_pinwheel.client.recipes.configuration.yaml_file import in_yaml_1_1, read_yaml, write_yaml
 
 OCTAL = (
     "a number that is octal in YAML 1.1: "

@@ -7,7 +7,7 @@ from typing import Any, Final
 from ruamel.yaml.composer import Composer
 from ruamel.yaml.events import AliasEvent, ScalarEvent
 
-from ....nesting import MAX_DEPTH, TooDeep
+from ...nesting import MAX_DEPTH, TooDeep
 from .limits import Expansion
 
 MAX_NODES: Final = 200_000
