@@ -31,6 +31,8 @@ from .config_sources.schema import (
     OPTIONAL_DURATIONS,
     check_names,
     check_table,
+    is_off,
+    parse_duration,
 )
 from .config_sources.source import Source
 from .config_sources.srv import SrvResolver
@@ -59,8 +61,9 @@ EXACTLY_ONCE_PREFIX: Final = "__etcd_pinwheel/once/"
 
 @dataclass(frozen=True, kw_only=True)
 class Config:
-    """The settings of a client. Times are in seconds, and a ``timedelta`` is converted to seconds.
+    """The settings of a client.
 
+    Durations are in seconds. A ``timedelta`` or a string such as ``"500ms"`` is converted.
     docs/client/configuration.md describes the sources of settings and their precedence.
 
     Raises:
@@ -395,9 +398,12 @@ def resolve_config(
 
 
 def _seconds(name: str, value: Any) -> float | None:
-    if value is None and name in OPTIONAL_DURATIONS:
+    if name in OPTIONAL_DURATIONS and (value is None or is_off(value)):
         return None
-    number = in_seconds(value)
+    try:
+        number = parse_duration(value) if isinstance(value, str) else in_seconds(value)
+    except ValueError as error:
+        raise ConfigError(name, str(error)) from None
     if isinstance(number, bool) or not isinstance(number, int | float) or not number > 0:
         raise ConfigError(name, f"must be a positive number of seconds; got {value!r}")
     return float(number) if number <= sys.float_info.max else math.inf

@@ -102,6 +102,7 @@ _PROBE_SECONDS: Final = Omitted(20.0)
 _STREAM_CHECK_SECONDS: Final = Omitted(2.25)
 _MAY_BE_ZERO: Final = ("hedge_ratio", "stream_check_interval")
 _FRACTIONS: Final = ("hedge_ratio", "max_ejected_share")
+_NOT_DURATIONS: Final = (*_FRACTIONS, "eject_after", "leader_aware", "monotonic_reads")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -180,7 +181,8 @@ class HealthAwareOptions:
         """Build the options from a mapping, such as the ``balancer_options`` setting.
 
         Args:
-            options: Values by option name. Omitted options keep their defaults.
+            options: Values by option name. Omitted options keep their defaults. A duration may be
+                a string such as ``"500ms"``.
 
         Returns:
             The validated options.
@@ -193,7 +195,19 @@ class HealthAwareOptions:
             if name not in known:
                 valid = ", ".join(known)
                 raise ValueError(f"health_aware has no option {name!r}; valid options: {valid}")
-        return cls(**options)
+        return cls(**{name: _parsed(name, value) for name, value in options.items()})
+
+
+def _parsed(name: str, value: Any) -> Any:
+    """Convert a duration that is written as text to seconds. Raises ValueError."""
+    if name in _NOT_DURATIONS or not isinstance(value, str):
+        return value
+    from ...go_syntax import seconds
+
+    try:
+        return seconds(value)
+    except ValueError as error:
+        raise ValueError(f"{name} {error}") from None
 
 
 def _unmet_requirement(name: str, value: Any) -> str:

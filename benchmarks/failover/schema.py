@@ -51,9 +51,8 @@ def _number(low: float, high: float) -> Rule:
 
 def _seconds(low: float, high: float) -> Rule:
     def convert(value: object) -> Any:
-        for parse in (float, go_syntax.duration):
-            with suppress(ValueError):
-                value = parse(value) if isinstance(value, str) else value
+        with suppress(ValueError):
+            value = go_syntax.seconds(value) if isinstance(value, str) else value
         return _number(low, high).convert(value)
 
     return Rule(f'from {low} to {high:,} seconds, as a number or a string such as "1s"', convert)

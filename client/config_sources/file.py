@@ -16,7 +16,7 @@ from ...text_files import UndecodableText, decode_text, paste_hint
 from ..balancing import BUILT_IN
 from ..endpoints import PathLike, parse_endpoints
 from ..errors import ConfigError
-from .schema import NAMES, OPTIONAL_DURATIONS, POLICY_TABLES, check_names, check_table, is_off
+from .schema import NAMES, POLICY_TABLES, check_names, check_table
 from .source import Source
 
 _TABLE: Final = "etcd_pinwheel"
@@ -40,14 +40,13 @@ def read_file(path: PathLike) -> Source:
     document = load_toml(name)
     title, settings = _client_table(name, document)
     check_names(name, settings, allowed=_KEYS, hint=_TABLE)
-    disabled = {key: None for key in OPTIONAL_DURATIONS if is_off(settings.get(key))}
     problem = (
         f"is at the top level of {name}, but the client's settings are in [{title}]; move it "
         "there, or set it there too if the top-level one is your application's"
     )
     misplaced = _misplaced(document, settings) if title else []
     ambiguous = {key: ConfigError(key, problem) for key in misplaced}
-    return Source({**settings, **disabled}, ambiguous=ambiguous)
+    return Source(settings, ambiguous=ambiguous)
 
 
 def _client_table(name: str, document: Mapping[str, Any]) -> tuple[str, Mapping[str, Any]]:

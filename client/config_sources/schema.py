@@ -33,15 +33,17 @@ def _integer(text: str) -> int:
         raise ValueError(f"must be an integer; got {text!r}") from None
 
 
-def _duration(text: str) -> float:
-    try:
-        return float(text)
-    except ValueError:
-        raise ValueError(f"must be a number of seconds; got {text!r}") from None
+def parse_duration(text: str) -> float:
+    """Parse a number of seconds, or a duration such as ``500ms``. Raises ValueError."""
+    with suppress(ValueError):
+        return float(text)  # spares most applications the import
+    from ...go_syntax import seconds
+
+    return seconds(text)
 
 
 def _optional_duration(text: str) -> float | None:
-    return None if not text or is_off(text) else _duration(text)
+    return None if not text or is_off(text) else parse_duration(text)
 
 
 def _optional_string(text: str) -> str:
@@ -87,7 +89,7 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "zone": _optional_string,
     "cluster_id": _optional_string,
     "namespace": _optional_string,
-    "timeout": _duration,
+    "timeout": parse_duration,
     "retry": str,
     "retry_policy": _unsupported,
     "interceptors": _unsupported,
@@ -103,11 +105,11 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
     "key": _optional_string,
     "server_name": _optional_string,
     "keepalive_time": _optional_duration,
-    "keepalive_timeout": _duration,
-    "connect_timeout": _duration,
-    "reconnect_backoff_max": _duration,
-    "retry_backoff_first": _duration,
-    "retry_backoff_max": _duration,
+    "keepalive_timeout": parse_duration,
+    "connect_timeout": parse_duration,
+    "reconnect_backoff_max": parse_duration,
+    "retry_backoff_first": parse_duration,
+    "retry_backoff_max": parse_duration,
     "max_concurrent_retries": _integer,
     "max_receive_bytes": _integer,
     "grpc_options": _unsupported,
@@ -121,7 +123,10 @@ _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
 NAMES: Final = tuple(_PARSERS)
 """The fields of ``Config``."""
 OPTIONAL_DURATIONS: Final = tuple(name for name in NAMES if _PARSERS[name] is _optional_duration)
-DURATIONS: Final = (*OPTIONAL_DURATIONS, *(name for name in NAMES if _PARSERS[name] is _duration))
+DURATIONS: Final = (
+    *OPTIONAL_DURATIONS,
+    *(name for name in NAMES if _PARSERS[name] is parse_duration),
+)
 
 
 def parse_texts(texts: Mapping[str, str], label: Callable[[str], str]) -> dict[str, Any]:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
+from ..config_sources.schema import parse_duration
 from ..endpoints import is_connection_url
 from ..errors import ConfigError
 from ..operations.lease import MAX_TTL_SECONDS
@@ -27,13 +29,12 @@ def endpoints_of(hosts: str | None, protocol: str | None) -> dict[str, Any]:
 
 
 def whole_seconds(given: Mapping[str, Any], name: str, default: int) -> int:
-    """Parse an option as a positive whole number of seconds. Raises ConfigError."""
+    """Parse an option such as ``30`` or ``2m`` as positive whole seconds. Raises ConfigError."""
     raw = given.get(name, default)
-    try:
-        if (seconds := int(raw)) > 0:
-            return seconds
-    except (TypeError, ValueError, OverflowError):
-        pass
+    with suppress(TypeError, ValueError, OverflowError):
+        number = parse_duration(raw) if isinstance(raw, str) else int(raw)
+        if number > 0 and number == int(number):
+            return int(number)
     raise ConfigError(name, f"must be a positive whole number of seconds; got {raw!r}")
 
 

@@ -6,6 +6,7 @@ The parsers raise ``ValueError`` with a reason for the caller to include in its 
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from decimal import Decimal
 from fractions import Fraction
 from typing import Final
@@ -56,6 +57,17 @@ def duration(value: str) -> float:
     if total >= _MAX_DURATION_SECONDS:
         raise ValueError("duration is out of range")
     return float(-total if value[0] == "-" else total)
+
+
+def seconds(text: str) -> float:
+    """Parse a duration as settings are written: a number of seconds, or a Go duration."""
+    with suppress(ValueError):
+        return float(text)
+    try:
+        return duration(text.strip())
+    except ValueError:
+        accepted = "a number of seconds, or a duration such as '500ms' or '1m30s'"
+        raise ValueError(f"must be {accepted}; got {text!r}") from None
 
 
 def duration_text(seconds: float) -> str:

@@ -412,7 +412,7 @@ def test_a_dead_connection_to_a_live_member_is_replaced(stage: Any) -> None:
     [
         ({"probe_intervall": 1}, "no option 'probe_intervall'"),
         ({"probe_interval": 0}, "probe_interval"),
-        ({"probe_interval": "5s"}, "probe_interval"),
+        ({"probe_interval": "5 days"}, "probe_interval"),
         ({"silence": True}, "silence"),
         ({"silence": float("nan")}, "silence"),
         ({"eject_after": 0}, "eject_after"),

@@ -69,7 +69,7 @@ def test_what_may_be_off_is_off_in_a_file(tmp_path: Path, name: str) -> None:
     assert getattr(Config.from_toml(path), name) is None
     for wrong in (f"{name} = ''", "keepalive_timeout = 'none'"):
         path.write_text(wrong)
-        with pytest.raises(ConfigError, match="must be a positive number of seconds"):
+        with pytest.raises(ConfigError, match="must be a number of seconds"):
             Config.from_toml(path)
 
 
@@ -146,7 +146,7 @@ def test_a_client_that_was_never_used_needs_no_closing() -> None:
     ("settings", "field"),
     [
         ({"timeout": 0}, "timeout"),
-        ({"timeout": "5"}, "timeout"),
+        ({"timeout": "5 days"}, "timeout"),
         ({"timeout": float("nan")}, "timeout"),
         ({"timeout": True}, "timeout"),
         ({"timeout": None}, "timeout"),

@@ -407,7 +407,7 @@ def test_since_3_4_the_first_pause_is_25_ms_give_or_take_a_tenth() -> None:
         ("pinned_multi", {"on_eror": "switch"}, "no option 'on_eror'; valid options: on_error"),
         ("pinned_multi", {"on_error": 5}, "on_error must be one of 'stay', 'switch'; got 5"),
         ("pinned_single", {"hold": 5}, "no option 'hold'; valid options: dial_timeout_seconds"),
-        ("pinned_single", {"dial_timeout_seconds": "5"}, "must be a number; got '5'"),
+        ("pinned_single", {"dial_timeout_seconds": [5]}, "must be a number; got"),
         ("pinned_single", {"dial_timeout_seconds": -1}, "must be non-negative and finite; got -1"),
         ("round_robin", {"seed": 1}, "round_robin has no option 'seed'"),
     ],
