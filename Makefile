@@ -1,7 +1,7 @@
 # Each target creates the virtual environment that it needs. Keep to the syntax of GNU Make 3.81,
 # which macOS ships.
 PYTHON ?= python3
-# The development environment: every extra, and the test, lint and interop groups
+# The development environment: every feature and tool
 VENV ?= .venv
 BIN = $(VENV)/bin
 STAMP = $(VENV)/.installed
@@ -13,8 +13,6 @@ DOCS ?= .venvs/docs
 OLDEST ?= .venvs/oldest
 # The oldest dependencies have no wheels for recent Pythons
 OLDEST_PYTHON ?= $(PYTHON)
-# Every extra except bench, whose matplotlib would double the size of the test environment
-FEATURES = cli,console,metrics,server,settings,srv,tracing
 # Where the real etcd releases are built
 export ETCDS ?= $(CURDIR)/.etcds
 # Without bytecode files, each worker would compile all tests, and each server the whole package
@@ -118,14 +116,12 @@ $(DEMO)/.installed $(BENCH)/.installed: .venvs/%/.installed: pyproject.toml
 	@$(@D)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile --editable '.[$*]'
 	@touch $@
 
-# pip 25.1 added --group
 $(TEST)/.installed: pyproject.toml constraints.txt
 	@$(CHECK_PYTHON)
 	@echo "Installing the test dependencies into $(TEST). This happens once."
 	@$(PYTHON) -m venv $(TEST)
-	@$(TEST)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile 'pip>=25.1'
 	@$(TEST)/bin/python -m pip install --quiet --disable-pip-version-check --no-compile \
-		--constraint constraints.txt --group test --editable '.[$(FEATURES)]'
+		--constraint constraints.txt --editable '.[test]'
 	@touch $@
 
 $(STAMP): pyproject.toml constraints.txt
@@ -133,15 +129,15 @@ $(STAMP): pyproject.toml constraints.txt
 	$(PYTHON) -m venv $(VENV)
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt uv
 	$(BIN)/uv --quiet pip install --python $(BIN)/python --constraint constraints.txt \
-		--group test --group lint --group interop --editable '.[bench,$(FEATURES)]'
+		--editable '.[dev]'
 	@touch $@
 
-# The last two lines are the part of the interop group that tests/integration/client needs
+# The last two lines are the part of the interop extra that tests/integration/client needs
 $(OLDEST)/.installed: $(STAMP)
 	$(OLDEST_PYTHON) -m venv --clear --without-pip $(OLDEST)
 	$(OLDEST_PYTHON) -m tests.support.oldest_dependencies > $(OLDEST)/constraints.txt
 	$(BIN)/uv --quiet pip install --python $(OLDEST) --constraint $(OLDEST)/constraints.txt \
-		--group test --editable '.[$(FEATURES)]' \
+		--editable '.[test]' \
 		anyio dynaconf eventlet gevent gunicorn opentelemetry-instrumentation-grpc pydantic-settings \
 		"pyuwsgi; sys_platform == 'linux' and python_version < '3.14'"
 	@touch $@
@@ -151,5 +147,5 @@ $(DOCS)/.installed: pyproject.toml constraints.txt
 	$(PYTHON) -m venv $(DOCS)
 	$(DOCS)/bin/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt uv
 	$(DOCS)/bin/uv --quiet pip install --python $(DOCS) --constraint constraints.txt \
-		--group docs --editable .
+		--editable '.[docs]'
 	@touch $@

@@ -7,6 +7,7 @@ the symlinks, because zip archives and Git's default settings on Windows turn th
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import sys
@@ -45,6 +46,16 @@ class BuildPy(build_py):
         return [module for module in modules if module[:2] != CHECKOUT_ONLY]
 
 
+def packages() -> list[str]:
+    """Return a package for each directory with modules. ``BuildPy`` rejects incomplete ones."""
+    found = {Path(each) for each in SOURCE_DIRECTORIES}
+    for base, top in ((ROOT / "src/etcd_pinwheel", "."), *((ROOT, each) for each in found)):
+        for directory, _, files in os.walk(base / top):  # does not follow the symlinks
+            if any(name.endswith(".py") for name in files):
+                found.add(Path(directory).relative_to(base))
+    return sorted(".".join(("etcd_pinwheel", *each.parts)) for each in found)
+
+
 def package_directories() -> dict[str, str]:
     """Return setuptools' ``package_dir``."""
     linked = all((ROOT / "src/etcd_pinwheel" / each).is_dir() for each in SOURCE_DIRECTORIES)
@@ -77,6 +88,7 @@ if __name__ == "__main__":
     shutil.rmtree(ROOT / "build" / "lib", ignore_errors=True)
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     setup(
+        packages=packages(),
         package_dir=package_directories(),
         cmdclass={"build_py": BuildPy},
         long_description=index_page(

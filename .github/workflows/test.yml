@@ -40,9 +40,8 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
           allow-prereleases: true
-      - run: python -m pip install "pip>=25.1"
       # Not editable: that needs symlinks, which Git does not create on Windows
-      - run: python -m pip install --constraint constraints.txt --group test ".[bench,cli,console,metrics,server,settings,srv,tracing]"
+      - run: python -m pip install --constraint constraints.txt ".[bench,test]"
       - run: python -m pytest --numprocesses 2 --dist worksteal ${{ matrix.tests }}
 
   static:

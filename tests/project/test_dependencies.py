@@ -1,41 +1,50 @@
-"""The dependency groups, the extras that repeat them, and the constraints file agree."""
+"""The extras and the constraints file agree, and list each requirement once."""
 
 import re
-import tomllib
+from collections import Counter
 
 import pytest
 from packaging.requirements import Requirement
 
 from tests.support.paths import ROOT
+from tests.support.requirements import (
+    EXTRAS,
+    FEATURES,
+    PROJECT,
+    TOOLS,
+    included_extras,
+    own_requirements,
+)
 
-PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
-GROUPS = PYPROJECT["dependency-groups"]
-EXTRAS = PYPROJECT["project"]["optional-dependencies"]
 
-
-def test_the_dev_extra_has_every_feature_and_the_tools_of_three_groups():
-    features = ",".join(sorted(EXTRAS.keys() - {"dev", "docs"}))
-    tools = {*GROUPS["test"], *GROUPS["lint"], *GROUPS["interop"]}
-    assert set(EXTRAS["dev"]) == {f"etcd-pinwheel[{features}]", *tools}
+def test_each_requirement_is_listed_once():
+    lists = [PROJECT["dependencies"], *map(own_requirements, EXTRAS)]
+    counts = Counter(Requirement(each).name.lower() for listed in lists for each in listed)
+    assert [name for name, count in counts.items() if count > 1] == []
 
 
 @pytest.mark.parametrize(
-    ("path", "omitted"), [("Makefile", {"bench"}), (".github/workflows/test.yml", set())]
+    ("extra", "included"),
+    [
+        ("dev", EXTRAS.keys() - {"docs"}),
+        ("test", FEATURES - {"bench"}),
+        ("bench", {"cli", "server"}),
+        ("console", {"cli", "settings"}),
+    ],
 )
-def test_the_test_environments_have_every_feature(path, omitted):
-    features = ",".join(sorted(EXTRAS.keys() - {"dev", "docs"} - omitted))
-    assert features in re.findall(r"[a-z,]+", (ROOT / path).read_text("utf-8"))
+def test_an_extra_includes_those_that_its_users_need(extra, included):
+    assert included_extras(extra) >= included
 
 
-def test_the_docs_extra_equals_its_group():
-    assert EXTRAS["docs"] == GROUPS["docs"]
+def test_no_feature_installs_a_development_tool():
+    assert set().union(*map(included_extras, FEATURES)) == FEATURES
 
 
 def test_the_constraints_pin_every_tool_and_hold_nothing_else():
     lines = (ROOT / "constraints.txt").read_text().splitlines()
     assert [line for line in lines if not re.fullmatch(r"[a-z0-9-]+==[0-9a-z.]+", line)] == []
     pins = dict(line.split("==") for line in lines)
-    tools = [Requirement(each) for group in GROUPS.values() for each in group]
+    tools = [Requirement(each) for extra in TOOLS for each in own_requirements(extra)]
     assert pins.keys() == {tool.name.lower() for tool in tools}
     for tool in tools:
         assert tool.specifier.contains(pins[tool.name.lower()], prereleases=True), tool

@@ -2,19 +2,12 @@
 
 import shutil
 import subprocess
-import tomllib
 import zipfile
 from pathlib import Path
 
 import pytest
 
-from tests.support.wheels import ROOT, build, copy_source, installed_files
-
-
-def test_pyproject_lists_every_package():
-    listed = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["packages"]
-    modules = (Path("etcd_pinwheel", name) for name in installed_files() if name.endswith(".py"))
-    assert listed == sorted({".".join(module.parent.parts) for module in modules})
+from tests.support.wheels import build, copy_source, installed_files
 
 
 def test_the_wheel_has_all_of_the_package_and_nothing_else(wheel_file):
@@ -27,7 +20,9 @@ def test_the_wheel_has_all_of_the_package_and_nothing_else(wheel_file):
 
 @pytest.mark.slow
 @pytest.mark.timeout(0)  # the test is a build
-@pytest.mark.parametrize("missing", ["balancers", "client/transport", "protos/__init__.py"])
+@pytest.mark.parametrize(
+    "missing", ["balancers", "client/transport/__init__.py", "protos/__init__.py"]
+)
 def test_the_build_fails_if_a_package_is_missing(tmp_path, missing):
     path = copy_source(tmp_path / "source") / missing
     shutil.rmtree(path) if path.is_dir() else path.unlink()

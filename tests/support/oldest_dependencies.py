@@ -4,19 +4,17 @@ Run this with the Python that will use them, preferably 3.11: old releases lack 
 """
 
 import sys
-import tomllib
 
 from .paths import ROOT
+from .requirements import FEATURES, PROJECT, own_requirements
 
-PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-EXTRAS = sorted(PROJECT["optional-dependencies"].keys() - {"bench", "dev", "docs"})
 UNPINNED_TOOLS = ("h2", "pydantic-settings")
 """Their versions in constraints.txt require newer libraries than the lower bounds."""
 
 
 def lower_bounds():
     """Return a pin for the oldest allowed version of each dependency."""
-    groups = [PROJECT["dependencies"], *(PROJECT["optional-dependencies"][each] for each in EXTRAS)]
+    groups = [PROJECT["dependencies"], *map(own_requirements, FEATURES - {"bench"})]
     bounds = dict(each.split(",")[0].split(">=") for group in groups for each in group)
     del bounds["opentelemetry-api"]  # the tracing tests need a current SDK, which pins the API
     if sys.version_info >= (3, 13):  # older releases have no wheel

@@ -149,7 +149,7 @@ class Windows:
             *(sys.executable, "-m", "uv", "--quiet", "pip", "install", "--python", sys.executable),
             *("--target", self.home / "venv/Lib/site-packages", "--only-binary=:all:"),
             *("--python-platform=x86_64-pc-windows-msvc", f"--python-version={self.version}"),
-            *("--constraint=constraints.txt", "--requirements=pyproject.toml", "--group=test"),
+            *("--constraint=constraints.txt", "--requirements=pyproject.toml", "--extra=test"),
             *(f"--extra={extra}" for extra in EXTRAS),
             "pip",
         )

@@ -1,4 +1,4 @@
-"""Unit tests need only the ``test`` dependency group, and start no server process."""
+"""Unit tests need only the ``test`` extra, and start no server process."""
 
 from tests.support.no_tools import no_coverage_in_children, no_outside_programs
 

@@ -76,11 +76,5 @@ def test_commands_are_found(text: str, found: list[tuple[str, list[str]]]) -> No
 
 def test_messages_name_extras_that_exist() -> None:
     named = re.findall(r"""\binstall\(["'](\w+)["']\)""", "".join(map(Path.read_text, SOURCES)))
-    assert set(named) == {"bench", "console", "server", "settings", "srv"}
+    assert set(named) == {"bench", "console", "server", "settings", "srv", "yaml"}
     assert set(named) <= EXTRAS.keys()
-
-
-def test_the_bench_extra_is_the_server_the_cli_and_two_libraries() -> None:
-    own = set(EXTRAS["bench"]) - {*EXTRAS["server"], *EXTRAS["cli"]}
-    assert {*EXTRAS["server"], *EXTRAS["cli"]} <= set(EXTRAS["bench"])
-    assert {requirement.partition(">")[0] for requirement in own} == {"matplotlib", "rich"}
