@@ -123,7 +123,7 @@ def _endpoint_options() -> list[click.Option]:
             help="Comma-separated endpoints, or an etcd:// connection URL."
             "  [default: 127.0.0.1:2379]",
         ),
-        _file(["--config"], help="TOML file with the client configuration."),
+        _file(["--config"], help="TOML, YAML or JSON file with client settings."),
         _option(
             ["-d", "--discovery-srv"],
             metavar="DOMAIN",

@@ -247,6 +247,7 @@ class Config:
         """Read a TOML file. Environment variables and ``arguments`` override its settings.
 
         The settings are at the top level, or in ``[etcd_pinwheel]`` or ``[tool.etcd_pinwheel]``.
+        As with ``Client(config=path)``, the file may also be YAML or JSON if its name says so.
 
         Args:
             path: The file.
@@ -452,7 +453,7 @@ def _check_credentials(config: Config) -> None:
         raise ConfigError("password", "must be a string; pass a function as password_provider")
     for name in ("username", "password"):
         if getattr(config, name) is not None and not _is_text(getattr(config, name)):
-            raise ConfigError(name, "must be a non-empty string")
+            raise ConfigError(name, "must be a non-empty string; in a file, put it in quotes")
     file = config.password_file
     path = os.fspath(file) if isinstance(file, os.PathLike) else file
     if path is not None and (not _is_text(path) or "\0" in path):

@@ -146,6 +146,7 @@ EndpointLike: TypeAlias = str | Endpoint | Mapping[str, Any]
 _SCHEME = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://|unixs?:")
 _CREDENTIALS: Final = re.compile(r"[^/@:]+:.*@")
 _UNIX: Final = ("unix:", "unixs:")
+_CONFIG_SUFFIXES: Final = (".toml", ".yaml", ".yml", ".json", ".jsonc")
 
 
 def is_connection_url(text: str) -> bool:
@@ -188,6 +189,8 @@ def parse_endpoints(
     entries: Iterable[Any]
     if isinstance(given, str):
         entries = split_endpoints(given)
+    elif isinstance(given, os.PathLike):
+        raise ConfigError("endpoints", "must be addresses; pass a file as config=path")
     elif isinstance(given, Endpoint | Mapping):
         entries = [given]
     elif isinstance(given, Iterable):
@@ -267,6 +270,9 @@ def normalize(url: str) -> str:
     if "?" in text.rstrip("?"):  # not echoed: a parameter may be a password
         raise ConfigError("url", "an endpoint cannot have parameters; use an etcd:// URL for them")
     if not _has_scheme(text):
+        if text.lower().endswith(_CONFIG_SUFFIXES):
+            fix = "pass it as config=path or --config, or add a port if it is a host"
+            raise ConfigError("url", f"is the name of a configuration file; {fix}")
         text = f"http://{text}"
     scheme = text.partition(":")[0].lower()
     if scheme not in {"http", "https"}:

@@ -9,7 +9,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from ...client.config_sources.file import load_toml
+from ...client.config_sources.documents import load_toml
 from ...client.endpoints import PathLike
 from ...client.errors import ConfigError
 from ...server_stub.faults import Fault

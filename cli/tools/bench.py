@@ -44,7 +44,10 @@ def bench() -> None:
     "  [default: all four built-in policies]",
 )
 @click.option(
-    "--config", type=FILE, metavar="FILE", help="Use the client settings in this TOML file."
+    "--config",
+    type=FILE,
+    metavar="FILE",
+    help="Use the client settings in this TOML, YAML or JSON file.",
 )
 @click.option(
     "--historical",

@@ -62,7 +62,7 @@ class AsyncClient(AsyncNamespace):
     Args:
         endpoints: The members' addresses, or a connection URL such as
             ``etcd://a:2379,b:2379?balancer=round_robin``.
-        config: A :class:`Config`, a mapping of settings, or the path of a TOML file.
+        config: A :class:`Config`, a mapping of settings, or the path of a TOML, YAML or JSON file.
         **settings: Fields of :class:`Config`, such as ``timeout``, ``interceptors`` or
             ``retry_policy``. They override all other sources.
 

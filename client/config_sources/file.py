@@ -1,4 +1,4 @@
-"""Read settings from a TOML file, which may be shared with the application."""
+"""Read settings from a TOML, YAML or JSON file, which may be shared with the application."""
 
 from __future__ import annotations
 
@@ -7,21 +7,20 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from difflib import get_close_matches
-from io import StringIO
 from pathlib import Path
 from typing import Any, Final
 
-from ...nesting import TooDeep, parse_toml
-from ...text_files import UndecodableText, decode_text, paste_hint
 from ..balancing import BUILT_IN
 from ..endpoints import PathLike, parse_endpoints
 from ..errors import ConfigError
+from .documents import load_document
 from .schema import NAMES, POLICY_TABLES, check_names, check_table
 from .source import Source
 
 _TABLE: Final = "etcd_pinwheel"
 _TOOL_TABLES: Final = (_TABLE, "etcd-pinwheel")
 _KEYS: Final = (*NAMES, POLICY_TABLES)
+_TABLE_SETTINGS: Final = ("balancer_options", "grpc_options", POLICY_TABLES)
 _URL: Final = re.compile(r"\w\w:/")  # Path turns "://" into ":/", and "C:/" is a drive
 _CREDENTIALS: Final = re.compile(r"[^/\\@:]{2,}:.*@")
 _IMPORT_PATH: Final = re.compile(r"[\w.]+:[^\W\d][\w.]*")
@@ -31,13 +30,13 @@ def read_file(path: PathLike) -> Source:
     """Read ``[etcd_pinwheel]``, ``[tool.etcd_pinwheel]``, or else the whole file.
 
     Raises:
-        ConfigError: The file cannot be read, is not TOML, or has an unknown setting.
+        ConfigError: The file cannot be read, is malformed, or has an unknown setting.
     """
     name = os.fspath(path)
     is_url = _URL.search(name) or (_CREDENTIALS.match(name) and not os.path.exists(name))
     if is_url:  # not echoed: it may have a password
-        raise ConfigError("config", "must be the path of a TOML file; pass a URL as endpoints")
-    document = load_toml(name)
+        raise ConfigError("config", "must be the path of a file; pass a URL as endpoints")
+    document = load_document(name)
     title, settings = _client_table(name, document)
     check_names(name, settings, allowed=_KEYS, hint=_TABLE)
     problem = (
@@ -46,7 +45,7 @@ def read_file(path: PathLike) -> Source:
     )
     misplaced = _misplaced(document, settings) if title else []
     ambiguous = {key: ConfigError(key, problem) for key in misplaced}
-    return Source(settings, ambiguous=ambiguous)
+    return Source(_with_empty_tables(settings), ambiguous=ambiguous)
 
 
 def _client_table(name: str, document: Mapping[str, Any]) -> tuple[str, Mapping[str, Any]]:
@@ -58,11 +57,20 @@ def _client_table(name: str, document: Mapping[str, Any]) -> tuple[str, Mapping[
     if len(tables) > 1:
         raise ConfigError(name, f"has settings in [{'] and ['.join(tables)}]; keep only one table")
     for title, table in tables.items():
-        check_table(title, table)
-        return title, table
+        check_table(title, {} if table is None else table)
+        return title, table or {}
     if Path(name).name == "pyproject.toml" and not document.keys() <= set(_KEYS):
         raise ConfigError(name, f"has no [tool.{_TABLE}] table")
     return "", document
+
+
+def _with_empty_tables(settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Replace null with an empty table, which is what YAML has if all entries are commented out."""
+    filled = dict(settings)
+    filled |= {key: {} for key in _TABLE_SETTINGS if filled.get(key, ...) is None}
+    if isinstance(policies := filled.get(POLICY_TABLES), dict):
+        filled[POLICY_TABLES] = {key: each for key, each in policies.items() if each is not None}
+    return filled
 
 
 def _misplaced(document: Mapping[str, Any], table: Mapping[str, Any]) -> list[str]:
@@ -95,21 +103,3 @@ def _is_distinctive(key: str, value: Any) -> bool:
 
 def _is_policy(name: Any) -> bool:
     return isinstance(name, str) and (name in BUILT_IN or _IMPORT_PATH.fullmatch(name) is not None)
-
-
-def load_toml(name: str) -> dict[str, Any]:
-    """Parse a TOML file as editors save it. Raises ConfigError."""
-    text = ""
-    try:
-        text = decode_text(Path(os.path.expanduser(name)).read_bytes())
-        document = parse_toml(StringIO(text, newline=None).read())  # normalizes line endings
-        repr(document)  # fails for a hexadecimal integer that is too long for an error message
-    except OSError as error:
-        raise ConfigError(name, f"cannot be read: {error.strerror}") from error
-    except UndecodableText as error:
-        raise ConfigError(name, f"{error}; save the file as UTF-8") from error
-    except TooDeep as error:
-        raise ConfigError(name, f"cannot be read: {error}") from None
-    except ValueError as error:
-        raise ConfigError(name, f"is not TOML: {error}{paste_hint(text)}") from error
-    return document

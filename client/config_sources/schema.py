@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final
@@ -11,6 +12,7 @@ from ..errors import ConfigError
 DEFAULT_POLICY: Final = "health_aware"
 POLICY_TABLES: Final = "balancers"
 """The key of the per-policy option tables, as in ``[balancers.health_aware]``."""
+_IPV6_HOST: Final = r"\s*\[[\da-fA-F]*:[\da-fA-F]*:"
 
 
 def is_off(value: Any) -> bool:
@@ -56,6 +58,19 @@ def _boolean(text: str) -> bool:
     return text.lower() == "true"
 
 
+def _endpoints(text: str) -> Any:
+    """Parse a JSON list. Any other text is a connection URL or has comma-separated addresses."""
+    if not text.lstrip().startswith("[") or re.match(_IPV6_HOST, text):
+        return text
+    from ...nesting import parse_json
+
+    try:
+        return parse_json(text)
+    except ValueError as error:
+        forms = 'write a:2379,b:2379 or ["a:2379", "b:2379"]'
+        raise ValueError(f"is not a valid JSON list: {error}; {forms}") from None
+
+
 def _options(text: str) -> dict[str, Any]:
     """Parse ``name=value,name=value``, or a JSON object for options that are lists or tables."""
     if text.lstrip().startswith("{"):
@@ -79,7 +94,7 @@ def _unsupported(_text: str) -> None:
 
 
 _PARSERS: Final[Mapping[str, Callable[[str], Any]]] = {
-    "endpoints": str,
+    "endpoints": _endpoints,
     "discovery_srv": _optional_string,
     "discovery_srv_name": _optional_string,
     "srv_resolver": _unsupported,

@@ -1,0 +1,91 @@
+"""Parse a configuration file as editors save it."""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+from io import StringIO
+from pathlib import Path
+from typing import Any, Final
+
+from ...extras import install
+from ...nesting import TooDeep, check_depth, parse_toml
+from ...text_files import UndecodableText, decode_text, paste_hint
+from ..errors import ConfigError
+from ..formats.suffixes import format_of
+
+_SYNTAXES: Final = {"yaml": "YAML", "json": "JSON", "jsonc": "JSON"}
+_OTHER_SUFFIX: Final = "; for YAML or JSON, the name must end in .yaml or .json"
+_VARIABLE: Final = re.compile(r"^(export +)?[A-Z][A-Z\d_]* *=", re.MULTILINE)
+_ENV_ADVICE: Final = (
+    "is a .env file; load its ETCD_PINWHEEL_ variables into the environment instead, for example "
+    "with dotenv.load_dotenv() or uv run --env-file"
+)
+
+
+def load_toml(name: str) -> dict[str, Any]:
+    """Parse a TOML file. Raises ConfigError."""
+    return _parse(name, _read(name), "TOML")
+
+
+def load_document(name: str) -> dict[str, Any]:
+    """Parse a TOML file, or else a YAML or JSON file with such a name. Raises ConfigError.
+
+    TOML may have any name. This is unambiguous, because no YAML or JSON mapping is valid TOML.
+    """
+    text, named_format = _read(name), format_of(Path(name).name)
+    if syntax := _SYNTAXES.get(str(named_format)):
+        with suppress(ConfigError):
+            return _parse(name, text, "TOML")
+        return _parse(name, text, syntax)
+    if named_format == "env" and _VARIABLE.search(text):
+        raise ConfigError(name, _ENV_ADVICE)
+    return _parse(name, text, "TOML", "" if named_format == "toml" else _OTHER_SUFFIX)
+
+
+def _read(name: str) -> str:
+    try:
+        text = decode_text(Path(os.path.expanduser(name)).read_bytes())
+    except OSError as error:
+        raise ConfigError(name, f"cannot be read: {error.strerror}") from error
+    except UndecodableText as error:
+        raise ConfigError(name, f"{error}; save the file as UTF-8") from error
+    except ValueError as error:  # a null character in the name
+        raise ConfigError(name, f"cannot be read: {error}") from error
+    return StringIO(text, newline=None).read()  # normalizes line endings
+
+
+def _parse(name: str, text: str, syntax: str, advice: str = "") -> dict[str, Any]:
+    try:
+        document = {"TOML": parse_toml, "YAML": _parse_yaml, "JSON": _parse_json}[syntax](text)
+        repr(document)  # fails for a hexadecimal integer that is too long for an error message
+    except ImportError as error:
+        raise ConfigError(name, f"YAML requires ruamel.yaml: {install('yaml')}") from error
+    except (TooDeep, RecursionError):
+        raise ConfigError(name, f"cannot be read: {TooDeep()}") from None
+    except Exception as error:  # ruamel.yaml raises many types for malformed input
+        problem = f"is not {syntax}: {error}{paste_hint(text) or advice}"
+        # YAML's own errors show the line, which may have a password
+        raise ConfigError(name, problem) from (None if syntax == "YAML" else error)
+    if not isinstance(document, dict):
+        raise ConfigError(name, f"must be a mapping of settings; got {type(document).__name__}")
+    return {str(key): value for key, value in document.items()}  # YAML has keys of any type
+
+
+def _parse_json(text: str) -> Any:
+    from ..formats.json_file import read_json
+
+    return read_json(text)
+
+
+def _parse_yaml(text: str) -> Any:
+    from ..formats.yaml_file import read_yaml
+
+    # The warnings are about scalars that YAML 1.1 reads differently, which the schema checks anyway
+    documents = [each for each in read_yaml(text)[0] if each is not None]
+    if len(documents) > 1:
+        raise ValueError(f"it has {len(documents)} documents; keep only one")
+    document = documents[0] if documents else {}
+    check_depth(document)  # aliases add depth that the parser does not see
+    return document
