@@ -65,6 +65,8 @@ class ConsoleConfig:
     may_write: bool
     models: Mapping[str, type[Any]]
     """The settings model of each application."""
+    is_demo: bool = False
+    """Whether the cluster is the demo, whose member failures are staged."""
 
     @property
     def word(self) -> str:
@@ -98,6 +100,7 @@ class Api:
         return {
             "name": self._config.name,
             "production": self._config.is_production,
+            "demo": self._config.is_demo,
             "write": self._config.may_write,
             "user": visitor.etcd.config.username or "",
             "logged_in": self._authenticator.has_logged_in(visitor),

@@ -31,6 +31,7 @@ export function Header({ place, screens, name, at, setAt, find, rerender, isLive
   };
   return html`<header>
     <a class="brand" href=${href('overview')}><${Wheel} size=${22} turning=${isLive} /><b>${place.name}</b>
+      ${place.demo && html`<span title=${t('demo.about')}>${t('demo')}</span>`}
       ${place.production && html`<span>${t('production')}</span>`}
       ${!place.write && html`<span title=${t('error.read-only')}>${t('read-only')}</span>`}</a>
     <nav ref=${nav} aria-label=${t('screens')}>${screens.map(

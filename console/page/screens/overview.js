@@ -23,7 +23,7 @@ export function Screen({ view, place, isPast, canWrite, go }) {
   const toggle = (name) =>
     go('overview', (stopped.includes(name) ? stopped.filter((each) => each !== name) : [...stopped, name]).join(','));
   return html`<div class="cluster">
-    <${Headline} health=${view.health} title=${view.title} impact=${view.impact} />
+    <${Headline} health=${view.health} title=${view.title} impact=${view.impact} isDemo=${place.demo} />
     <${MemberTable} members=${view.members} quorum=${view.quorum} isPast=${isPast}>
       ${maintenance && !mustShowMaintenance && html`<button aria-expanded=${isToggledOpen} onClick=${() => setToggledOpen(!isToggledOpen)}>${t(isToggledOpen ? 'overview.maintenance-hide' : 'overview.maintenance')}</button>`}
     <//>
@@ -52,11 +52,11 @@ export function Screen({ view, place, isPast, canWrite, go }) {
   </div>`;
 }
 
-function Headline({ health, title: [label, cause], impact }) {
+function Headline({ health, title: [label, cause], impact, isDemo }) {
   const severity = HEALTH_SEVERITIES[health];
   return html`<div class="headline" data-severity=${severity}>
     <h1><strong><${SeverityIcon} severity=${severity} />${tell(label)}</strong> <span><${Plain} text=${tell(cause)} /></span></h1>
-    <p>${tell(impact)}</p>
+    <p>${tell(impact)}${isDemo && html` <b>${t('demo.about')}</b>`}</p>
   </div>`;
 }
 

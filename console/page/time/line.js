@@ -20,7 +20,7 @@ const MAX_NAMED_LANES = 5;
 const NAME_TAIL_LENGTH = 12;
 const SNAP_PX = 6;
 
-const shortWindow = matchMedia('(max-height: 680px)');
+const shortWindow = matchMedia('(max-height: 719px)');
 
 /** Return a comparator for moments. Revisions come first, because two changes can have the same position. */
 const comparator = (scale) => (a, b) => {

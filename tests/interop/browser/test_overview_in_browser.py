@@ -40,6 +40,16 @@ def test_the_headline_and_the_member_table_fit_a_small_laptop(open_page, etcd):
     assert page.locator("main").evaluate("(main) => main.scrollWidth <= main.clientWidth")
 
 
+@pytest.mark.parametrize("height", [768, 657], ids=["full screen", "with the browser's toolbars"])
+def test_the_timeline_hides_no_member_of_the_diagram_on_a_laptop(open_page, height):
+    page = open_page(width=1366, height=height)
+    members = page.locator(".picture .member")
+    expect(members).to_have_count(3)
+    for member in members.all():
+        expect(member).to_be_in_viewport(ratio=1)
+    expect(page.get_by_text("are staged")).to_have_count(0)  # only the demo says so
+
+
 def test_failure_simulation(open_page, console_cluster):
     leader = console_cluster.wait_for_leader().name
     page = open_page()

@@ -41,6 +41,7 @@ def served(marked_installation, tmp_path, monkeypatch):
 def test_the_page_opens(open_page, served):
     page = open_page(url=served.address)
     expect(page.get_by_role("heading", level=1)).to_contain_text("Healthy")
+    expect(page.get_by_text("Outages in this demo are staged")).to_be_visible()
     assert page.evaluate("async () => (await fetch('ui.js')).text()").endswith(MARK)
     page.get_by_role("link", name="Settings").click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("billing uses release 1.")

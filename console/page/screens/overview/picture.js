@@ -10,7 +10,10 @@ const MAX_QUEUED = 16;
 const FROZEN_SECONDS = 1000; // the animation time that is shown when the dots do not move
 
 const narrow = matchMedia('(max-width: 760px)');
+const short = matchMedia('(max-height: 939px)');
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
+
+const windowShape = () => (narrow.matches ? 'narrow' : short.matches ? 'short' : 'wide');
 
 /** Return the dots per second for a write rate. There are few levels, so that the animation rarely jumps. */
 const paceOf = (rate) => (!rate ? 0 : rate < 10 ? 1 : rate < 100 ? 2.4 : 4);
@@ -66,17 +69,18 @@ function dots({ layout, members, leader, works }, pace, clock) {
 }
 
 export function Picture({ picture, severities, rate, isPast, toggle, children }) {
-  const [isNarrow, setNarrow] = useState(narrow.matches);
+  const [shape, setShape] = useState(windowShape);
+  const isNarrow = shape === 'narrow';
   const circles = useRef();
   const latest = useRef();
   const { members, leader, works } = picture;
-  const layout = layoutOf(members.length, isNarrow);
+  const layout = layoutOf(members.length, shape);
   latest.current = { layout, ...picture, pace: paceOf(rate), isStill: isPast };
 
   useEffect(() => {
-    const resize = () => setNarrow(narrow.matches);
-    narrow.addEventListener('change', resize);
-    return () => narrow.removeEventListener('change', resize);
+    const resize = () => setShape(windowShape());
+    addEventListener('resize', resize);
+    return () => removeEventListener('resize', resize);
   }, []);
   // A passive effect would be cleaned up after the next frame, when the circles are already gone
   useLayoutEffect(() => {
@@ -107,7 +111,7 @@ export function Picture({ picture, severities, rate, isPast, toggle, children })
       ]
     : running.slice(0, works ? running.length : 1).map(({ name }) => [layout.clients, at[name]]);
   return html`<figure class="picture ${isPast ? 'still' : ''} ${works ? '' : 'rejecting'}">
-    <svg viewBox="0 0 ${layout.size.join(' ')}" role="img" aria-label=${t('overview.picture')}>
+    <svg class=${layout.isShort ? 'is-short' : ''} viewBox="0 0 ${layout.size.join(' ')}" role="img" aria-label=${t('overview.picture')}>
       ${links.map(([from, to]) => html`<line class="link" x1=${from[0]} y1=${from[1]} x2=${to[0]} y2=${to[1]} />`)}
       <g class="dots" ref=${circles}>${Array.from({ length: MAX_DOTS }, () => html`<circle r="2.5" cx="-9999" cy="0" />`)}</g>
       <g class="clients" transform="translate(${layout.clients.join(' ')})">

@@ -3,7 +3,11 @@
 
 // By member count: the diagram's size, the position of the clients, and the positions of the members.
 const FIXED = {
-  1: { wide: [[580, 260], [130, 110], [[350, 110]]], narrow: [[340, 190], [170, 14], [[170, 112]]] },
+  1: {
+    wide: [[580, 260], [130, 110], [[350, 110]]],
+    short: [[580, 180], [130, 70], [[350, 70]]],
+    narrow: [[340, 190], [170, 14], [[170, 112]]],
+  },
   2: {
     wide: [
       [580, 340],
@@ -11,6 +15,14 @@ const FIXED = {
       [
         [310, 62],
         [310, 274],
+      ],
+    ],
+    short: [
+      [580, 180],
+      [100, 90],
+      [
+        [340, 36],
+        [340, 144],
       ],
     ],
     narrow: [
@@ -32,6 +44,15 @@ const FIXED = {
         [392, 330],
       ],
     ],
+    short: [
+      [580, 180],
+      [48, 90],
+      [
+        [206, 90],
+        [392, 36],
+        [392, 144],
+      ],
+    ],
     narrow: [
       [340, 350],
       [170, 14],
@@ -44,10 +65,17 @@ const FIXED = {
   },
 };
 
-/** Return the diagram's size, the radius of a member, and the positions of the clients and of `count` members. */
-export function layoutOf(count, isNarrow) {
-  const fixed = FIXED[count]?.[isNarrow ? 'narrow' : 'wide'];
-  if (fixed) return { size: fixed[0], clients: fixed[1], members: fixed[2], radius: isNarrow ? 30 : 46 };
+/**
+ * Return the diagram's size, the radius of a member, and the positions of the clients and of `count` members.
+ * `shape` is that of the window: 'wide', 'short' or 'narrow'.
+ */
+export function layoutOf(count, shape) {
+  const fixed = FIXED[count]?.[shape];
+  if (fixed) {
+    const [size, clients, members] = fixed;
+    return { size, clients, members, radius: shape === 'wide' ? 46 : 30, isShort: shape === 'short' };
+  }
+  const isNarrow = shape === 'narrow';
   const isCrowded = count > 5;
   const [size, half] = isNarrow
     ? [

@@ -9,6 +9,8 @@ export default {
   find: 'Find',
   dark: 'Dark',
   light: 'Light',
+  demo: 'demo',
+  'demo.about': 'Outages in this demo are staged: one member stops about once a minute.',
   production: 'production',
   'read-only': 'read-only',
   screens: 'Screens',

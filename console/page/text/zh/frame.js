@@ -9,6 +9,8 @@ export default {
   find: '查找',
   dark: '深色',
   light: '浅色',
+  demo: '演示',
+  'demo.about': '演示中的故障是人为安排的：大约每分钟停止一个成员。',
   production: '生产环境',
   'read-only': '只读',
   screens: '页面',
