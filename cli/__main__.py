@@ -52,6 +52,21 @@ def _print_crash(
     print(escape_message(report.rstrip("\n")), file=sys.stderr)
 
 
+def _extras_for(arguments: list[str]) -> str:
+    """Return every extra that a command needs, so that one installation is enough."""
+    match arguments:
+        case ["bench", *_]:
+            return "bench"
+        case ["console", *options]:
+            return "console,server" if "--demo" in options else "console"
+        case ["cluster" | "serve", *_] | ["snapshot", "restore" | "status", *_]:
+            return "cli,server"
+        case ["settings", *_]:
+            return "cli,settings"
+        case _:
+            return "cli"
+
+
 def _run() -> int:
     try:
         from .program import name_of, run
@@ -59,9 +74,7 @@ def _run() -> int:
     except ModuleNotFoundError as missing:
         if missing.name != "click":
             raise
-        # Name the extra that has everything this command needs, so that one install is enough.
-        extra = sys.argv[1] if sys.argv[1:2] in (["bench"], ["console"]) else "cli"
-        print(f"pinwheel requires click: {install(extra)}", file=sys.stderr)
+        print(f"pinwheel requires click: {install(_extras_for(sys.argv[1:]))}", file=sys.stderr)
         return 1
     with signal_wakeups():
         return run(sys.argv[1:], name_of(sys.argv[0]))

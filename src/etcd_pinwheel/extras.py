@@ -18,7 +18,7 @@ NAME: Final = "etcd-pinwheel"
 
 
 def install(extra: str) -> str:
-    """Return the shell command that adds an extra to this installation."""
+    """Return the shell command that adds an extra, or several such as ``cli,server``."""
     # Imported here because they are slow to import and only error messages need them.
     import shlex
     from importlib.metadata import PackageNotFoundError, distribution
@@ -62,6 +62,7 @@ def _source(installed: Distribution, extra: str) -> list[str]:
     if path is not None and not os.path.exists(path):
         return []
     if vcs := origin.get("vcs_info"):
+        url = re.sub("^file:///", "file://localhost/", url)  # pip 23.2 requires a host
         url = f"{vcs['vcs']}+{url}@{vcs['commit_id']}"
     if subdirectory := origin.get("subdirectory"):
         url = f"{url}#subdirectory={subdirectory}"
@@ -72,11 +73,14 @@ def _source(installed: Distribution, extra: str) -> list[str]:
 
 
 def _requirements(installed: Distribution, extra: str) -> list[str]:
-    """Return the extra's own requirements.
+    """Return the libraries that an extra requires, including those of the extras that it names.
 
     They are right for any source, whereas the package's name on an index may be someone else's.
     """
-    parts = (requirement.partition(";") for requirement in installed.requires or ())
-    return [
-        name.strip() for name, _, marker in parts if re.search(rf"== ['\"]{extra}['\"]", marker)
-    ]
+    found: list[str] = []
+    for requirement in installed.requires or ():
+        name, _, marker = (part.strip() for part in requirement.partition(";"))
+        if re.search(rf"== ['\"]({extra.replace(',', '|')})['\"]", marker):
+            included = re.fullmatch(rf"{NAME}\[(.+)]", name)
+            found += _requirements(installed, included[1]) if included else [name]
+    return list(dict.fromkeys(found))

@@ -13,6 +13,9 @@ from etcd_pinwheel.extras import install
     [
         ("click", "sys.argv[1:] = ['get', 'a']; sys.exit(main())", "cli"),
         ("click", "sys.argv[1:] = ['bench', 'failover']; sys.exit(main())", "bench"),
+        ("click", "sys.argv[1:] = ['cluster']; sys.exit(main())", "cli,server"),
+        ("click", "sys.argv[1:] = ['console', '--demo']; sys.exit(main())", "console,server"),
+        ("starlette", "sys.argv[1:] = ['console', '--demo']; sys.exit(main())", "console,server"),
         ("matplotlib", "sys.argv[1:] = ['bench', 'failover']; sys.exit(main())", "bench"),
         ("starlette", "import etcd_pinwheel.console", "console"),
     ],

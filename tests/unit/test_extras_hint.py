@@ -16,6 +16,8 @@ Name: etcd-pinwheel
 Requires-Dist: grpcio>=1.60
 Requires-Dist: dnspython>=2.1; extra == "srv"
 Requires-Dist: click>=8; extra == "cli"
+Requires-Dist: etcd-pinwheel[cli,srv]; extra == "bench"
+Requires-Dist: rich>=13; extra == "bench"
 """
 COMMIT = {"vcs_info": {"vcs": "git", "commit_id": "abc123"}}
 
@@ -28,12 +30,12 @@ def hint(tmp_path, monkeypatch):
     monkeypatch.setenv("VIRTUAL_ENV", sys.prefix)
     monkeypatch.setattr(metadata, "distribution", lambda _name: metadata.Distribution.at(tmp_path))
 
-    def hint_for(origin, installer="pip"):
+    def hint_for(origin, installer="pip", extra="srv"):
         (tmp_path / "METADATA").write_text(METADATA)
         (tmp_path / "INSTALLER").write_text(f"{installer}\n")
         if origin:
             (tmp_path / "direct_url.json").write_text(json.dumps(origin))
-        return install("srv")
+        return install(extra)
 
     return hint_for
 
@@ -67,6 +69,16 @@ def test_a_directory_is_named_by_its_path(hint, tmp_path, editable, flag):
     clone.mkdir()
     origin = {"url": clone.as_uri(), "dir_info": {"editable": editable}}
     assert hint(origin) == f"pip install {flag}'{clone}[srv]'"
+
+
+def test_a_local_repository_gets_a_host(hint, tmp_path):
+    url = f"git+file://localhost{tmp_path}@abc123"
+    command = hint({"url": tmp_path.as_uri(), **COMMIT})
+    assert command == f"pip install 'etcd-pinwheel[srv] @ {url}'"
+
+
+def test_without_a_source_the_hint_never_names_the_package_itself(hint):
+    assert hint(None, extra="bench,cli") == "pip install 'click>=8' 'dnspython>=2.1' 'rich>=13'"
 
 
 def test_the_hint_uses_the_same_installer(hint):

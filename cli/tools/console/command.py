@@ -124,7 +124,7 @@ def console(session: Session, /, **flags: Any) -> None:
     options = Options(**flags)
     options.check()
     wants_json(session.out)  # reject an unsupported format before starting anything
-    _check_installed("pydantic", "starlette", "uvicorn")
+    _check_installed("console,server" if options.demo else "console")
     session.log()
     with interrupt_on_shutdown():
         if options.demo:
@@ -133,13 +133,13 @@ def console(session: Session, /, **flags: Any) -> None:
             _serve_cluster(session, options)
 
 
-def _check_installed(*modules: str) -> None:
-    """Raise ``Failure`` with the install command if one of the modules is missing."""
-    for name in modules:
+def _check_installed(extras: str) -> None:
+    """Raise ``Failure`` with the command that installs ``extras`` if a library is missing."""
+    for name in ("pydantic", "starlette", "uvicorn"):
         try:
             import_module(name)
         except ModuleNotFoundError as missing:
-            raise Failure(f"the console requires {name}: {install('console')}") from missing
+            raise Failure(f"the console requires {name}: {install(extras)}") from missing
 
 
 def _serve_cluster(session: Session, options: Options) -> None:
@@ -200,7 +200,7 @@ def _serve_demo(out: Output, options: Options) -> None:
         raise BadArguments(f"--demo already has an application {min(taken)!r}; use another name")
     models.update(MODELS)
     name = options.name or "shop"
-    settings = ConsoleConfig(name, options.production, may_write=True, models=models)
+    settings = ConsoleConfig(name, options.production, may_write=True, models=models, is_demo=True)
     listener = listen(LOOPBACK, options.port)
     try:
         with (

@@ -2,25 +2,42 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
+from subprocess import PIPE, STDOUT
 
 import pytest
 
+from etcd_pinwheel import __version__
 from tests.support.wheels import build, copy_source, installed_files
 
 pytestmark = pytest.mark.timeout(0)  # each test is an installation, whose time depends on caches
 
 UV = str(Path(sys.executable).with_name("uv"))
 PROGRAM = """
+import sys
+
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local import LocalMember
 
-with LocalMember() as member, Client(member.endpoint, config="etcd.toml") as etcd:
+with LocalMember() as member, Client(member.endpoint, config=sys.argv[1]) as etcd:
     etcd.put("color", "blue")
     print(etcd.config.balancer, etcd.get("color").text)
 """
+CONFIGS = {
+    "etcd.toml": 'balancer = "round_robin"\ntimeout = 10\n',
+    "etcd.yaml": "balancer: round_robin\ntimeout: 10s\n",
+    "etcd.json": '{"balancer": "round_robin", "timeout": "10s"}',
+}
+READ_YAML = "from etcd_pinwheel import Client; print(Client(config='etcd.yaml').config.balancer)"
+HINTED_COMMANDS = (
+    (("python", "-c", READ_YAML), "round_robin"),
+    (("pinwheel", "cluster"), "127.0.0.1:"),
+    (("pinwheel", "console", "--demo", "--no-browser", "--port=0"), "http://"),
+)
+"""Commands that need an extra, each with text that it prints once it works."""
 
 
 def run(*command, cwd, env=None):
@@ -46,7 +63,7 @@ def sdist(place):
 
 
 def git_url(place):
-    return f"etcd-pinwheel[bench] @ git+{repository(place).as_uri()}"
+    return f"etcd-pinwheel[bench] @ git+file://localhost{repository(place)}"
 
 
 def zip_archive(place):
@@ -68,7 +85,8 @@ class Environment:
     def __init__(self, place):
         self.home, self.directory = place / "venv", place / "work"
         self.directory.mkdir()
-        run(UV, "venv", "--seed", "--python", sys.executable, self.home, cwd=place)
+        # Python's own pip is the oldest that users have
+        run(sys.executable, "-m", "venv", self.home, cwd=place)
         path = f"{self.home / 'bin'}:{os.environ['PATH']}:{Path(UV).parent}"
         self.variables = {**os.environ, "VIRTUAL_ENV": str(self.home), "PATH": path}
         self.variables.pop("PYTHONPATH", None)
@@ -76,6 +94,22 @@ class Environment:
 
     def run(self, *command):
         return run(*command, cwd=self.directory, env=self.variables)
+
+    def output_until(self, text, *command):
+        """Run a command until it prints some text or ends, and return its output."""
+        options = {"cwd": self.directory, "env": self.variables, "text": True}
+        with subprocess.Popen(
+            command, stdin=PIPE, stdout=PIPE, stderr=STDOUT, **options
+        ) as process:
+            output = ""
+            while text not in output and (line := process.stdout.readline()):
+                output += line
+            process.terminate()
+            process.communicate()
+        return output
+
+    def packages(self):
+        return [each["name"] for each in json.loads(self.run("uv", "pip", "list", "--format=json"))]
 
     def assert_has_all_files(self):
         (package,) = self.home.glob("lib/*/site-packages/etcd_pinwheel")
@@ -118,18 +152,37 @@ def test_all_three_uses_work(route, first, second, tmp_path):
     environment.assert_has_all_files()
     environment.assert_hint_installs("srv", "dns", f"{second} install ")
 
-    (environment.directory / "etcd.toml").write_text('balancer = "round_robin"\ntimeout = 10\n')
-    assert environment.run("python", "-c", PROGRAM) == "round_robin blue\n"
+    for name, text in CONFIGS.items():
+        (environment.directory / name).write_text(text)
+        assert environment.run("python", "-c", PROGRAM, name) == "round_robin blue\n"
+    assert __version__ in environment.run("pinwheel", "version")
 
-    # The installed files are identical, so one run of the benchmark covers every route
+    # The installed files are identical, so two routes are enough for the benchmark
     assert "--fault" in environment.run("pinwheel", "bench", "failover", "--help")
     environment.run("python", "-c", "import matplotlib, rich")
-    if route is wheel:
+    if route in (wheel, git_url):
         assert_benchmark_runs(environment)
 
 
+@pytest.mark.parametrize("installer", ["pip", "uv pip"])
+def test_each_hint_makes_its_command_work(installer, tmp_path):
+    """Each command starts from the bare client, installed from a local Git URL."""
+    url, environment = repository(tmp_path).as_uri(), Environment(tmp_path)
+    (environment.directory / "etcd.yaml").write_text(CONFIGS["etcd.yaml"])
+    environment.run(*installer.split(), "install", f"git+{url}")
+    bare = set(environment.packages())
+    for command, success in HINTED_COMMANDS:
+        error = environment.output_until(success, *command)
+        hint = re.search(rf"{installer} install .*", error)
+        assert hint, error
+        environment.run("sh", "-c", hint[0])
+        output = environment.output_until(success, *command)
+        assert success in output, output
+        environment.run("uv", "pip", "uninstall", *set(environment.packages()) - bare)
+
+
 def assert_benchmark_runs(environment):
-    options = ("--config=etcd.toml", "--balancer=round_robin", "--fault=kill-follower")
+    options = ("--config=etcd.yaml", "--balancer=round_robin", "--fault=kill-follower")
     output = environment.run("pinwheel", "bench", "failover", *options)
     assert "round_robin *" in output
     (results,) = environment.directory.glob("results/failover-*")
