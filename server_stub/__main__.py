@@ -93,6 +93,7 @@ def _usage_error(error: Exception) -> int:
 
 
 def _print_version() -> int:
+    from .. import __version__
     from .version import SERVER_VERSION
 
     release, _, _ = sys.version.partition(" ")
@@ -104,7 +105,7 @@ def _print_version() -> int:
         "Git SHA: none",
         "Go Version: none",
         f"Go OS/Arch: {go_system}/{go_architecture}",
-        "Server: etcd-pinwheel",
+        f"Server: etcd-pinwheel {__version__}",
         f"Python Version: {release}",
         f"Python OS/Arch: {sys.platform}/{_architecture()}",
     )

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import click
 
+from ... import __version__
 from ...client.config import Config, resolve_config
 from ...client.config_sources.precedence import CONFIG_VARIABLE
 from ...client.doctor import client_settings, examine
@@ -69,11 +70,12 @@ def doctor(session: Session, hashes: bool | None) -> int:
         seen = examined.seen
         findings = by_severity([*examined.findings, *_conflicting_settings(session.flags)])
     if as_json:
-        session.out.json({"findings": [asdict(each) for each in findings], "seen": _to_json(seen)})
+        report = {"findings": [asdict(each) for each in findings], "seen": _to_json(seen)}
+        session.out.json({**report, "client_version": __version__})
     else:
         for finding in findings:
             session.out.styled(format_finding(finding, colored=session.out.has_color))
-        session.out.text(summary(findings, seen))
+        session.out.text(f"{summary(findings, seen)} (etcd-pinwheel {__version__})")
     return int(needs_action(findings))
 
 

@@ -7,6 +7,7 @@ import warnings
 import pytest
 from click.shell_completion import get_completion_class
 
+from etcd_pinwheel import __version__
 from etcd_pinwheel.cli.__main__ import open_missing_streams
 from etcd_pinwheel.cli.exits import error_message
 from etcd_pinwheel.cli.output.output import Output
@@ -158,7 +159,7 @@ def test_a_beginning_that_two_commands_have(capfd):
 def test_the_version(capfd):
     assert run(["--version"], "pinwheel") == 0
     shown = capfd.readouterr().out
-    assert "Program: etcd-pinwheel" in shown
+    assert f"Program: etcd-pinwheel {__version__}" in shown
     assert run(["version"], "pinwheel") == 0
     assert capfd.readouterr().out == shown
 

@@ -1,5 +1,6 @@
 """The output of ``pinwheel doctor``."""
 
+from etcd_pinwheel import __version__
 from etcd_pinwheel.cli.tools.doctor import format_finding, summary
 from etcd_pinwheel.client.doctor.findings import by_severity, needs_action, note, problem, warning
 from etcd_pinwheel.client.doctor.observations import EndpointFacts
@@ -56,3 +57,5 @@ def test_a_discovery_failure_is_a_finding(pinwheel, monkeypatch):
     ended = pinwheel("doctor")
     assert ended.code == 1
     assert ended.out.startswith("problem  DNS discovery failed.\n")
+    assert ended.out.endswith(f"1 problem (etcd-pinwheel {__version__})\n")
+    assert pinwheel("doctor", "-w", "json").json["client_version"] == __version__
