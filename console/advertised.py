@@ -18,7 +18,7 @@ from ..client.doctor.observations import address_of
 from ..client.endpoints import Endpoint, is_local
 from ..client.errors import ConfigError
 from ..client.operations.members import Member
-from .standing import StatusReport, member_states, reported_leader
+from .member_state import StatusReport, member_states, reported_leader
 
 
 def advertised_endpoints(

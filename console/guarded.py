@@ -48,7 +48,7 @@ class Written:
     """The revision of the last successful transaction, or 0 if there was none."""
     skipped: Sequence[str]
     """The names of the keys that were skipped because they or their leases had changed."""
-    trouble: EtcdError | None = None
+    error: EtcdError | None = None
     """The error that stopped the remaining writes."""
 
 
@@ -59,7 +59,7 @@ async def write(etcd: AsyncClient, writes: Iterable[Write]) -> Written:
     """
     count = latest = 0
     skipped: list[str] = []
-    trouble = None
+    failure = None
     try:
         async for part, revision in _outcomes(etcd, _batches(writes)):
             if revision:
@@ -69,8 +69,8 @@ async def write(etcd: AsyncClient, writes: Iterable[Write]) -> Written:
     except EtcdError as error:
         if not latest:
             raise
-        trouble = error
-    return Written(count, latest, skipped, trouble)
+        failure = error
+    return Written(count, latest, skipped, failure)
 
 
 async def _outcomes(

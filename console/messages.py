@@ -37,7 +37,7 @@ async def message(
         fields["view"] = await screen.view(context, thing)
     except EXPECTED as raised:
         error = raised
-    error = error or next(filter(None, (source.trouble for source in context.needed)), None)
+    error = error or next(filter(None, (source.error for source in context.needed)), None)
     if error is not None:
         described = error_json(error, is_read=True, is_leaderless=context.notes.is_leaderless)
         fields["trouble"] = described

@@ -15,8 +15,8 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Final
 
+from .downsampling import downsampled
 from .notes_file import Line, NewRoles, Note, NotesFile, Role
-from .thinning import thinned
 
 INTERVAL_SECONDS: Final = 10.0
 """The interval at which a note is written to the file."""
@@ -153,7 +153,7 @@ class Notes:
             notes.pop()
         notes.append(note)
         if len(notes) > MAX_NOTES:
-            self._notes = thinned(notes, self._clock())
+            self._notes = downsampled(notes, self._clock())
 
     def _change_roles(self, report: NewRoles) -> dict[str, Role]:
         """Record the roles that have changed, and return them."""
@@ -213,7 +213,7 @@ class Notes:
         share = (seconds - before.seconds) / (after.seconds - before.seconds)
         return before.revision + int(share * (after.revision - before.revision))
 
-    def looked_since(self, seconds: float) -> float:
+    def observed_since(self, seconds: float) -> float:
         """Return the start of the gapless record that ends at the given time."""
         position = bisect_right(self._notes, seconds, key=_seconds)
         if self.revision_at(seconds) is None:
@@ -230,4 +230,4 @@ class Notes:
 
     def shown(self) -> Sequence[Note]:
         """Return the notes for the timeline, thinned more the older they are."""
-        return thinned(self._notes, self._clock())
+        return downsampled(self._notes, self._clock())

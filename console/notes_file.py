@@ -86,7 +86,7 @@ class NotesFile:
             with self.path.open("a", encoding="utf-8") as file:
                 file.write(_encode(line))
         except OSError as error:
-            self._give_up(error)
+            self._disable(error)
 
     def replace(self, lines: Iterable[Line]) -> None:
         """Replace the file's content atomically."""
@@ -97,11 +97,11 @@ class NotesFile:
             temporary.write_text("".join(encoded), encoding="utf-8")
             replace_file(temporary, self.path)
         except OSError as error:
-            self._give_up(error)
+            self._disable(error)
             with suppress(OSError):
                 temporary.unlink()
 
-    def _give_up(self, error: OSError) -> None:
+    def _disable(self, error: OSError) -> None:
         """Continue without the file. Only future runs will miss the times."""
         self._is_writable = False
         _log.warning("cannot save revision times to %s: %s", self.path, error)

@@ -33,7 +33,7 @@ class Reader:
 
     def __init__(self, etcd: AsyncClient) -> None:
         self._etcd = etcd
-        self._tells_progress: bool | None = None
+        self._supports_progress: bool | None = None
         self._streams: set[str] = set()
         self.namespace = (etcd.config.namespace or "").encode()
         self.get = etcd.get
@@ -63,14 +63,14 @@ class Reader:
         found = (each for each in result.responses if isinstance(each, RangeResult))
         return {key: kvs[0] if kvs else None for key, kvs in zip(revisions, found, strict=True)}
 
-    async def tells_progress(self) -> bool:
+    async def supports_progress(self) -> bool:
         """Return whether etcd reports when a watch has caught up, as 3.4.25+ and 3.5.8+ do."""
-        if self._tells_progress is None:
+        if self._supports_progress is None:
             try:
-                self._tells_progress = answers_in_order((await self.status()).version)
+                self._supports_progress = answers_in_order((await self.status()).version)
             except PermissionDenied:  # Only newer releases restrict Status to root.
-                self._tells_progress = True
-        return self._tells_progress
+                self._supports_progress = True
+        return self._supports_progress
 
     @contextmanager
     def own_stream(self) -> Iterator[str]:

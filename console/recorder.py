@@ -34,5 +34,5 @@ async def _record(sources: SourceCache) -> None:
         present = sources.use(Present)
         sources.use(Members)
         await asyncio.sleep(INTERVAL_SECONDS)
-        if isinstance(present.trouble, ClientClosed | PermissionDenied | Unauthenticated):
+        if isinstance(present.error, ClientClosed | PermissionDenied | Unauthenticated):
             return

@@ -72,7 +72,7 @@ class ViewContext:
     def stale_since(self) -> float | None:
         """The time of etcd's last response if a source of a live view is failing, or else None."""
         latest = self.notes.latest
-        is_stale = self.moment.is_now and any(source.trouble for source in self._used)
+        is_stale = self.moment.is_now and any(source.error for source in self._used)
         return latest.seconds if latest and is_stale else None
 
     async def use(

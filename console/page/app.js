@@ -96,8 +96,8 @@ function App({ place, restart }) {
   return html`
     <${Header} place=${place} screens=${Object.keys(SCREENS)} name=${name} at=${at} setAt=${setAt} find=${() => setFinding(true)} rerender=${() => rerender((n) => n + 1)} isLive=${!isPast && !lost} />
     <main class="screen-${name} ${thing ? 'has-thing' : ''}">
-      ${trouble && html`<p class="trouble" role="status">${explain({ trouble }, { isRetrying: true })}</p>`}
-      ${isPartial && !trouble && html`<p class="trouble">${t('partly')}</p>`}
+      ${trouble && html`<p class="error-banner" role="status">${explain({ trouble }, { isRetrying: true })}</p>`}
+      ${isPartial && !trouble && html`<p class="error-banner">${t('partly')}</p>`}
       ${view ? html`<${screen.Screen} key=${name} view=${view} ...${props} />` : !trouble && html`<p class="waiting">${t('waiting')}</p>`}
     </main>
     <${Notices} />

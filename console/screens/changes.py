@@ -159,7 +159,7 @@ def known_span(notes: Notes, since: int, seconds: float | None) -> float | None:
     if seconds is None:
         return None
     begin = notes.earliest_time_of(max(since, FIRST_CHANGE))
-    if notes.looked_since(seconds) > max(begin, seconds - HOUR_SECONDS):
+    if notes.observed_since(seconds) > max(begin, seconds - HOUR_SECONDS):
         return None
     return min(max(seconds - begin, 0.0), HOUR_SECONDS)
 

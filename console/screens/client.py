@@ -14,11 +14,11 @@ from ...client.channel.endpoint_view import EndpointView
 from ...client.doctor.observations import address_of
 from ...client.runtime.clock import monotonic
 from ..member_names import member_label
+from ..member_state import names_of, reported_leader
 from ..screen import Screen, View
 from ..sentences import Sentence, say, when
 from ..sources.endpoints import Endpoints, Period, State, is_ejected, state_of
 from ..sources.members import Members
-from ..standing import names_of, reported_leader
 from ..timeline import Lane, Segment, Timeline, Tone
 from ..view_context import SHORT_SECONDS, ViewContext
 from .client_routing import Route, Routing

@@ -17,8 +17,8 @@ from ..key_range import ALL_KEYS
 from ..matching import SCREEN_OF, Attribute, Entry, Query, Result
 from ..member_names import member_label
 from ..screen import Screen, View
+from ..sources.catalog import Catalog
 from ..sources.search import Search
-from ..sources.titles import Catalog
 from ..view_context import ViewContext
 from .find_coverage import not_searched, searched
 from .find_settings import ModelIndexer

@@ -6,8 +6,8 @@ from collections.abc import Container, Sequence
 from dataclasses import dataclass
 
 from ..sentences import Sentence, say
+from ..sources.catalog import Catalog, Section
 from ..sources.search import MAX_NAMES, MAX_VALUES, MIN_VALUE_QUERY, Pass, Search, State
-from ..sources.titles import Catalog, Section
 from ..values import SHOWN_BYTES
 
 

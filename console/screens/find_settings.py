@@ -10,7 +10,7 @@ from ...client.recipes.configuration.release import Layer, Release
 from ...client.recipes.configuration.values import DEFAULT_ENV
 from ..masking import DOTS
 from ..matching import Attribute, Entry
-from ..sources.titles import value_text
+from ..sources.catalog import value_text
 from .settings.described import Description, description_of
 from .settings.redaction import is_secret
 from .settings.typed import ABSENT, leaves

@@ -14,7 +14,7 @@ from ..names import BadName, folder_name, key_of, name_of
 from ..screen import Screen, View
 from ..sentences import Sentence, say
 from ..sources.present import range_of
-from ..sources.users import Rights, Users
+from ..sources.users import AccessControl, Users
 from ..timeline import Timeline
 from ..view_context import ViewContext
 
@@ -37,7 +37,7 @@ class Access:
     """The roles that grant the access."""
 
 
-def who_may(
+def permitted_users(
     keys: KeyRange, users: Mapping[str, Sequence[str]], roles: Mapping[str, Sequence[Permission]]
 ) -> list[Access]:
     """Return the users who can read or write any part of a key range.
@@ -97,7 +97,7 @@ async def view(context: ViewContext, thing: str) -> View:
     }
 
 
-def _title(rights: Rights, user: str) -> list[Sentence]:
+def _title(rights: AccessControl, user: str) -> list[Sentence]:
     if not rights.is_enabled:
         return [say("users.off"), say("users.off-means")]
     if rights.is_own:
@@ -105,14 +105,14 @@ def _title(rights: Rights, user: str) -> list[Sentence]:
     return [say("users.count", len(rights.users), len(rights.roles))]
 
 
-def _access_to(wanted: str, rights: Rights) -> View:
+def _access_to(wanted: str, rights: AccessControl) -> View:
     """Return who has access to the key or prefix that the user typed."""
     try:
         key = key_of(wanted)
     except BadName:
         return {"lead": say("users.no-name", wanted), "access": []}
     keys = KeyRange.prefix(key) if wanted.endswith("/") else KeyRange.one(key)
-    access = who_may(keys, rights.users, rights.roles)
+    access = permitted_users(keys, rights.users, rights.roles)
     readers, writers = (
         sum(1 for each in access if getattr(each, kind) == "all") for kind in ("read", "write")
     )

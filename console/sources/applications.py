@@ -29,7 +29,7 @@ class Active:
     """A layer's active release and canaries."""
 
     pointer: Pointer = field(default_factory=Pointer)
-    trouble: str = ""
+    error: str = ""
     """The error, if the pointer key cannot be read."""
 
 
@@ -116,7 +116,7 @@ def _parse_pointer(value: bytes) -> Active:
     try:
         return Active(Pointer.from_json(value))
     except SettingsError as error:
-        return Active(trouble=str(error))
+        return Active(error=str(error))
 
 
 async def read_settings_keys(

@@ -16,7 +16,7 @@ from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
 from .blockers import KeyScan, blocker_of, blocks
-from .past import HistorySource
+from .history_source import HistorySource
 from .queues import (
     MAX_LOCKS,
     MAX_NAMED,

@@ -8,7 +8,7 @@ from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
-from .past import HistorySource, earlier_changes
+from .history_source import HistorySource, earlier_changes
 from .source import Source
 from .versions import Version
 

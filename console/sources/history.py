@@ -9,7 +9,7 @@ from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
 from ..reading import pages
-from .past import HistorySource
+from .history_source import HistorySource
 from .versions import Version, Versions
 
 MAX_KEYS: Final = 2_000

@@ -25,10 +25,10 @@ from ...client.errors import (
 )
 from ...client.operations.members import Member
 from ..advertised import advertised_endpoints, conclusive_reports, direct_config
+from ..member_state import MemberState, Reason, StatusReport, live_statuses, member_states
 from ..notes import Notes
 from ..notes_file import Role
 from ..reader import Reader
-from ..standing import MemberState, Reason, StatusReport, live_statuses, member_states
 from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0

@@ -11,7 +11,7 @@ from ...client.operations.auth import Permission
 from ..key_range import ALL_KEYS, KeyRange, merged
 from ..notes import Notes
 from ..reader import Reader
-from .past import first_revision
+from .history_source import first_revision
 from .source import Source
 
 INTERVAL_SECONDS: Final = 2.0

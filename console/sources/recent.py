@@ -11,7 +11,7 @@ from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
 from .bursts import Bursts, ChangeKind, Point
-from .past import HistorySource
+from .history_source import HistorySource
 
 STRETCH_REVISIONS: Final = 1_000
 

@@ -12,8 +12,8 @@ from ..key_range import KeyRange
 from ..notes import Notes
 from ..reader import Reader
 from ..reading import pages
-from .lives import Registry
-from .past import HistorySource
+from .history_source import HistorySource
+from .lifetimes import Registry
 from .source import Source
 
 OWN: Final = "own"

@@ -31,7 +31,7 @@ class Source:
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         self.etcd = etcd
         self.notes = notes
-        self.trouble: Exception | None = None
+        self.error: Exception | None = None
         """The error that currently keeps the data from being up to date."""
         self.changes = 0
         self.is_dropped = False
@@ -48,7 +48,7 @@ class Source:
 
     def changed(self) -> None:
         """Clear the error and notify the pages of new data."""
-        self.trouble = None
+        self.error = None
         self._has_data = True
         self._notify()
 
@@ -57,7 +57,7 @@ class Source:
         if not self.changes:
             await self.next_change(timeout_seconds)
         if not self._has_data and not self.is_dropped:
-            raise self.trouble or TimeoutError("no response from etcd yet")
+            raise self.error or TimeoutError("no response from etcd yet")
 
     async def reach(self, revision: int) -> None:
         """Wait until the data covers a revision. Only sources that read history override this."""
@@ -72,12 +72,12 @@ class Source:
             try:
                 return await self.follow()
             except (PermissionDenied, Unauthenticated) as error:
-                self.trouble, self._has_data = error, False  # Hide the data from this user.
+                self.error, self._has_data = error, False  # Hide the data from this user.
             except EtcdError as error:
-                self.trouble = error
+                self.error = error
             except Exception as error:
                 _log.exception("source %s failed and will be restarted", type(self).__name__)
-                self.trouble = error
+                self.error = error
             # asyncio.gather raises a child's error instead of a cancellation that coincides with it
             if (task := asyncio.current_task()) and task.cancelling():
                 raise asyncio.CancelledError

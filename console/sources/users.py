@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
-class Rights:
+class AccessControl:
     """The users and roles that the logged-in user may see."""
 
     is_enabled: bool
@@ -41,7 +41,7 @@ class Users(Source):
 
     def __init__(self, etcd: Reader, notes: Notes) -> None:
         super().__init__(etcd, notes)
-        self.rights = Rights(is_enabled=False, is_own=False, users={}, roles={})
+        self.rights = AccessControl(is_enabled=False, is_own=False, users={}, roles={})
         self._revision = -1
         """The auth revision, or -1 if it is unknown."""
 
@@ -54,7 +54,7 @@ class Users(Source):
                 is_new, self.rights = rights != self.rights or not self.changes, rights
                 if is_new:
                     self.changed()
-            if self.trouble:  # clear the previous error
+            if self.error:  # clear the previous error
                 self.changed()
             await asyncio.sleep(INTERVAL_SECONDS)
 
@@ -70,7 +70,7 @@ class Users(Source):
             return self.etcd.username is not None, -1
         return status.enabled, status.revision
 
-    async def _read(self, *, is_enabled: bool) -> Rights:
+    async def _read(self, *, is_enabled: bool) -> AccessControl:
         """Read all users and roles, or only the user's own if listing is not permitted."""
         is_own = False
         try:
@@ -80,7 +80,7 @@ class Users(Source):
                 raise
             is_own, users = True, (self.etcd.username,)
             roles = await self.etcd.roles_of(self.etcd.username)
-        return Rights(
+        return AccessControl(
             is_enabled=is_enabled,
             is_own=is_own,
             users=await _each(users, self.etcd.roles_of),

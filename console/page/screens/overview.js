@@ -7,7 +7,7 @@ import { translated } from '../text/findings.js';
 import { momentOf } from '../time/line.js';
 import { Maintenance } from './overview/maintenance.js';
 import { MemberTable, SeverityIcon } from './overview/members.js';
-import { Picture } from './overview/picture.js';
+import { Diagram } from './overview/diagram.js';
 
 const HEALTH_SEVERITIES = { healthy: 'ok', degraded: 'warn', unavailable: 'bad', unknown: 'unknown' };
 const FINDING_CLASSES = { problem: 'is-bad', warning: 'is-warn', note: '' };
@@ -31,7 +31,7 @@ export function Screen({ view, place, isPast, canWrite, go }) {
     <div class="cluster-body">
       <${Findings} findings=${view.findings} checked=${view.checked} isAuthDisabled=${view.is_open} />
       <${RecentEvents} events=${view.lately} />
-      <${Picture} picture=${picture} severities=${severities} rate=${rate} isPast=${isPast} toggle=${toggle}>
+      <${Diagram} picture=${picture} severities=${severities} rate=${rate} isPast=${isPast} toggle=${toggle}>
         ${
           stopped.length
             ? html`<b>${t('overview.if-several', stopped)}</b> ${joinSentences(view.then.map(tell))}<br /><button class="plain" onClick=${() => go('overview')}>${t('overview.if-back')}</button>`
@@ -101,7 +101,7 @@ function grouped(findings) {
 /** Turn a raw error message into a sentence. It is not capitalized, because it may start with a name. */
 const asSentence = (text) => (/[.。!！]$/.test(text) ? text : t('overview.cause', text));
 
-const RecentEvents = ({ events }) => html`<section class="lately"><h2>${t('overview.events')}</h2>
+const RecentEvents = ({ events }) => html`<section class="recent-events"><h2>${t('overview.events')}</h2>
   <ul>${events.map(
     ({ text, screen, thing, position }) => html`<li key=${`${text} ${position}`}>
     <a href=${href(screen, thing, momentOf(position))}><${Plain} text=${tell(text)} /></a><small>${ago(position)}</small></li>`,

@@ -73,7 +73,7 @@ async def _run(planner: Planner, writer: Writer, fields: Fields) -> ActionResult
 
     writes, written = await _apply(writer, plan, part.changes)
     outcome = Outcome.of(written, plan.revision, part.withheld, fields)
-    if plan.parts and part.next_key is not None and not written.trouble:
+    if plan.parts and part.next_key is not None and not written.error:
         left = plan.parts.remaining - len(part.changes) - part.withheld
         rest = {**plan.parts.fields, **choices.to_fields(), "begin": name_of(part.next_key)}
         return outcome.part(plan.parts.progress, left, plan.name, rest | {"word": word})

@@ -32,7 +32,7 @@ class Outcome:
     revision: int
     skipped: Sequence[str]
     """The keys that another client changed first."""
-    trouble: Mapping[str, Any]
+    error: Mapping[str, Any]
     """The error that ended the action early, as JSON. Empty if there was none."""
     withheld: int
     """The number of keys left out because they are protected or their lease has expired."""
@@ -45,14 +45,14 @@ class Outcome:
             fields.number("seen", 0) or seen,
             written.revision or fields.number("revision", 0),
             [*map(str, fields.list("skipped", [])), *written.skipped][:MAX_SKIPPED],
-            error_json(written.trouble) if written.trouble else {},
+            error_json(written.error) if written.error else {},
             fields.number("withheld", 0) + withheld,
         )
 
     @property
     def is_complete(self) -> bool:
         """Whether every planned change was applied."""
-        return not (self.skipped or self.trouble or self.withheld)
+        return not (self.skipped or self.error or self.withheld)
 
     def part(self, sentence: str, left: int, name: str, fields: Mapping[str, Any]) -> ActionResult:
         """Report progress, with ``left`` keys to go and the ``fields`` of the next request."""
@@ -72,9 +72,9 @@ class Outcome:
             raise ActionRejected(say("keys.all-withheld", self.withheld))
         if not self.count:
             raise ActionRejected(say("keys.changed-meanwhile", *self.skipped[:1]))
-        result = say(sentence, self.count, name, self.skipped, self.trouble.get("text", ""))
-        if self.withheld or self.trouble:
-            result += [self.withheld, self.trouble]
+        result = say(sentence, self.count, name, self.skipped, self.error.get("text", ""))
+        if self.withheld or self.error:
+            result += [self.withheld, self.error]
         return ActionResult(result, name, undo, self.revision)
 
 

@@ -15,8 +15,8 @@ from ...sources.ending_leases import EndingLeases
 from ...sources.queues import MAX_NAMED, Claim, Turn, is_named_after, title_of, top_locks, turns
 from ...view_context import ViewContext
 from .blocked import blocker_row, claim_sources, delete_blocker
-from .ending import keys_of_lease, revoke_lease
 from .lanes import timeline
+from .revocation import keys_of_lease, revoke_lease
 
 MAX_LEASE_KEYS: Final = 3
 """The number of keys that are listed for each lease."""

@@ -7,21 +7,21 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from ....client.doctor.observations import Observations
+from ...member_state import MemberState, live_statuses, member_states_at
 from ...notes import Notes
 from ...screen import Screen, View
 from ...sentences import Sentence, say, when
-from ...sources.examination import Examination
+from ...sources.diagnostics import Diagnostics
 from ...sources.members import Members
-from ...standing import MemberState, live_statuses, member_states_at
 from ...view_context import ViewContext
 from . import actions, maintenance
+from .diagram import diagram
+from .failure_simulation import consequence, without
 from .findings import findings_json, updated
 from .headline import Headline, headline, past_headline
 from .lanes import timeline
-from .lately import recent_events
 from .maintenance_plan import plan
-from .picture import picture
-from .stopping import consequence, without
+from .recent_events import recent_events
 from .table import member_rows, quorum_of
 
 RATE_SECONDS: Final = 10.0
@@ -34,7 +34,7 @@ async def view(context: ViewContext, thing: str) -> View:
     source = await context.use(Members)
     events = await recent_events(context, present.readable if present else ())
     if context.moment.is_now:
-        examination = await context.use_if_known(Examination)
+        examination = await context.use_if_known(Diagnostics)
         members = source.states
         health = _current_health(source, examination)
     else:
@@ -43,7 +43,7 @@ async def view(context: ViewContext, thing: str) -> View:
     stopped = [each.name for each in members if each.name in thing.split(",")]
     return health | {
         "quorum": quorum_of(members),
-        "picture": picture(members, stopped, has_alarm=bool(health.get("alarms"))),
+        "picture": diagram(members, stopped, has_alarm=bool(health.get("alarms"))),
         "stopped": stopped,
         "then": _simulation_result(members, stopped),
         "ifs": [(each.name, _style(each), consequence(members, [each.name])) for each in members],
@@ -53,7 +53,7 @@ async def view(context: ViewContext, thing: str) -> View:
     }
 
 
-def _current_health(source: Members, examination: Examination | None) -> dict[str, Any]:
+def _current_health(source: Members, examination: Diagnostics | None) -> dict[str, Any]:
     """Return the parts of the view that depend on live status responses."""
     members, reports = source.states, source.reports.values()
     observations = updated(

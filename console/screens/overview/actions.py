@@ -11,10 +11,10 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 from ....client.aio.client import AsyncClient
 from ....client.operations.members import Member
 from ...fields import Fields
+from ...member_state import MemberState, names_of
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import say
 from ...sources.members import Members
-from ...standing import MemberState, names_of
 
 
 def available(members: Sequence[MemberState]) -> Iterator[tuple[str, str]]:

@@ -8,7 +8,7 @@ from typing import Final
 
 from ....client.operations.maintenance import Alarm, AlarmType, Status
 from ...member_names import member_label
-from ...standing import MemberState
+from ...member_state import MemberState
 
 _ALARM: Final = re.compile(r"memberID:(\d+)\s+alarm:(\w+)")
 

@@ -12,7 +12,7 @@ from ....client.doctor.findings import Finding
 from ....client.doctor.observations import EndpointFacts, Observations, address_of
 from ....client.doctor.text import Text, Value
 from ....client.operations.members import Member
-from ...standing import MemberState, StatusReport, live_statuses, member_states
+from ...member_state import MemberState, StatusReport, live_statuses, member_states
 from .alarms import alarms_of
 
 _UNREACHABLE: Final = "{name} cannot be reached."

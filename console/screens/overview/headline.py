@@ -9,10 +9,10 @@ from typing import Final, Literal, TypeAlias
 
 from ....client.doctor.health import NEAR_QUOTA
 from ....client.operations.maintenance import Alarm, AlarmType
+from ...member_state import MemberState
 from ...sentences import Sentence, say
-from ...standing import MemberState
 from .alarms import raised_by
-from .stopping import Cluster, without
+from .failure_simulation import Cluster, without
 
 Health: TypeAlias = Literal["healthy", "degraded", "unavailable", "unknown"]
 

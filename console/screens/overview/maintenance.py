@@ -19,11 +19,11 @@ from ....client.operations.maintenance import AlarmType
 from ....escaping import escape_line
 from ...errors import EXPECTED, error_json
 from ...fields import Fields
+from ...member_state import MemberState, live_statuses
 from ...notes import Notes
 from ...screen import ActionRejected, ActionResult, Writer
 from ...sentences import Sentence, say
 from ...sources.members import Members
-from ...standing import MemberState, live_statuses
 from .actions import client_for_members
 from .alarms import alarms_of
 from .maintenance_plan import (

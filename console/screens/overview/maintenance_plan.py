@@ -12,10 +12,10 @@ from typing import Final, Literal, TypeAlias
 
 from ....client.doctor.health import NEAR_QUOTA
 from ....client.operations.maintenance import Alarm, AlarmType
+from ...member_state import MemberState
 from ...sentences import Sentence, say
-from ...standing import MemberState
 from .alarms import raised_by
-from .stopping import without
+from .failure_simulation import without
 
 STEP_TIMEOUT_SECONDS: Final = 3600
 """Compaction and defragmentation take minutes on a large database, and a timeout stops neither."""

@@ -9,9 +9,9 @@ from typing import Literal, TypeAlias
 from ....client.doctor.health import NEAR_QUOTA
 from ....client.doctor.observations import address_of
 from ....client.operations.maintenance import Alarm
+from ...member_state import MemberState
 from ...sentences import Sentence, say
-from ...standing import MemberState
-from .stopping import Cluster, without
+from .failure_simulation import Cluster, without
 
 Severity: TypeAlias = Literal["ok", "warn", "bad", "unknown"]
 

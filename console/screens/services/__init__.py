@@ -9,8 +9,8 @@ from typing import Any, Final
 from ...leases import times_left
 from ...screen import Screen, View
 from ...sentences import say, when
-from ...sources.lately import SERVICES
-from ...sources.lives import EXPIRED, KnownInstance
+from ...sources.lifetimes import EXPIRED, KnownInstance
+from ...sources.recent_events import SERVICES
 from ...sources.registrations import Formats, Registrations
 from ...timeline import Timeline
 from ...view_context import ViewContext
@@ -66,7 +66,7 @@ def _instances(sources: Collection[Registrations], service: str) -> Sequence[Kno
 
 def _summary(name: str, seen: Sequence[Seen]) -> Mapping[str, Any]:
     """Return a service's sidebar entry: its instance counts and status dots."""
-    shown: list[State] = [each.state for each in seen if each.is_there or each.is_recent]
+    shown: list[State] = [each.state for each in seen if each.exists or each.is_recent]
     counts = {state: shown.count(state) for state in ("here", "silent", EXPIRED)}
     return {"name": name, **counts, "dots": dots(shown)}
 

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from ...sentences import say
-from ...sources.lives import EXPIRED, KnownInstance, Life
-from ...sources.past import HistorySource
+from ...sources.history_source import HistorySource
+from ...sources.lifetimes import EXPIRED, KnownInstance, Lifetime
 from ...timeline import Lane, Mark, Segment, Timeline
 
 MAX_LANES: Final = 36
@@ -36,24 +36,26 @@ def timeline(instances: Sequence[KnownInstance], sources: Iterable[HistorySource
 
 
 def _last_change(instance: KnownInstance) -> int:
-    life = instance.lives[-1]
-    return life.gone or life.came
+    lifetime = instance.lifetimes[-1]
+    return lifetime.end or lifetime.start
 
 
 def _lane(instance: KnownInstance) -> Lane:
-    return Lane(instance.id, [_segment(life) for life in instance.lives[-MAX_SEGMENTS:]])
+    return Lane(
+        instance.id, [_segment(lifetime) for lifetime in instance.lifetimes[-MAX_SEGMENTS:]]
+    )
 
 
-def _segment(life: Life) -> Segment:
-    is_lost = bool(life.gone) and life.how == EXPIRED
-    return Segment(life.came, life.gone or None, look="live", ended_badly=is_lost)
+def _segment(lifetime: Lifetime) -> Segment:
+    is_lost = bool(lifetime.end) and lifetime.end_reason == EXPIRED
+    return Segment(lifetime.start, lifetime.end or None, look="live", ended_badly=is_lost)
 
 
 def _marks(instance: KnownInstance) -> Iterable[Mark]:
-    for life in instance.lives[-MAX_SEGMENTS:]:
-        yield Mark(life.came, say("services.mark-came", instance.id))
-        if life.gone:
-            yield Mark(life.gone, say(f"services.mark-{life.how}", instance.id))
+    for lifetime in instance.lifetimes[-MAX_SEGMENTS:]:
+        yield Mark(lifetime.start, say("services.mark-came", instance.id))
+        if lifetime.end:
+            yield Mark(lifetime.end, say(f"services.mark-{lifetime.end_reason}", instance.id))
 
 
 def _revision(mark: Mark) -> int:

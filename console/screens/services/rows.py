@@ -41,7 +41,7 @@ def rows(
 
     The instance with the ID ``first`` is listed first, so that the limit cannot hide it.
     """
-    current = [_row(each, revision, time_of) for each in seen if each.is_there]
+    current = [_row(each, revision, time_of) for each in seen if each.exists]
     shown = columns(each.labels for each in current)
     total = sum(each.weight for each in current)
     fitting = [each for each in current if fits(each.labels, wanted)]
@@ -66,16 +66,16 @@ def rows(
 
 
 def _row(seen: Seen, revision: int, time_of: TimeOf) -> Row:
-    record = seen.life.at(revision)
+    record = seen.lifetime.at(revision)
     instance = record.registration.instance
     is_stale = seen.state == "silent"
-    expired_at = time_of(seen.life.gone) if is_stale else None
+    expired_at = time_of(seen.lifetime.end) if is_stale else None
     return Row(
         instance.id,
         instance.address,
         labels_of(record.registration),
         instance.weight,
-        seen.life.came,
+        seen.lifetime.start,
         "" if is_stale else lease_name(record.lease),
         None if expired_at is None else round((expired_at + GRACE_SECONDS) * 1000),
     )
@@ -83,16 +83,16 @@ def _row(seen: Seen, revision: int, time_of: TimeOf) -> Row:
 
 def gone(seen: Iterable[Seen], revision: int) -> Mapping[str, Any]:
     """Return the former instances, most recently removed first."""
-    found = [each for each in seen if not each.is_there]
-    found.sort(key=lambda each: each.life.gone, reverse=True)
+    found = [each for each in seen if not each.exists]
+    found.sort(key=lambda each: each.lifetime.end, reverse=True)
     shown: Sequence[Seen] = found[:MAX_GONE]
     return {
         "gone_count": len(found),
         "gone": [
             {
-                "address": each.life.at(revision).registration.instance.address,
+                "address": each.lifetime.at(revision).registration.instance.address,
                 "how": each.state,
-                "at": each.life.gone,
+                "at": each.lifetime.end,
             }
             for each in shown
         ],

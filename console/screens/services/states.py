@@ -11,7 +11,7 @@ from typing import Final, Literal, TypeAlias
 
 from ....client.recipes.discovery.live_instances import is_protected
 from ...sentences import Sentence, at, say
-from ...sources.lives import EXPIRED, End, KnownInstance, Life
+from ...sources.lifetimes import EXPIRED, End, KnownInstance, Lifetime
 
 PROTECTED_SHARE: Final = 0.5
 GRACE_SECONDS: Final = 30.0
@@ -29,13 +29,13 @@ class Seen:
     """An instance at one revision. Not frozen, because a view creates thousands of these."""
 
     instance: KnownInstance
-    life: Life
+    lifetime: Lifetime
     state: State
     is_recent: bool = False
     """Whether the instance's lease expired within ``RECENT_SECONDS``."""
 
     @property
-    def is_there(self) -> bool:
+    def exists(self) -> bool:
         """Whether callers discover the instance."""
         return self.state in ("here", "silent")
 
@@ -56,21 +56,21 @@ def seen_at(
     """
     found, here = [], 0
     for each in instances:
-        life = each.at(revision) if revision else each.lives[-1]
-        if life is None:
+        lifetime = each.at(revision) if revision else each.lifetimes[-1]
+        if lifetime is None:
             continue
-        if not life.gone or life.holds(revision):
+        if not lifetime.end or lifetime.holds(revision):
             here += 1
-            found.append(Seen(each, life, "here"))
+            found.append(Seen(each, lifetime, "here"))
             continue
-        time = time_of(life.gone) if life.how == EXPIRED and now is not None else None
+        time = time_of(lifetime.end) if lifetime.end_reason == EXPIRED and now is not None else None
         age = float("inf") if time is None or now is None else now - time
-        state: State = "silent" if age < GRACE_SECONDS else life.how
-        found.append(Seen(each, life, state, age < RECENT_SECONDS))
+        state: State = "silent" if age < GRACE_SECONDS else lifetime.end_reason
+        found.append(Seen(each, lifetime, state, age < RECENT_SECONDS))
     silent = sum(each.state == "silent" for each in found)
     if silent and not is_protected(silent, here, PROTECTED_SHARE):
         return [
-            Seen(each.instance, each.life, EXPIRED, is_recent=True)
+            Seen(each.instance, each.lifetime, EXPIRED, is_recent=True)
             if each.state == "silent"
             else each
             for each in found
@@ -82,12 +82,12 @@ def title(service: str, seen: Sequence[Seen]) -> list[Sentence]:
     """Return the headline: the instance count, then any stale or expired instances."""
     silent = [each for each in seen if each.state == "silent"]
     lost = [each for each in seen if each.state == EXPIRED and each.is_recent]
-    count = sum(each.is_there for each in seen)
+    count = sum(each.exists for each in seen)
     state = say("services.has", service, count)
     if silent:
         return [state, say("services.silent", len(silent))]
     if lost:
-        last = max(each.life.gone for each in lost)
+        last = max(each.lifetime.end for each in lost)
         return [state, say("services.vanished", len(lost), at(last))]
     return [state, say("services.fine")] if count else [state]
 

@@ -75,11 +75,11 @@ async def view(context: ViewContext, thing: str) -> View:
     releases = await context.use(Releases, layer)
     history = _history(releases, context.revision)
     values = await _deployed_values(releases, pointer)
-    troubles = problems(instances)
+    instance_problems = problems(instances)
     listing = instance_list(instances, layer, pointer, context.options)
     messages = [
         *(each.comment for each in history),
-        *(str(error) for *_, error in troubles),
+        *(str(error) for *_, error in instance_problems),
         *(row.error for row in (listing.rows if listing else ())),
     ]
     masked = masked_messages(messages, [*values.values(), *releases.quoted.values()], description)
@@ -91,7 +91,7 @@ async def view(context: ViewContext, thing: str) -> View:
         "is_truncated": now.is_truncated,
         "release": pointer.release,
         "present": now.layers.get(layer, Active()).pointer.release,
-        "trouble": active.trouble,
+        "trouble": active.error,
         "count": len(instances),
         "groups": groups(instances, layer, pointer),
         "instances": listing,
@@ -99,7 +99,7 @@ async def view(context: ViewContext, thing: str) -> View:
             _summary(each, canary_size(each, instances, layer), pointer, values, description)
             for each in reversed(pointer.trials)
         ],
-        "troubles": troubles,
+        "troubles": instance_problems,
         "releases": history[:MAX_RELEASES],
         "earlier": history[MAX_RELEASES].number if len(history) > MAX_RELEASES else 0,
         "masked": masked,

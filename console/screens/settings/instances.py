@@ -95,7 +95,7 @@ def title(layer: Layer, env: str, active: Active, reports: Reports) -> list[Sent
     ``env`` is empty if the application has only one environment.
     """
     count, pointer = len(reports), active.pointer
-    if active.trouble:
+    if active.error:
         return [say("settings.unknown", layer.app, env)]
     first = say("settings.uses", layer.app, env, pointer.release)
     if not pointer.release:

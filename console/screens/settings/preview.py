@@ -87,8 +87,8 @@ async def _newer(
     try:
         release = await releases.get(number) if number else None
     except SettingsError as error:
-        trouble = mask("", str(error))
-        return {"release": number, "author": "", "trouble": trouble, "changes": [], "both": []}
+        reason = mask("", str(error))
+        return {"release": number, "author": "", "trouble": reason, "changes": [], "both": []}
     description = description_of(context.models.get(layer.app))
     before = await values_or_empty(context, layer, base)
     theirs = changes(before, release.values if release else {}, description)

@@ -45,14 +45,14 @@ async def read(past):
 @pytest.mark.process
 async def test_an_etcd_that_tells_no_progress(monkeypatch):
     # Silence ends the history, so a stalled member must not count as silent
-    monkeypatch.setattr("etcd_pinwheel.console.sources.past.SILENT_SECONDS", 5)
+    monkeypatch.setattr("etcd_pinwheel.console.sources.history_source.SILENT_SECONDS", 5)
     with LocalMember(binary=release("3.4").etcd) as member:
         async with AsyncClient(member.endpoint) as etcd:
             await etcd.put("sale/boots", "1")
             revision = (await etcd.delete("sale/boots")).revision
             await etcd.put("other", "1")
             reader, keys = Reader(etcd), KeyRange.prefix(b"sale/")
-            assert not await reader.tells_progress()
+            assert not await reader.supports_progress()
             await read(deletions := Deletions(reader, Notes(), keys))
     assert deletions.within(keys) == {b"sale/boots": revision}
 

@@ -90,7 +90,7 @@ def test_failures_of_the_console_itself(open_page, console_cluster, etcd):
         "The console is not responding. Check that it is running and reachable. "
         "The change may or may not have been applied. Check before you try again."
     )
-    expect(page.locator(".trouble")).to_contain_text("Retrying…")
+    expect(page.locator(".error-banner")).to_contain_text("Retrying…")
     assert etcd.get("new") is None
 
 
@@ -98,5 +98,7 @@ def test_a_bug_in_a_view_is_not_reported_as_a_lost_connection(open_page, monkeyp
     open_page.expects("500 (Internal Server Error)")
     monkeypatch.setattr("etcd_pinwheel.console.view_context.ViewContext.use", None)
     page = open_page("keys")
-    expect(page.locator(".trouble")).to_contain_text("The console failed with an internal error.")
+    expect(page.locator(".error-banner")).to_contain_text(
+        "The console failed with an internal error."
+    )
     expect(page.get_by_text("No connection")).to_have_count(0)

@@ -87,7 +87,7 @@ def test_leadership_transfer_and_the_past(open_page, console_cluster):
     page.get_by_role("button", name=f"Make {successor} leader").click()  # the order may change
     expect(page.get_by_text(f"{successor} is now the leader.")).to_be_visible()
     expect(leads).to_have_text(successor)
-    expect(page.locator(".lately")).to_contain_text(f"{successor} became the leader")
+    expect(page.locator(".recent-events")).to_contain_text(f"{successor} became the leader")
     page.locator(".rail").click(position={"x": 5, "y": 30})
     expect(page.get_by_text("Diagnostics are not recorded for the past.")).to_be_visible()
     expect(button).to_have_count(0)

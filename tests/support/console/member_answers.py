@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcd_pinwheel.client.operations.maintenance import Status
 from etcd_pinwheel.client.operations.members import Member
 from etcd_pinwheel.client.results import Header
-from etcd_pinwheel.console.standing import MemberState, StatusReport
+from etcd_pinwheel.console.member_state import MemberState, StatusReport
 
 NAMES = ("alder", "birch", "cedar", "dogwood", "elder", "fir")
 STATES = {

@@ -11,9 +11,9 @@ from etcd_pinwheel.client.doctor import judge
 from etcd_pinwheel.client.doctor.observations import Observations
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from etcd_pinwheel.console.advertised import advertised_endpoints, conclusive_reports, direct_config
+from etcd_pinwheel.console.member_state import StatusReport, member_states
 from etcd_pinwheel.console.screens.overview.findings import updated
 from etcd_pinwheel.console.screens.overview.headline import headline
-from etcd_pinwheel.console.standing import StatusReport, member_states
 from tests.support.console.member_answers import member, refused, report
 
 MEMBERS = ALDER, BIRCH, CEDAR = member(1, "alder"), member(2, "birch"), member(3, "cedar")

@@ -18,9 +18,10 @@ from etcd_pinwheel.console.reader import Reader
 from etcd_pinwheel.console.screens import find
 from etcd_pinwheel.console.screens.find_coverage import not_searched
 from etcd_pinwheel.console.screens.find_settings import ModelIndexer
-from etcd_pinwheel.console.sources import search, titles
+from etcd_pinwheel.console.sources import catalog as catalog_source
+from etcd_pinwheel.console.sources import search
+from etcd_pinwheel.console.sources.catalog import Catalog
 from etcd_pinwheel.console.sources.search import Search, outermost_match
-from etcd_pinwheel.console.sources.titles import Catalog
 from etcd_pinwheel.console.values import SHOWN_BYTES
 from etcd_pinwheel.console.view_context import Moment
 from etcd_pinwheel.console.visitor import Visitor
@@ -218,7 +219,7 @@ async def test_key_limits_are_reported(
     ],
 )
 async def test_catalog_limits_are_reported(etcd, look_for, monkeypatch, limit, name):
-    monkeypatch.setattr(titles, limit, 1)
+    monkeypatch.setattr(catalog_source, limit, 1)
     for each in ("a", "b"):
         await etcd.releases("billing", env=each).publish({"pool_size": 1})
         await register(etcd, f"services/web/{each}/1f")

@@ -12,7 +12,7 @@ from etcd_pinwheel.console.screens.services.labels import columns
 from etcd_pinwheel.console.screens.services.lanes import timeline
 from etcd_pinwheel.console.screens.services.rows import gone, rows
 from etcd_pinwheel.console.screens.services.states import dots, in_order, seen_at, title
-from etcd_pinwheel.console.sources.lives import Registry
+from etcd_pinwheel.console.sources.lifetimes import Registry
 
 LEASE = 0x694D7E1A2B3C4D5E
 
@@ -42,9 +42,12 @@ class Keys:
         gone = KeyValue(key.encode(), b"", 0, self.revision, 0, 0)
         self.registry.add_event(WatchEvent(EventType.DELETE, gone, self.kvs.pop(key)))
 
-    def lives(self):
+    def lifetimes(self):
         return {
-            each.id: [(life.came, life.gone, life.how if life.gone else "") for life in each.lives]
+            each.id: [
+                (lifetime.start, lifetime.end, lifetime.end_reason if lifetime.end else "")
+                for lifetime in each.lifetimes
+            ]
             for each in self.registry.instances("web")
         }
 
@@ -62,7 +65,7 @@ def test_deregistration_differs_from_expiry():
     keys.register("b", leaving=True)
     keys.delete(leaves)
     keys.delete(crashes)
-    assert keys.lives() == {"a": [(1, 0, "")], "b": [(2, 4, "left")], "c": [(3, 6, "vanished")]}
+    assert keys.lifetimes() == {"a": [(1, 0, "")], "b": [(2, 4, "left")], "c": [(3, 6, "vanished")]}
     assert stays in keys.kvs
 
 
@@ -70,10 +73,10 @@ def test_processes_with_the_same_id_are_one_instance():
     keys = Keys()
     first, second = keys.register("a", lease=0xA), keys.register("a", lease=0xB)
     keys.delete(first)
-    assert keys.lives() == {"a": [(1, 0, "")]}
+    assert keys.lifetimes() == {"a": [(1, 0, "")]}
     keys.delete(second)
     keys.register("a", lease=0xC)
-    assert keys.lives() == {"a": [(1, 4, "vanished"), (5, 0, "")]}
+    assert keys.lifetimes() == {"a": [(1, 4, "vanished"), (5, 0, "")]}
 
 
 def test_an_instance_that_is_ready_again_starts_a_new_lifetime():
@@ -81,13 +84,13 @@ def test_an_instance_that_is_ready_again_starts_a_new_lifetime():
     keys.register("a")
     keys.register("a", leaving=True)
     keys.register("a")
-    assert keys.lives() == {"a": [(1, 2, "left"), (3, 0, "")]}
+    assert keys.lifetimes() == {"a": [(1, 2, "left"), (3, 0, "")]}
 
 
 def test_a_format_without_a_shutdown_marker_reports_no_expiry():
     keys = Keys(KratosLayout(), "kratos")
     keys.delete(keys.register("a"))
-    assert keys.lives() == {"a": [(1, 2, "gone")]}
+    assert keys.lifetimes() == {"a": [(1, 2, "gone")]}
 
 
 def test_other_values_and_names_break_nothing():
@@ -103,7 +106,7 @@ def test_forgotten_versions_leave_no_instances():
     keys.delete(keys.register("a"))
     keys.register("b")
     keys.registry.keep(1)
-    assert keys.lives() == {"b": [(3, 0, "")]}
+    assert keys.lifetimes() == {"b": [(3, 0, "")]}
 
 
 def test_a_past_revision_shows_its_instances():

@@ -10,7 +10,7 @@ from etcd_pinwheel.client.recipes.configuration.release import Canary, Pointer
 from etcd_pinwheel.client.recipes.discovery.instance import Instance
 from etcd_pinwheel.client.recipes.discovery.layouts import OwnLayout
 from etcd_pinwheel.console.notes import Notes
-from etcd_pinwheel.console.screens.overview.lately import (
+from etcd_pinwheel.console.screens.overview.recent_events import (
     deleted_prefixes,
     expired_instances,
     latest,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType
+from etcd_pinwheel.console.member_state import StatusReport, member_states
 from etcd_pinwheel.console.screens.overview.table import (
     Database,
     MemberRow,
@@ -12,7 +13,6 @@ from etcd_pinwheel.console.screens.overview.table import (
     member_rows,
     quorum_of,
 )
-from etcd_pinwheel.console.standing import StatusReport, member_states
 from tests.support.console.member_answers import cluster, member, report, status
 
 

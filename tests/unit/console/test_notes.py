@@ -6,8 +6,8 @@ from random import Random
 
 import pytest
 
+from etcd_pinwheel.console.downsampling import ERROR_SECONDS, ERROR_SHARE
 from etcd_pinwheel.console.notes import MAX_NOTES, Notes
-from etcd_pinwheel.console.thinning import ERROR_SECONDS, ERROR_SHARE
 from tests.support.virtual_time import ManualClock
 
 CLUSTER = 0xC1
@@ -63,7 +63,7 @@ def test_times_are_unknown_while_no_console_ran(clock, tmp_path):
     assert [notes.time_of(each) for each in (200, 201, 900)] == [ended, None, None]
     assert notes.earliest_time_of(500) == ended
     assert notes.revision_at(ended + 100) is None
-    assert notes.looked_since(clock.now) == ended + DAY
+    assert notes.observed_since(clock.now) == ended + DAY
     assert [notes.role_at("alder", each) for each in (ended + 100, clock.now)] == [None, "leads"]
     notes.learn(500, ended + 100)
     assert [notes.time_of(each) for each in (499, 500, 501)] == [None, ended + 100, None]

@@ -6,10 +6,10 @@ from etcd_pinwheel.client.config import Config
 from etcd_pinwheel.client.doctor import judge
 from etcd_pinwheel.client.doctor.observations import EndpointFacts, Observations
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType
+from etcd_pinwheel.console.member_state import member_states
 from etcd_pinwheel.console.screens.overview.alarms import alarms_of
+from etcd_pinwheel.console.screens.overview.failure_simulation import without
 from etcd_pinwheel.console.screens.overview.findings import findings_json, updated
-from etcd_pinwheel.console.screens.overview.stopping import without
-from etcd_pinwheel.console.standing import member_states
 from tests.support.console.member_answers import member, refused, report, status
 
 MEMBERS = tuple(member(n, name) for n, name in enumerate(("alder", "birch", "cedar"), 1))

@@ -213,7 +213,7 @@ def test_instances_count_for_the_layers_that_they_inherit():
 def test_an_unreadable_pointer_is_reported():
     keys = SettingsKeys()
     keys.put(kv("settings/shop/prod/current", "?"))
-    assert "cannot be read" in keys.layers[SHOP].trouble
+    assert "cannot be read" in keys.layers[SHOP].error
 
 
 @pytest.mark.parametrize(("count", "is_truncated"), [(MAX_LAYERS, False), (MAX_LAYERS + 1, True)])

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from etcd_pinwheel.console.member_state import StatusReport, member_states, member_states_at
 from etcd_pinwheel.console.notes import Notes
-from etcd_pinwheel.console.standing import StatusReport, member_states, member_states_at
 from tests.support.console.member_answers import member, refused, report
 
 ALDER, BIRCH, CEDAR = (member(n, name) for n, name in enumerate(("alder", "birch", "cedar"), 1))

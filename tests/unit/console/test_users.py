@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel.client.keys import prefix_end
 from etcd_pinwheel.client.operations.auth import Permission
 from etcd_pinwheel.console.key_range import ALL_KEYS, KeyRange
-from etcd_pinwheel.console.screens.users import who_may
+from etcd_pinwheel.console.screens.users import permitted_users
 
 
 def allowed(key, end=b"", what="rw"):
@@ -51,7 +51,7 @@ ROLES = {
     ],
 )
 def test_permissions_of_all_roles_count_together(keys, roles, read, write, through):
-    found = who_may(keys, {"alice": roles.split(), "nobody": []}, ROLES)
+    found = permitted_users(keys, {"alice": roles.split(), "nobody": []}, ROLES)
     if read is None:
         assert found == []
     else:

@@ -14,7 +14,7 @@ from .source import Source
 INTERVAL_SECONDS: Final = 15.0
 
 
-class Examination(Source):
+class Diagnostics(Source):
     """A periodic run of the checks behind ``pinwheel doctor``."""
 
     is_of_keys = False

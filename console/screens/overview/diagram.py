@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
+from ...member_state import MemberState
 from ...sentences import Sentence, say
-from ...standing import MemberState
-from .stopping import Cluster, without
+from .failure_simulation import Cluster, without
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +25,7 @@ class Node:
 
 
 @dataclass(frozen=True, slots=True)
-class Picture:
+class Diagram:
     """The members, and the path that writes take."""
 
     members: Sequence[Node]
@@ -35,9 +35,9 @@ class Picture:
     """Empty if there is no leader or it is unknown."""
 
 
-def picture(
+def diagram(
     members: Sequence[MemberState], stopped: Collection[str], *, has_alarm: bool = False
-) -> Picture:
+) -> Diagram:
     """Return the diagram, simulating the failure of the ``stopped`` members.
 
     The actual leader comes first, so that it is drawn next to the clients.
@@ -55,7 +55,7 @@ def picture(
         )
         for each in sorted(members, key=lambda each: each.role != "leads")
     ]
-    return Picture(nodes, cluster.has_quorum and not has_alarm, leader)
+    return Diagram(nodes, cluster.has_quorum and not has_alarm, leader)
 
 
 def _caption(

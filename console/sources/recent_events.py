@@ -10,7 +10,7 @@ from ...client.recipes.discovery.layouts import OwnLayout
 from ...client.streams.watch import WatchEvent, WatchFilter
 from ..key_range import KeyRange
 from .deletions import Deletions
-from .past import HistorySource
+from .history_source import HistorySource
 
 MAX_REVISIONS: Final = 100_000
 SERVICES: Final = KeyRange.prefix(f"{OwnLayout().root}/".encode())

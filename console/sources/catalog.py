@@ -103,7 +103,7 @@ class Catalog(Scan):
     async def _releases(self, layer: Layer, active: Active, revision: int) -> Sequence[Release]:
         """Read the active release and the canaries, and count those that cannot be read."""
         counts, releases = self.settings.counts, list[Release]()
-        counts["unreadable"] += bool(active.trouble)
+        counts["unreadable"] += bool(active.error)
         numbers = [active.pointer.release, *(each.release for each in active.pointer.trials)]
         for number in filter(None, dict.fromkeys(numbers)):
             key = layer.release(number).encode()

@@ -58,7 +58,7 @@ async def earlier_changes(
     needs_previous: bool = False,
 ) -> AsyncGenerator[tuple[int, Sequence[WatchEvent]], None]:
     """Yield the revisions from ``begin`` to ``last`` with their events, which may be none."""
-    is_exact = await etcd.tells_progress()
+    is_exact = await etcd.supports_progress()
     excluded = {
         EventType.PUT if each is WatchFilter.NOPUT else EventType.DELETE for each in filters
     }

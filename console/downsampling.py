@@ -15,7 +15,7 @@ SPACING_SHARE: Final = 0.05
 """The maximum distance between notes as a share of their age, so the write rate stays visible."""
 
 
-def thinned(notes: Sequence[Note], now: float) -> list[Note]:
+def downsampled(notes: Sequence[Note], now: float) -> list[Note]:
     """Drop the notes that linear interpolation between their neighbors can replace.
 
     A cluster with a steady write rate needs few notes, and one with rare writes keeps the time of

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
+from ...member_state import MemberState
 from ...sentences import Sentence, say
-from ...standing import MemberState
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,25 +36,25 @@ class Record:
 
 
 @dataclass(frozen=True, slots=True)
-class Life:
+class Lifetime:
     """The time from an instance's registration to its removal."""
 
-    came: int
+    start: int
     """The revision that registered the instance."""
-    gone: int
+    end: int
     """The revision that removed the instance, or 0 if it is still registered."""
-    how: End
-    """How the lifetime ended. Meaningful only if ``gone`` is set."""
-    statements: Sequence[Record]
+    end_reason: End
+    """How the lifetime ended. Meaningful only if ``end`` is set."""
+    records: Sequence[Record]
 
     def holds(self, revision: int) -> bool:
         """Return whether the instance had not been removed by a revision (0 for the latest)."""
-        return not self.gone or 0 < revision < self.gone
+        return not self.end or 0 < revision < self.end
 
     def at(self, revision: int) -> Record:
         """Return the registration at a revision (0 for the latest)."""
-        records = (each for each in reversed(self.statements) if each.revision <= revision)
-        return next(records, self.statements[0]) if revision else self.statements[-1]
+        records = (each for each in reversed(self.records) if each.revision <= revision)
+        return next(records, self.records[0]) if revision else self.records[-1]
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,13 +62,15 @@ class KnownInstance:
     """An instance ID with all of its lifetimes."""
 
     id: str
-    lives: Sequence[Life]
+    lifetimes: Sequence[Lifetime]
 
-    def at(self, revision: int) -> Life | None:
+    def at(self, revision: int) -> Lifetime | None:
         """Return the last lifetime that began by a revision (0 for the latest), if any."""
         if not revision:
-            return self.lives[-1]
-        return next((life for life in reversed(self.lives) if life.came <= revision), None)
+            return self.lifetimes[-1]
+        return next(
+            (lifetime for lifetime in reversed(self.lifetimes) if lifetime.start <= revision), None
+        )
 
 
 class Registry(Versions):
@@ -124,10 +126,10 @@ class Registry(Versions):
             self._keys[service].discard(key)
             if not self._keys[service]:
                 del self._keys[service]
-        for key, statements in self._records.items():
+        for key, by_revision in self._records.items():
             known = {each.revision for each in self.of(key)}
-            for revision in statements.keys() - known:
-                del statements[revision]
+            for revision in by_revision.keys() - known:
+                del by_revision[revision]
         self._instances.clear()
         return forgotten
 
@@ -143,44 +145,46 @@ class Registry(Versions):
         return self._instances[service]
 
     def _instances_of(self, keys: Collection[bytes]) -> list[KnownInstance]:
-        by_id: dict[str, list[Life]] = defaultdict(list)
+        by_id: dict[str, list[Lifetime]] = defaultdict(list)
         for key in keys:
             marks_shutdown = self._marks_shutdown and self._marks_shutdown.search(text_of(key))
             on_delete: End = EXPIRED if marks_shutdown else "gone"
-            for life in _lives(self.of(key), self._records[key], on_delete):
-                by_id[life.statements[0].registration.instance.id].append(life)
-        return [KnownInstance(name, _merged(lives)) for name, lives in sorted(by_id.items())]
+            for lifetime in _lifetimes(self.of(key), self._records[key], on_delete):
+                by_id[lifetime.records[0].registration.instance.id].append(lifetime)
+        return [
+            KnownInstance(name, _merged(lifetimes)) for name, lifetimes in sorted(by_id.items())
+        ]
 
 
-def _lives(
-    versions: Sequence[Version], statements: Mapping[int, Record], on_delete: End
-) -> Iterator[Life]:
+def _lifetimes(
+    versions: Sequence[Version], by_revision: Mapping[int, Record], on_delete: End
+) -> Iterator[Lifetime]:
     """Yield the lifetimes of one key. ``on_delete`` is the meaning of a plain deletion."""
-    came, last_end = 0, 0
+    start, last_end = 0, 0
     records: list[Record] = []
     for version in versions:
-        record = statements.get(version.revision)
+        record = by_revision.get(version.revision)
         if version.value is None or (record and record.is_leaving):
             if records:
-                how: End = on_delete if version.value is None else "left"
-                yield Life(came, version.revision, how, records)
-            came, records, last_end = 0, [], version.revision
+                end_reason: End = on_delete if version.value is None else "left"
+                yield Lifetime(start, version.revision, end_reason, records)
+            start, records, last_end = 0, [], version.revision
         elif record:
-            came = came or (version.created if version.created > last_end else version.revision)
+            start = start or (version.created if version.created > last_end else version.revision)
             records = [*records, record]
     if records:
-        yield Life(came, 0, on_delete, records)
+        yield Lifetime(start, 0, on_delete, records)
 
 
-def _merged(lives: Sequence[Life]) -> Sequence[Life]:
+def _merged(lifetimes: Sequence[Lifetime]) -> Sequence[Lifetime]:
     """Merge the overlapping lifetimes of processes that share an instance ID."""
-    found: list[Life] = []
-    for life in sorted(lives, key=lambda life: life.came):
+    found: list[Lifetime] = []
+    for lifetime in sorted(lifetimes, key=lambda lifetime: lifetime.start):
         before = found[-1] if found else None
-        if before is None or (before.gone and before.gone < life.came):
-            found.append(life)
+        if before is None or (before.end and before.end < lifetime.start):
+            found.append(lifetime)
             continue
-        records = sorted([*before.statements, *life.statements], key=lambda each: each.revision)
-        last = max(before, life, key=lambda each: each.gone or float("inf"))
-        found[-1] = replace(last, came=before.came, statements=records)
+        records = sorted([*before.records, *lifetime.records], key=lambda each: each.revision)
+        last = max(before, lifetime, key=lambda each: each.end or float("inf"))
+        found[-1] = replace(last, start=before.start, records=records)
     return found

@@ -17,8 +17,8 @@ from ...names import common_folder, folder_name
 from ...notes import Notes
 from ...sentences import Sentence, say, when
 from ...sources.applications import ALL_SETTINGS
-from ...sources.lately import SERVICES, Departures, LatestDeletions, Releases, layer_of
-from ...sources.past import HistorySource
+from ...sources.history_source import HistorySource
+from ...sources.recent_events import SERVICES, Departures, LatestDeletions, Releases, layer_of
 from ...sources.versions import Versions
 from ...timeline import Position
 from ...view_context import ViewContext

@@ -1,7 +1,7 @@
 // The cluster diagram. Dots show writes flowing from the clients to the leader, and from the leader to the followers.
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../../ui.js';
 import { t, tell } from '../../text/text.js';
-import { layoutOf } from './places.js';
+import { layoutOf } from './layout.js';
 
 const SPEED = 95; // pixels per second
 const GAP = 9; // pixels between queued dots
@@ -68,7 +68,7 @@ function dots({ layout, members, leader, works }, pace, clock) {
   return positions;
 }
 
-export function Picture({ picture, severities, rate, isPast, toggle, children }) {
+export function Diagram({ picture, severities, rate, isPast, toggle, children }) {
   const [shape, setShape] = useState(windowShape);
   const isNarrow = shape === 'narrow';
   const circles = useRef();
