@@ -270,7 +270,7 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
         The rest is one DATA frame, and trailers that were seen before.
         """
         own_id, total = stream.id, len(data)
-        if position + _LEAST_REST <= total and self._receive_window > _LOW_WINDOW:
+        if position + _MIN_REMAINING_BYTES <= total and self._receive_window > _LOW_WINDOW:
             word, flags, stream_id = unpack_header(data, position)
             start = position + HEADER_BYTES
             end: int = start + (word >> 8)
@@ -421,7 +421,7 @@ _BANDWIDTH_PING: Final = bytes((2, 4, 16, 16, 9, 14, 7, 7))
 _PINGS_AT_ONCE: Final = 64
 _TRAILERS: Final = END_HEADERS | END_STREAM
 _LARGEST: Final = MAX_FRAME_BYTES << 8 | 0xFF
-_LEAST_REST: Final = 2 * HEADER_BYTES
+_MIN_REMAINING_BYTES: Final = 2 * HEADER_BYTES
 _LOW_WINDOW: Final = 8 << 20
 """The connection's window is extended when it falls to this size."""
 _LAST_ID: Final = frames.MAX_STREAM_ID - 2**20

@@ -279,7 +279,7 @@ class Http2(Generic[Head, S]):
         if flags & frames.ACK:
             self._on_ping_ack(payload)
         else:
-            self.outbox.send_patiently(frames.ping(payload, frames.ACK))
+            self.outbox.send_deferred(frames.ping(payload, frames.ACK))
             self._check_pings()
 
     def _check_pings(self) -> None:

@@ -42,7 +42,7 @@ class Outbox:
         self.streams = streams
         self._is_server = is_server
         self._out: list[bytes] = []
-        self._patient = 0
+        self._deferred = 0
         """How many of these frames can wait for others."""
         self._data_bytes = 0
         self.wrote_much = False
@@ -71,7 +71,7 @@ class Outbox:
             self._pump()
         out = b"".join(self._out)
         self._out.clear()
-        self._patient = 0
+        self._deferred = 0
         if out:
             self.wrote_much = self._data_bytes > 0
         self._data_bytes = 0
@@ -95,14 +95,14 @@ class Outbox:
     @property
     def can_wait(self) -> bool:
         """Whether nothing is to be written that the peer is waiting for."""
-        return len(self._out) == self._patient and not self._ready
+        return len(self._out) == self._deferred and not self._ready
 
     # Sending
 
-    def send_patiently(self, frame: bytes) -> None:
+    def send_deferred(self, frame: bytes) -> None:
         """Send a frame that may wait a moment for others."""
         self._out.append(frame)
-        self._patient += 1
+        self._deferred += 1
 
     def send_frame(self, frame: bytes) -> None:
         """Send a frame that is not subject to flow control."""

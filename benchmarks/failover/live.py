@@ -142,7 +142,7 @@ class LiveTestbed(Testbed):
         while time.monotonic() < deadline:
             for member in self._cluster:
                 if not member.is_alive:
-                    raise member.given_up("exited")
+                    raise member.startup_error("exited")
             if all(map(self.is_ready, self.members)):
                 statuses = await self.call(self._cluster.statuses)
                 votes = [status.leader_id for status in statuses.values()]

@@ -77,9 +77,9 @@ class EndpointStates:
 
     def sample(self) -> None:
         for url, view in self._etcd.endpoints.items():
-            standing = view.status
-            reason = standing.reason if not standing.eligible or standing.ejected_until else ""
-            seen = standing.pinned, standing.eligible, reason
+            status = view.status
+            reason = status.reason if not status.eligible or status.ejected_until else ""
+            seen = status.pinned, status.eligible, reason
             if self._last.get(url) != seen:
                 self._last[url] = seen
                 self.changes.append(EndpointState(self._now(), url, *seen))

@@ -23,7 +23,7 @@ import psutil  # type: ignore[import-untyped]
 
 from benchmarks.client.throughput.turn import rotated
 from benchmarks.client.throughput.wire import UnexpectedResponse, take_turn
-from benchmarks.client.throughput.worker import KEYS, VALUE, Tally, finished
+from benchmarks.client.throughput.worker import KEYS, VALUE, TurnResult, finished
 from benchmarks.server.cluster.samples import Sample, Samples
 from benchmarks.support import pages, report
 from benchmarks.support.real_etcd import etcd_binary
@@ -51,7 +51,7 @@ class Route:
     member: LocalMember
     token: str = ""
 
-    def turn(self, operation: str, seconds: float) -> Tally:
+    def turn(self, operation: str, seconds: float) -> TurnResult:
         """Keep all callers busy for ``seconds``."""
         if self.protocol == JSON:
             return json_turn(self.member.endpoint, operation, CALLERS, seconds)
@@ -62,11 +62,11 @@ class Route:
         return float(times.user + times.system)
 
 
-def json_turn(target: str, operation: str, callers: int, seconds: float) -> Tally:
+def json_turn(target: str, operation: str, callers: int, seconds: float) -> TurnResult:
     """Post JSON with one connection per caller and one request in flight on each."""
     host, _, port = target.rpartition(":")
     requests = cycle(json_requests(target, operation))
-    began, cpu_began, calls, tally = time.perf_counter(), time.process_time(), 0, Tally()
+    began, cpu_began, calls, tally = time.perf_counter(), time.process_time(), 0, TurnResult()
     with selectors.DefaultSelector() as selector, ExitStack() as opened:
         for _ in range(callers):
             connection = opened.enter_context(socket.create_connection((host, int(port)), 5.0))

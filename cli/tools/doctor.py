@@ -18,7 +18,7 @@ from ...client.config import Config, resolve_config
 from ...client.config_sources.precedence import CONFIG_VARIABLE
 from ...client.doctor import client_settings, examine
 from ...client.doctor.findings import Finding, Severity, by_severity, needs_action, problem
-from ...client.doctor.observations import Observations
+from ...client.doctor.observations import EndpointFacts, Observations
 from ...client.doctor.text import Text
 from ...client.errors import ConfigError, DiscoveryFailed, InvalidArgument
 from ..connection import settings_of
@@ -129,11 +129,15 @@ def summary(findings: list[Finding], seen: Observations) -> str:
     return f"No problems found: {members} running etcd {', '.join(sorted(set(versions)))}."
 
 
+def _endpoint_json(facts: EndpointFacts) -> dict[str, Any]:
+    fields = asdict(facts) | {"other_scheme": facts.other_scheme}
+    fields["trouble"] = fields.pop("error")  # the field's released name
+    return fields
+
+
 def _to_json(seen: Observations) -> dict[str, Any]:
     return {
-        "endpoints": [
-            asdict(each) | {"other_scheme": each.other_scheme} for each in seen.endpoints
-        ],
+        "endpoints": [_endpoint_json(each) for each in seen.endpoints],
         "members": [asdict(each) for each in seen.members],
         "read_seconds": seen.read_seconds,
     }

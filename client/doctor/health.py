@@ -35,12 +35,12 @@ def judge(seen: Observations) -> Iterator[Finding]:
 
 
 def _leader(seen: Observations) -> Iterator[Finding]:
-    if seen.read_trouble:
+    if seen.read_error:
         yield problem(
             "No key can be read.",
             "A linearizable read failed: {reason}.",
             "Start the members that are down.",
-            reason=seen.read_trouble,
+            reason=seen.read_error,
         )
     leaderless = tuple(name for name, has_leader in seen.leaders_seen.items() if not has_leader)
     if seen.is_leaderless:

@@ -15,7 +15,7 @@ from ..operations.members import Member
 from .text import Text
 
 HANGS: Final = Text("it accepts connections but does not respond")
-"""The ``trouble`` of an endpoint that accepts connections but sends no response."""
+"""The ``error`` of an endpoint that accepts connections but sends no response."""
 
 
 class RequestCause(StrEnum):
@@ -53,7 +53,7 @@ class EndpointFacts:
     """Observations of one endpoint."""
 
     url: str
-    trouble: str = ""
+    error: str = ""
     """Why the status request failed. Empty if it succeeded."""
     cause: ConnectCause | RequestCause | None = None
     """The kind of that failure, which selects the advice. None if it is unknown."""
@@ -84,7 +84,7 @@ class EndpointFacts:
     @property
     def is_silent(self) -> bool:
         """Whether the endpoint is unresponsive, as opposed to failing on auth or TLS."""
-        return bool(self.trouble) and not self.auth_failed and self.cause not in _RESPONSIVE_CAUSES
+        return bool(self.error) and not self.auth_failed and self.cause not in _RESPONSIVE_CAUSES
 
     @property
     def is_leaderless(self) -> bool:
@@ -117,7 +117,7 @@ class Observations:
     """Advertised client URLs that accept connections but are unusable, with the reason for each."""
     denied_checks: Sequence[str] = ()
     """Descriptions of the data that only root may read, if this user was denied access."""
-    read_trouble: str = ""
+    read_error: str = ""
     """Why the linearizable read failed."""
     alarms: Sequence[Alarm] = ()
     read_seconds: float | None = None

@@ -79,7 +79,7 @@ class Examination:
         with threads(max(len(endpoints), 4)) as pool:
             facts = list(pool.map(self._endpoint, endpoints))
             found = [each.status for each in facts if each.status is not None]
-            auth_error = next((each.trouble for each in facts if each.auth_failed), "")
+            auth_error = next((each.error for each in facts if each.auth_failed), "")
             own_days = self._own_certificate_days()
             if not found and not any(each.is_for_root for each in facts):
                 return Observations(facts, auth_error=auth_error, own_certificate_days=own_days)
@@ -111,7 +111,7 @@ class Examination:
         except Unauthenticated as error:
             return replace(seen, auth_error=error.text)
         except CallError as error:
-            seen = replace(seen, read_trouble=error.text)
+            seen = replace(seen, read_error=error.text)
         status = self._try(self._etcd.auth.status)
         return replace(
             seen,
@@ -151,7 +151,7 @@ class Examination:
                 etcd.call(KV_TXN, TxnRequest(), endpoint=endpoint.url)
         except NoLeader as error:
             cause = RequestCause.NO_LEADER
-            return replace(facts, trouble=error.text, cause=cause, auth_failed=False)
+            return replace(facts, error=error.text, cause=cause, auth_failed=False)
         except CallError as error:
             return replace(facts, is_learner=isinstance(error, LearnerCannotServe))
         return facts
@@ -208,7 +208,7 @@ class Examination:
             if facts.other_scheme:
                 return Text("The server uses {scheme}://", scheme=facts.other_scheme)
             has_own_tls = endpoint.tls is not None  # borrowed from another endpoint, may not match
-            return "" if has_own_tls and facts.cause in CERTIFICATE_CAUSES else facts.trouble
+            return "" if has_own_tls and facts.cause in CERTIFICATE_CAUSES else facts.error
         return "" if status.header.member_id in ids else Text("The URL belongs to another cluster")
 
     def _config_for(self, url: str) -> Config:

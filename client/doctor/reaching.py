@@ -66,7 +66,7 @@ def judge(seen: Observations) -> Iterator[Finding]:
 
 
 def _connection(endpoint: EndpointFacts, seen: Observations) -> Iterator[Finding]:
-    name, reason = endpoint.name, endpoint.trouble
+    name, reason = endpoint.name, endpoint.error
     peers = {address_of(url) for member in seen.members for url in member.peer_urls}
     clients = {address_of(url) for member in seen.members for url in member.client_urls}
     if endpoint.cause is ConnectCause.PEER_PORT or name in peers - clients:
@@ -141,7 +141,7 @@ def _missing(seen: Observations) -> Iterator[Finding]:
         return member.id in answering or any(address_of(url) in given for url in member.client_urls)
 
     missing = [member for member in seen.members if member.client_urls and not is_given(member)]
-    silent = sum(bool(each.trouble) for each in seen.endpoints)  # each may be a missing member
+    silent = sum(bool(each.error) for each in seen.endpoints)  # each may be a missing member
     if len(missing) > silent:
         yield warning(
             "The endpoints do not include {members}.",

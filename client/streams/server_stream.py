@@ -112,7 +112,7 @@ class ServerStreamSource:
         """Whether the balancer chooses the endpoint."""
         return self._endpoint is None
 
-    def place(self, attempt: StreamAttempt) -> Flow[Subchannel]:
+    def pick(self, attempt: StreamAttempt) -> Flow[Subchannel]:
         """Choose the endpoint for an attempt, and get its token."""
         attempt.token = yield from self._caller.stream_token(self._rpc, self._left_to_begin)
         if self._endpoint is not None:

@@ -16,7 +16,7 @@ from ...nesting import parse_json
 from ...protos import etcdserverpb, raftpb
 from ..mvcc.backend import Backend, Bucket, Rows
 
-FOUNDING_TERM: Final = 1
+BOOTSTRAP_TERM: Final = 1
 """The term of a cluster's bootstrap entries. The first election increments it."""
 _REMOVED = b"removed"
 _IS_DEMOTION = "isDemotion"
@@ -168,7 +168,7 @@ class Cluster:
     def bootstrap_entries(self) -> list[raftpb.Entry]:
         """Return the entries that start every initial member's log, one to add each member.
 
-        The entries have ``FOUNDING_TERM`` and are committed from the start.
+        The entries have ``BOOTSTRAP_TERM`` and are committed from the start.
         """
         changes = (
             raftpb.ConfChange(
@@ -179,7 +179,7 @@ class Cluster:
         return [
             raftpb.Entry(
                 Type=raftpb.EntryConfChange,
-                Term=FOUNDING_TERM,
+                Term=BOOTSTRAP_TERM,
                 Index=index,
                 Data=change.SerializeToString(),
             )

@@ -22,7 +22,7 @@ STOP_SECONDS: Final = 20.0
 STATUS_SECONDS: Final = 2.0
 
 
-class Place(TypedDict, total=False):
+class MemberSettings(TypedDict, total=False):
     """Optional settings for a member's name, data directory, ports and cluster."""
 
     name: str
@@ -48,7 +48,7 @@ class AnyMember(Startable):
 
     Args:
         *flags: etcd flags such as ``"--max-txn-ops=10"``. They override the generated flags.
-        **place: Any of these optional settings:
+        **settings: Any of these optional settings:
 
             - ``name``: The member name. Defaults to ``"default"``.
             - ``data_dir``: A directory that is kept on close. Defaults to a temporary directory.
@@ -63,23 +63,23 @@ class AnyMember(Startable):
         TypeError: A keyword argument is unknown, or a flag is not a string.
     """
 
-    def __init__(self, *flags: str, **place: Unpack[Place]) -> None:
-        _check_arguments(type(self).__name__, flags, place)
-        self.name = place.get("name", "default")
+    def __init__(self, *flags: str, **settings: Unpack[MemberSettings]) -> None:
+        _check_arguments(type(self).__name__, flags, settings)
+        self.name = settings.get("name", "default")
         self.flags = flags
         self.client_settings = ClientSettings()
         """The keyword arguments that a client needs for a member of ``LocalCluster(tls=True)``."""
-        ports = place.get("ports") or ReservedPorts(2)
+        ports = settings.get("ports") or ReservedPorts(2)
         self._reserved = ports if isinstance(ports, ReservedPorts) else None
         self.client_port, self.peer_port = ports if isinstance(ports, tuple) else ports.numbers
-        self._cluster = place.get("cluster")
-        self._cluster_state = place.get("cluster_state", "new")
-        self._client_scheme = place.get("client_scheme", "http")
-        self._peer_scheme = place.get("peer_scheme", "http")
-        self._advertised_peer_url = place.get("advertised_peer_url")
+        self._cluster = settings.get("cluster")
+        self._cluster_state = settings.get("cluster_state", "new")
+        self._client_scheme = settings.get("client_scheme", "http")
+        self._peer_scheme = settings.get("peer_scheme", "http")
+        self._advertised_peer_url = settings.get("advertised_peer_url")
         self._login: Login | None = None
         self._remove_directory: Callable[[], object] | None = None
-        data_dir = place.get("data_dir")
+        data_dir = settings.get("data_dir")
         self.data_dir = Path(data_dir) if data_dir else self._new_directory()
 
     def __repr__(self) -> str:
@@ -173,7 +173,7 @@ class AnyMember(Startable):
             LocalMemberError: The member was never started, exited, or was not ready in time.
         """
         if not self.is_ready_in(timeout_seconds):
-            raise self.given_up(f"was not ready within {timeout_seconds} s")
+            raise self.startup_error(f"was not ready within {timeout_seconds} s")
         isolation.allow(self.endpoint)  # until now, an explicit port could be another server's
 
     @abstractmethod
@@ -190,8 +190,7 @@ class AnyMember(Startable):
             LocalMemberError: The member was never started.
         """
 
-    @abstractmethod
-    def given_up(self, reason: str) -> LocalMemberError:
+    def startup_error(self, reason: str) -> LocalMemberError:
         """Kill a member that did not become ready, and build the error for the caller to raise.
 
         Args:
@@ -200,6 +199,11 @@ class AnyMember(Startable):
         Returns:
             An error with ``reason``, or with the cause of the exit.
         """
+        return self.given_up(reason)
+
+    @abstractmethod
+    def given_up(self, reason: str) -> LocalMemberError:
+        """Implement :meth:`startup_error`. Subclasses override it under this released name."""
 
     @abstractmethod
     def kill(self) -> None:
@@ -300,10 +304,10 @@ class AnyMember(Startable):
         self.client_port, self.peer_port = self._reserved.numbers
 
 
-def _check_arguments(kind: str, flags: Sequence[object], place: Place) -> None:
+def _check_arguments(kind: str, flags: Sequence[object], settings: MemberSettings) -> None:
     """Raise ``TypeError`` for invalid arguments, because ``Unpack`` is not checked at run time."""
-    for name in place.keys() - Place.__annotations__.keys():
-        known = ", ".join(sorted(Place.__annotations__))
+    for name in settings.keys() - MemberSettings.__annotations__.keys():
+        known = ", ".join(sorted(MemberSettings.__annotations__))
         raise TypeError(
             f"{kind}() got an unexpected keyword argument {name!r}; pass etcd flags as strings such"
             f" as '--{name.replace('_', '-')}=...', or use one of: {known}"

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import EllipsisType
 from typing import TYPE_CHECKING, Final, Self
 
-from .base_member import READY_SECONDS, STATUS_SECONDS, AnyMember, Place
+from .base_member import READY_SECONDS, STATUS_SECONDS, AnyMember, MemberSettings
 from .calls import CallFailed, Login, MemberStatus, status_of, statuses_of
 from .certificates import Certificates, ClientSettings
 from .errors import LocalMemberError
@@ -162,7 +162,7 @@ class LocalCluster(Startable):
             while not member.is_ready_in(_POLL_TIMEOUT_SECONDS):
                 ended = next((each for each in members if not each.is_alive), None)
                 if ended is not None or time.monotonic() > deadline:
-                    raise (ended or member).given_up(f"was not ready within {READY_SECONDS} s")
+                    raise (ended or member).startup_error(f"was not ready within {READY_SECONDS} s")
 
     def close(self) -> None:
         """Kill all members and delete their data directories."""
@@ -545,7 +545,7 @@ class LocalCluster(Startable):
         cluster: str,
         cluster_state: str,
     ) -> AnyMember:
-        place = Place(
+        settings = MemberSettings(
             name=name,
             ports=ports,
             cluster=cluster,
@@ -555,7 +555,7 @@ class LocalCluster(Startable):
         )
         if self._certificates is not None:
             flags = (*self._certificates.flags, *flags)
-            place["client_scheme"] = "https"
+            settings["client_scheme"] = "https"
         member: AnyMember
         if self._processes or binary is not None:
             member = LocalMember(
@@ -563,11 +563,11 @@ class LocalCluster(Startable):
                 binary=binary,
                 environment=self._environment,
                 own_group=self._own_groups,
-                **place,
+                **settings,
             )
         else:
             assert self._loop is not None
-            member = InProcessMember(self._loop, *flags, environment=self._environment, **place)
+            member = InProcessMember(self._loop, *flags, environment=self._environment, **settings)
         member.client_settings = self.client_settings
         return member
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final, Unpack
 
 from ..extras import how_to_install
-from .base_member import STOP_SECONDS, AnyMember, Place
+from .base_member import STOP_SECONDS, AnyMember, MemberSettings
 from .errors import LocalMemberError
 from .loop_thread import LoopThread
 
@@ -37,7 +37,7 @@ class InProcessMember(AnyMember):
         loop: The event loop thread to run on.
         *flags: etcd flags.
         environment: ``ETCD_*`` variables to configure the member with. It ignores ``os.environ``.
-        **place: The settings described for ``AnyMember``.
+        **settings: The settings described for ``AnyMember``.
     """
 
     def __init__(
@@ -45,9 +45,9 @@ class InProcessMember(AnyMember):
         loop: LoopThread,
         *flags: str,
         environment: Mapping[str, str] | None = None,
-        **place: Unpack[Place],
+        **settings: Unpack[MemberSettings],
     ) -> None:
-        super().__init__(*flags, **place)
+        super().__init__(*flags, **settings)
         self._loop = loop
         self._environment = environment or {}
         self._run: _Run | None = None

@@ -15,7 +15,7 @@ from typing import Final, Self, Unpack
 
 from .. import system
 from ..extras import how_to_install
-from .base_member import STOP_SECONDS, AnyMember, Place
+from .base_member import STOP_SECONDS, AnyMember, MemberSettings
 from .errors import LocalMemberError
 from .guard import Guard
 from .output import Output
@@ -39,7 +39,7 @@ class LocalMember(AnyMember):
             environment, except for ``ETCD_*`` variables.
         own_group: Put the subprocess in a separate process group, so that it does not receive the
             terminal's Ctrl-C. This is always the case on Windows.
-        **place: The settings described for ``AnyMember``.
+        **settings: The settings described for ``AnyMember``.
 
     Raises:
         LocalMemberError: ``binary`` is None in a frozen application, which has no interpreter to
@@ -52,9 +52,9 @@ class LocalMember(AnyMember):
         binary: Path | str | None = None,
         environment: Mapping[str, str] | None = None,
         own_group: bool = False,
-        **place: Unpack[Place],
+        **settings: Unpack[MemberSettings],
     ) -> None:
-        super().__init__(*flags, **place)
+        super().__init__(*flags, **settings)
         self._own_group = own_group
         self.command = [str(binary)] if binary is not None else _server_command()
         """The program that the next start runs, without the flags."""

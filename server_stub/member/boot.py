@@ -23,7 +23,7 @@ from ..apply.applier import Applier
 from ..apply.leases import recover_leases
 from ..apply.membership import Membership
 from ..apply.quota import Quota
-from ..cluster.membership import FOUNDING_TERM
+from ..cluster.membership import BOOTSTRAP_TERM
 from ..cluster.standalone import standalone
 from ..config import Settings
 from ..lease.lessor import Lessor
@@ -104,7 +104,7 @@ def boot(
         assert opened is not None
         wal, start, contents = opened
         cleanup.callback(wal.close)
-        if contents.hard_state.term > FOUNDING_TERM:
+        if contents.hard_state.term > BOOTSTRAP_TERM:
             data_dir.confirm()  # only a confirmed initial member reaches a later term
         metadata = Metadata.FromString(contents.metadata)
         with _with_recovery_advice(data_dir.store_path, is_complete):
@@ -137,7 +137,7 @@ def _is_restored(contents: WalContents) -> bool:
     ``restore`` records a snapshot before the first election. A new member does so only if its
     ``--snapshot-count`` is no larger than the cluster, and is then treated as restored too.
     """
-    return any(term == FOUNDING_TERM for _, term in contents.committed_snapshots())
+    return any(term == BOOTSTRAP_TERM for _, term in contents.committed_snapshots())
 
 
 @contextmanager
@@ -171,7 +171,7 @@ def _create_log(
     if data_dir.has_wal:
         raise DataDirError(data_dir.wal_path, "another process has created a log there")
     metadata = first.cluster.metadata(first.own_id)
-    entries = first.cluster.bootstrap_entries() if first.is_founding else []
+    entries = first.cluster.bootstrap_entries() if first.is_bootstrapping else []
     if len(entries) > 1:
         data_dir.mark_unconfirmed()
     wal = Wal.create(data_dir.wal_path, metadata, entries, fsync=not settings.unsafe_no_fsync)

@@ -18,7 +18,7 @@ async def elect_early(
     *,
     wake: Callable[[], None],
     tick_seconds: float,
-    is_founding: bool,
+    is_bootstrapping: bool,
     may_advance: bool,
 ) -> None:
     """Shorten the first election timeout when that cannot disrupt an existing leader.
@@ -35,13 +35,13 @@ async def elect_early(
     others = [each.id for each in membership.cluster.voters_besides(raft.id)]
     if raft.is_sole_voter:
         raft.campaign()
-    elif is_founding and raft.id < min(others):
+    elif is_bootstrapping and raft.id < min(others):
         await peers.until_connected(others, (len(others) + 1) // 2)
         if raft.leader == NO_MEMBER:
             raft.campaign()
             wake()
             await _repeat_pre_vote(raft, wake, tick_seconds)
-    elif not is_founding and others and may_advance:
+    elif not is_bootstrapping and others and may_advance:
         await peers.until_connected(others, 1)
         if raft.leader == NO_MEMBER:
             for _ in range(raft.config.election_ticks - 2):

@@ -26,7 +26,7 @@ from ..version import OLDEST_PEER_VERSION, SERVER_VERSION, UNDECIDED_VERSION, re
 
 log = logging.getLogger(__name__)
 
-FOUNDING_FETCH_SECONDS: Final = 1.0
+BOOTSTRAP_FETCH_SECONDS: Final = 1.0
 """The timeout for asking peers whether a new cluster already exists. Most are not up yet."""
 JOINING_FETCH_SECONDS: Final = 10.0
 ASK_AGAIN_SECONDS: Final = 0.5
@@ -52,7 +52,7 @@ class FirstStart:
     own_id: int
     cluster: Cluster
     """The members to connect to until the log provides the membership."""
-    is_founding: bool
+    is_bootstrapping: bool
     """Whether the log starts with the cluster's ``bootstrap_entries`` instead of empty."""
 
 
@@ -64,14 +64,14 @@ async def first_start(settings: Settings, fetch: Fetch) -> FirstStart:
 
 
 async def _bootstrap(settings: Settings, fetch: Fetch) -> FirstStart:
-    own = await check_founding(settings, resolve)
+    own = await check_bootstrap(settings, resolve)
     cluster = Cluster.initial(settings)
     others = [member.peer_urls for member in cluster.members if member != own]
-    for info in await _ask(others, fetch, FOUNDING_FETCH_SECONDS):
-        refuse_founding_twice(cluster, own, info)
+    for info in await _ask(others, fetch, BOOTSTRAP_FETCH_SECONDS):
+        reject_second_bootstrap(cluster, own, info)
         if info.cluster_id == cluster.id:
             check_versions(info)
-    return FirstStart(own.id, cluster, is_founding=True)
+    return FirstStart(own.id, cluster, is_bootstrapping=True)
 
 
 async def _join(settings: Settings, fetch: Fetch) -> FirstStart:
@@ -111,7 +111,7 @@ async def find_cluster(settings: Settings, cluster_id: int, fetch: Fetch) -> Clu
         await asyncio.sleep(ASK_AGAIN_SECONDS)
 
 
-async def confirm_founding(cluster: Cluster, own_id: int, fetch: Fetch) -> None:
+async def confirm_bootstrap(cluster: Cluster, own_id: int, fetch: Fetch) -> None:
     """Wait until a quorum, counting this member, confirms that the member is new.
 
     No peer may have been reachable at the first start, for example if all members start at once and
@@ -132,7 +132,7 @@ async def confirm_founding(cluster: Cluster, own_id: int, fetch: Fetch) -> None:
     try:
         while confirmed < len(cluster.members) // 2:
             info = await responses.get()
-            refuse_founding_twice(cluster, own, info)
+            reject_second_bootstrap(cluster, own, info)
             confirmed += info.cluster_id == cluster.id
     finally:
         for task in asking:
@@ -152,7 +152,7 @@ async def _poll_until_in_cluster(
     while newest != cluster.id:
         infos = []
         with suppress(JoinRefused):  # an old peer protocol, which the transport logs
-            infos = await _ask([member.peer_urls], fetch, FOUNDING_FETCH_SECONDS)
+            infos = await _ask([member.peer_urls], fetch, BOOTSTRAP_FETCH_SECONDS)
         for info in infos:
             if info.cluster_id != newest:
                 newest = info.cluster_id
@@ -223,7 +223,7 @@ def check_versions(info: ClusterInfo) -> None:
 # Bootstrapping a new cluster
 
 
-async def check_founding(settings: Settings, resolve: Resolve) -> ClusterMember:
+async def check_bootstrap(settings: Settings, resolve: Resolve) -> ClusterMember:
     """Check ``--initial-cluster`` against the other flags, and return this member's entry.
 
     Raises:
@@ -270,7 +270,7 @@ def _mismatch(name: str, given: set[str], advertised: set[str]) -> str:
     )
 
 
-def refuse_founding_twice(cluster: Cluster, own: ClusterMember, info: ClusterInfo) -> None:
+def reject_second_bootstrap(cluster: Cluster, own: ClusterMember, info: ClusterInfo) -> None:
     """Raise ``JoinRefused`` if a peer's ``info`` shows that ``own`` has run before or was removed.
 
     A peer in a different cluster counts only if ``own`` has run in that cluster.
@@ -304,7 +304,9 @@ def take_identity(
             rejections.append(refused)
         else:
             _reject_lost_data(found)
-            return FirstStart(found.id, Cluster(info.cluster_id, info.members), is_founding=False)
+            return FirstStart(
+                found.id, Cluster(info.cluster_id, info.members), is_bootstrapping=False
+            )
     raise rejections[0]
 
 

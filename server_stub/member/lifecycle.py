@@ -20,7 +20,7 @@ from .auto_compaction import compact_automatically, retention_of
 from .boot import boot
 from .compactor import Compactor
 from .early_election import elect_early
-from .joining import Fetch, FirstStart, confirm_founding, find_cluster, first_start
+from .joining import Fetch, FirstStart, confirm_bootstrap, find_cluster, first_start
 from .member import Member
 from .publishing import publish
 
@@ -129,10 +129,12 @@ async def _start_consensus(member: Member, first: FirstStart | None, tls: PeerTl
         member.peer_addresses.known = found.members
     member.peer_addresses.update()
     if member.data_dir.is_unconfirmed:
-        await confirm_founding(cluster, member.id, fetch)
+        await confirm_bootstrap(cluster, member.id, fetch)
         member.data_dir.confirm()
     member.consensus.start(member.raft_events)
-    _start_background_tasks(member, tls, is_founding=first is not None and first.is_founding)
+    _start_background_tasks(
+        member, tls, is_bootstrapping=first is not None and first.is_bootstrapping
+    )
 
 
 async def _defragment(backend: LmdbBackend, threshold_bytes: int) -> None:
@@ -161,7 +163,7 @@ async def _listen(member: Member) -> None:
             raise CannotListen(f"cannot listen on {url.host}:{url.port}: {error}") from error
 
 
-def _start_background_tasks(member: Member, tls: PeerTls, *, is_founding: bool) -> None:
+def _start_background_tasks(member: Member, tls: PeerTls, *, is_bootstrapping: bool) -> None:
     settings, raft, membership = member.settings, member.raft, member.membership
     retention = retention_of(
         settings.auto_compaction_mode,
@@ -176,7 +178,7 @@ def _start_background_tasks(member: Member, tls: PeerTls, *, is_founding: bool) 
             member.peers,
             wake=member.consensus.wake,
             tick_seconds=settings.heartbeat_interval_ms / 1000,
-            is_founding=is_founding,
+            is_bootstrapping=is_bootstrapping,
             may_advance=settings.initial_election_tick_advance,
         )
     )

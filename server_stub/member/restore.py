@@ -26,7 +26,7 @@ from ...escaping import escape_line
 from ...protos import raftpb
 from ..bbolt.reader import BboltDamaged
 from ..cluster.membership import (
-    FOUNDING_TERM,
+    BOOTSTRAP_TERM,
     Cluster,
     ClusterMember,
     save_members,
@@ -53,7 +53,7 @@ from ..storage.snapshot import SnapshotFiles
 from ..storage.snapshot_status import DIGEST_BYTES, PAGE_BYTES
 from ..storage.wal import Wal, WalCorrupt, WalFailed, read_whole_wal
 from ..system import move, sync_directory
-from .joining import JoinRefused, check_founding, resolve
+from .joining import JoinRefused, check_bootstrap, resolve
 
 _BLOCK_BYTES: Final = 1 << 20
 
@@ -108,7 +108,7 @@ async def restore(request: RestoreRequest) -> ClusterMember:
         WalFailed: The WAL cannot be written.
     """
     settings = request.settings
-    own = await check_founding(settings, resolve)
+    own = await check_bootstrap(settings, resolve)
     data_dir = settings.data_dir
     member, staging = data_dir / "member", data_dir / RESTORE_STAGING
     check_wal_path(data_dir, settings.wal_path)
@@ -175,7 +175,7 @@ def _is_unused(wal_path: Path, metadata: bytes) -> bool:
         contents, _ = read_whole_wal(wal_path)
     except WalCorrupt:
         return False
-    return contents.metadata == metadata and contents.hard_state.term <= FOUNDING_TERM
+    return contents.metadata == metadata and contents.hard_state.term <= BOOTSTRAP_TERM
 
 
 def _discard(staging: Path, wal_path: Path) -> None:
@@ -323,7 +323,7 @@ def _rebootstrap(backend: Backend, cluster: Cluster) -> None:
     save_members(backend, cluster.members)
     index = len(cluster.members)
     backend.put(Bucket.META, CONSISTENT_INDEX_KEY, index.to_bytes(8, "big"))
-    backend.put(Bucket.META, TERM_KEY, FOUNDING_TERM.to_bytes(8, "big"))
+    backend.put(Bucket.META, TERM_KEY, BOOTSTRAP_TERM.to_bytes(8, "big"))
     backend.put(Bucket.META, CONF_STATE_KEY, cluster.conf_state().SerializeToString())
 
 
@@ -333,11 +333,11 @@ def _write_log(
     """Write the bootstrap entries to a new WAL, and a Raft snapshot that covers them."""
     entries = cluster.bootstrap_entries()
     metadata = raftpb.SnapshotMetadata(
-        conf_state=cluster.conf_state(), index=len(entries), term=FOUNDING_TERM
+        conf_state=cluster.conf_state(), index=len(entries), term=BOOTSTRAP_TERM
     )
     wal = Wal.create(wal_path, cluster.metadata(own.id))
     try:
-        wal.save(raftpb.HardState(term=FOUNDING_TERM), entries)
+        wal.save(raftpb.HardState(term=BOOTSTRAP_TERM), entries)
         wal.save_commit(metadata.index)
         snapshots.save(raftpb.Snapshot(metadata=metadata))
         wal.save_snapshot(metadata.index, metadata.term, metadata.conf_state)

@@ -275,18 +275,18 @@ class _Replay:
     def take(self, record: walpb.Record, path: Path, offset: int, crc: int) -> None:
         """Process the record at ``offset`` in ``path``. ``crc`` is the checksum before it."""
         self._records_in_file += 1
-        place = self._records_in_file
-        if (place == 1) != (record.type == RecordType.CRC):
+        ordinal = self._records_in_file
+        if (ordinal == 1) != (record.type == RecordType.CRC):
             raise ValueError("a checksum record must come first in a file, and only there")
-        if (place == 2) != (record.type == RecordType.METADATA):
+        if (ordinal == 2) != (record.type == RecordType.METADATA):
             raise ValueError("the metadata must come second in a file, and only there")
-        if place > 2 and record.type == RecordType.ENTRY:
+        if ordinal > 2 and record.type == RecordType.ENTRY:
             entry = self._take_entry(record.data)
             if entry is not None and len(record.data) >= LARGE_BYTES:
                 self._leave_on_disk(entry, path, offset, crc)
-        elif place > 2:
+        elif ordinal > 2:
             self._take[record.type](record.data)
-        elif place == 2:
+        elif ordinal == 2:
             self._take_metadata(record.data)
 
     def _take_metadata(self, data: bytes) -> None:

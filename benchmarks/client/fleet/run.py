@@ -78,7 +78,7 @@ class Run:
 
     def __init__(self, policy: str, name: str, fault: Fault, fleet: Fleet) -> None:
         self._policy, self._name, self._fault, self._fleet = policy, name, fault, fleet
-        self._undone_at = fault.at + (fault.duration or 0)
+        self._repaired_at = fault.at + (fault.duration or 0)
         self._began = 0.0
         self._traffic = Traffic(self._now)
         self._clients: list[AsyncClient] = []
@@ -97,7 +97,7 @@ class Run:
         hosts = [cluster.add_host(f"client{number}") for number in range(fleet.clients)]
         tasks = [host.create_task(self._application(cluster)) for host in hosts]
         tasks.append(asyncio.create_task(self._inject(SimulatedFaults(cluster), faulted)))
-        seconds = range(int(self._undone_at + fleet.seconds_after))
+        seconds = range(int(self._repaired_at + fleet.seconds_after))
         held = {name: Counter[int]() for name in urls}
         watching: list[int] = []
         for second in seconds:
@@ -121,8 +121,8 @@ class Run:
             self._policy,
             self._name,
             fleet,
-            struck_at=self._fault.at,
-            undone_at=self._undone_at,
+            injected_at=self._fault.at,
+            repaired_at=self._repaired_at,
             picks=by_second(traffic.picks[urls[name]] for name in order),
             dials=by_second(self.servers[name].dials for name in order),
             held=by_second(held[name] for name in order),
@@ -154,7 +154,7 @@ class Run:
             await asyncio.Event().wait()
 
     async def _inject(self, faults: SimulatedFaults, members: list[str]) -> None:
-        for at, step in ((self._fault.at, faults.inject), (self._undone_at, faults.repair)):
+        for at, step in ((self._fault.at, faults.inject), (self._repaired_at, faults.repair)):
             await asyncio.sleep(at - self._now())
             for member in members:
                 await step(member, self._fault)
@@ -170,8 +170,8 @@ class Outcome:
     policy: str
     fault: str
     fleet: Fleet
-    struck_at: float
-    undone_at: float
+    injected_at: float
+    repaired_at: float
     picks: list[list[int]]
     dials: list[list[int]]
     held: list[list[int]]
@@ -192,22 +192,22 @@ class Outcome:
     @property
     def connections_before(self) -> int:
         """The total number of connections before the fault."""
-        return sum(held[int(self.struck_at) - 1] for held in self.held)
+        return sum(held[int(self.injected_at) - 1] for held in self.held)
 
     @property
     def peak_load(self) -> float:
         """The peak request rate of any member since the fault, relative to an even share."""
-        return max(map(max, self._loads(self.struck_at))) / self.fleet.even_picks
+        return max(map(max, self._loads(self.injected_at))) / self.fleet.even_picks
 
     @property
     def peak_dials_after_recovery(self) -> int:
         """The peak connection attempts per second at the faulted member after it recovers."""
-        return max(self.dials[0][int(self.undone_at) :])
+        return max(self.dials[0][int(self.repaired_at) :])
 
     @property
     def peak_dials_elsewhere(self) -> int:
         """The peak connection attempts per second at any other member since the fault."""
-        return max(max(dials[int(self.struck_at) :]) for dials in self.dials[1:])
+        return max(max(dials[int(self.injected_at) :]) for dials in self.dials[1:])
 
     @property
     def peak_retries(self) -> int:
@@ -216,23 +216,23 @@ class Outcome:
     @property
     def peak_probes_after_recovery(self) -> int:
         """The peak probes per second at the faulted member after it recovers."""
-        return max(self.probes[0][int(self.undone_at) :])
+        return max(self.probes[0][int(self.repaired_at) :])
 
     def rate_before(self, counts: list[list[int]]) -> float:
         """Return the rate over all members in the last 5 s before the fault."""
-        quiet = range(int(self.struck_at) - 5, int(self.struck_at))
+        quiet = range(int(self.injected_at) - 5, int(self.injected_at))
         return sum(member[second] for member in counts for second in quiet) / len(quiet)
 
     @property
     def seconds_until_moved(self) -> int | None:
         """The whole seconds from the fault until its member has no watch left."""
-        during = self.watching[int(self.struck_at) : int(self.undone_at)]
+        during = self.watching[int(self.injected_at) : int(self.repaired_at)]
         return during.index(0) + 1 if 0 in during else None
 
     @property
     def seconds_until_even(self) -> float | None:
         """The seconds from recovery until the load is even, or None if not within the run."""
-        for seconds, (*followers, _) in enumerate(self._loads(self.undone_at)):
+        for seconds, (*followers, _) in enumerate(self._loads(self.repaired_at)):
             even = sum(followers) / len(followers)
             if even and all(abs(each - even) <= EVEN_WITHIN * even for each in followers):
                 return seconds

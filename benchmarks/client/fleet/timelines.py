@@ -57,7 +57,7 @@ def _draw(path: Path, outcomes: Sequence[Outcome], chart: Chart) -> Path:
     figure, rows = plots.grid(len(policies), len(faults), 400, sharex="col", sharey=True)
     for each in outcomes:
         plot = rows[policies.index(each.policy)][faults.index(each.fault)]
-        plot.axvspan(each.struck_at, each.undone_at, color=FAULT, linewidth=0)
+        plot.axvspan(each.injected_at, each.repaired_at, color=FAULT, linewidth=0)
         plots.show_seconds(plot, len(each.retries) - 1)
         plot.yaxis.set_major_formatter("{x:,.0f}")
         chart.draw_panel(plot, each)
@@ -74,7 +74,7 @@ def _picks(plot: Axes, outcome: Outcome) -> None:
     _members(plot, outcome.picks)
     plot.axhline(outcome.fleet.even_picks, color=PALE, linestyle=":", linewidth=1)
     if (seconds := outcome.seconds_until_even) is not None:
-        plot.axvline(outcome.undone_at + seconds, color=TEAL)
+        plot.axvline(outcome.repaired_at + seconds, color=TEAL)
 
 
 def _connections(plot: Axes, outcome: Outcome) -> None:

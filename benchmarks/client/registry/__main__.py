@@ -72,7 +72,7 @@ class Outcome:
 
     curve: Sequence[tuple[float, int]]
     """Seconds since the first member restarted, and the number of up-to-date watchers."""
-    most_empty: int
+    max_empty: int
     seconds: float | None
     """Time until every watcher was up to date; None if that never happened."""
     requests: int
@@ -208,7 +208,7 @@ def table(measured: Mapping[str, Mapping[str, Outcome]]) -> Table:
             f"Restart {scenario}",
             client,
             _converged(outcomes[scenario]),
-            f"{outcomes[scenario].most_empty:,}",
+            f"{outcomes[scenario].max_empty:,}",
             f"{outcomes[scenario].requests:,}",
         )
         for scenario in RESTARTS

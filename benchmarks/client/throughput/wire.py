@@ -22,7 +22,15 @@ from functools import cache
 
 from hpack import Decoder, Encoder
 
-from benchmarks.client.throughput.worker import KEYS, VALUE, Tally, finished, keys_from, send, turns
+from benchmarks.client.throughput.worker import (
+    KEYS,
+    VALUE,
+    TurnResult,
+    finished,
+    keys_from,
+    send,
+    turns,
+)
 from etcd_pinwheel.protos.etcdserverpb import (
     LeaseGrantRequest,
     LeaseKeepAliveRequest,
@@ -238,12 +246,14 @@ class Connection:
             raise UnexpectedResponse(f"{self.calls} responses in {self.reply_bytes} bytes")
 
 
-def take_turn(target: str, operation: str, callers: int, seconds: float, token: str = "") -> Tally:
+def take_turn(
+    target: str, operation: str, callers: int, seconds: float, token: str = ""
+) -> TurnResult:
     """Keep `callers` requests in flight for `seconds`. Each caller sends at least one.
 
     ``token`` is the auth token to send, if any.
     """
-    tally = Tally()
+    tally = TurnResult()
     share = max(1, min(callers // CONNECTIONS, MAX_SENT_BYTES // len(requests(operation)[KEYS[0]])))
     connections: list[Connection] = []
     began, cpu_began = time.perf_counter(), time.process_time()

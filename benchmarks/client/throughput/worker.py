@@ -42,7 +42,7 @@ Operations = dict[str, Operation]
 
 
 @dataclass(slots=True)
-class Tally:
+class TurnResult:
     """The result of one turn."""
 
     calls: int = 0
@@ -259,9 +259,9 @@ ASYNCIO: dict[str, Callable[..., AbstractAsyncContextManager[Operations]]] = {
 # Turns
 
 
-def take_turn(operation: Operation, callers: int, seconds: float) -> Tally:
+def take_turn(operation: Operation, callers: int, seconds: float) -> TurnResult:
     """Send requests from threads as fast as possible for the duration of the turn."""
-    tally = Tally()
+    tally = TurnResult()
     counts = [0] * callers
     start = threading.Barrier(callers + 1)
 
@@ -291,9 +291,9 @@ def take_turn(operation: Operation, callers: int, seconds: float) -> Tally:
     return finished(tally, sum(counts), began, cpu_began)
 
 
-async def take_turn_aio(operation: Operation, callers: int, seconds: float) -> Tally:
+async def take_turn_aio(operation: Operation, callers: int, seconds: float) -> TurnResult:
     """Send requests from tasks as fast as possible for the duration of the turn."""
-    tally = Tally()
+    tally = TurnResult()
 
     async def call(caller: int) -> int:
         calls = 0
@@ -317,7 +317,7 @@ async def take_turn_aio(operation: Operation, callers: int, seconds: float) -> T
     return finished(tally, calls, began, cpu_began)
 
 
-def finished(tally: Tally, calls: int, began: float, cpu_began: float) -> Tally:
+def finished(tally: TurnResult, calls: int, began: float, cpu_began: float) -> TurnResult:
     tally.calls = calls
     tally.seconds = time.perf_counter() - began
     tally.cpu_seconds = time.process_time() - cpu_began

@@ -93,9 +93,9 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def compare(commit: str, plan: Plan, console: Console) -> int:
     """Compare the working tree's server with that of an earlier commit."""
-    with tempfile.TemporaryDirectory() as place:
+    with tempfile.TemporaryDirectory() as directory:
         try:
-            earlier = server_of(commit, Path(place))
+            earlier = server_of(commit, Path(directory))
         except LookupError as error:
             console.print(str(error))
             return 1

@@ -140,7 +140,7 @@ def excerpt(full: Table) -> Table:
 
 def removable(record: Record) -> str:
     """Return whether the new member could be removed again."""
-    return record.undone.partition(":")[0] or "not added"
+    return record.reverted.partition(":")[0] or "not added"
 
 
 def strict_check(record: Record) -> str:
@@ -161,7 +161,7 @@ def details_table(chosen: Sequence[Case], runs: Runs) -> Table:
                     str(record.elections),
                     f"{record.slowest_ms:,.0f}",
                     f"{record.newcomer_bytes / 1e6:,.1f}",
-                    record.undone or f"add rejected: {record.refused}",
+                    record.reverted or f"add rejected: {record.refused}",
                     strict_check(runs[case.name, CHECKED]) if kind == VOTER else "",
                 )
             )

@@ -47,7 +47,7 @@ class Record:
     newcomer_bytes: int = 0
     refused: str = ""
     """The error message, if the cluster rejected the new member."""
-    undone: str = ""
+    reverted: str = ""
     """The result of removing the new member: "yes", or "no" with the reason."""
 
     @property
@@ -167,9 +167,9 @@ class Testbed:
                 except EtcdError as error:
                     reasons.append(_reason(error))
                 else:
-                    self.record.undone = "yes"
+                    self.record.reverted = "yes"
                     return
-        self.record.undone = f"no: {reasons[0]}" if reasons else "no"
+        self.record.reverted = f"no: {reasons[0]}" if reasons else "no"
 
     def _voters(self) -> list[str]:
         return [

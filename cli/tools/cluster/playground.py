@@ -134,7 +134,7 @@ class Playground:
         seconds = SETTLE_SECONDS if has_quorum(self.members()) else NO_QUORUM_SECONDS
         pending = [member for member in members if not member.is_ready_in(seconds)]
         if exited := next((member for member in pending if not member.is_alive), None):
-            raise exited.given_up("exited")
+            raise exited.startup_error("exited")
         names = ", ".join(member.name for member in pending)
         return f"Started, but waiting for a leader: {names}." if pending else ""
 

@@ -25,7 +25,7 @@ async def responses(
     source = ServerStreamSource(core.caller, rpc, endpoint, timeout)
     while True:
         attempt = ServerStreamAttempt(core.caller, rpc)
-        subchannel = await core.run(source.place(attempt))
+        subchannel = await core.run(source.pick(attempt))
         failed: AttemptFailed | None = None
         loop = asyncio.get_running_loop()
         timer = loop.call_later(source.begin_seconds, attempt.cancel_unless_begun)

@@ -34,7 +34,7 @@ from ...recipes.mirroring.copying import (
     Route,
     Write,
     in_parts,
-    most_nested,
+    max_nested,
     nested,
 )
 from ...recipes.mirroring.progress import (
@@ -45,7 +45,7 @@ from ...recipes.mirroring.progress import (
     overlapping,
     progress_key,
 )
-from ...recipes.mirroring.takeover import Destination, Source, interference, obstacle
+from ...recipes.mirroring.takeover import Destination, Source, interference, rejection_reason
 from ...results import KeyValue, RangeResult
 from ..kv import AsyncKV
 from ..lease import AsyncLeases
@@ -118,7 +118,7 @@ class AsyncMirrorCopy:
             is_lost = await self._is_compacted(source, found.revision + 1, facts.revision)
             facts = facts._replace(has_compacted=is_lost)
         there = await self._contents(mirrors.revision)
-        reason = obstacle(found, self._revision, self._route.prefix, facts, there)
+        reason = rejection_reason(found, self._revision, self._route.prefix, facts, there)
         if found is None and start_revision:
             reason = ""
         if reason and not overwrite:
@@ -133,11 +133,11 @@ class AsyncMirrorCopy:
             if not start_revision:
                 begun = replace(begun, **MirrorProgress.restart(facts.revision, now))
             else:
-                await self._check_is_there(source, start_revision, facts.revision)
+                await self._check_revision_exists(source, start_revision, facts.revision)
                 begun = replace(begun, revision=start_revision - 1, keys=UNCOUNTED)
         await self._claim(found, begun)
 
-    async def _check_is_there(self, source: AsyncKV, revision: int, latest: int) -> None:
+    async def _check_revision_exists(self, source: AsyncKV, revision: int, latest: int) -> None:
         """Raise Compacted or FutureRevision if the source cannot replay from ``revision``."""
         if revision != latest + 1:
             await source.count(self._route.prefix or b"\0", revision=revision)
@@ -145,7 +145,7 @@ class AsyncMirrorCopy:
     async def _is_compacted(self, source: AsyncKV, revision: int, latest: int) -> bool:
         """Return whether the source has compacted any change at or after ``revision``."""
         try:
-            await self._check_is_there(source, revision, latest)
+            await self._check_revision_exists(source, revision, latest)
         except Compacted:
             return True
         return False
@@ -287,7 +287,7 @@ class AsyncMirrorCopy:
         then = replace(self.progress, number=next(self._numbers), **progress)
         value = then.to_bytes()
         while True:
-            if len(writes) > most_nested(self._max_ops - 1):
+            if len(writes) > max_nested(self._max_ops - 1):
                 raise RequestTooLarge(TOO_MANY_OPS.text, code=TOO_MANY_OPS.code, rpc=KV_TXN.path)
             ops = nested([self._route.op(write) for write in writes], self._max_ops - 1)
             txn = (

@@ -88,8 +88,8 @@ class AsyncRegistration:
     @property
     def registered(self) -> bool:
         """Whether the instance is discoverable, as far as this client knows."""
-        is_there = self._presence.is_settled and bool(self._presence._written)
-        return is_there and self._is_wanted and not self._core.is_forked
+        exists = self._presence.is_settled and bool(self._presence._written)
+        return exists and self._is_wanted and not self._core.is_forked
 
     @property
     def last_error(self) -> str:

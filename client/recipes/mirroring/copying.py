@@ -188,7 +188,7 @@ def nested(ops: Sequence[Op | Txn], max_ops: int) -> Sequence[Op | Txn]:
 
     etcd allows 128 operations per transaction, and a nested transaction gets whatever the outer one
     leaves unused. 64 outer entries thus hold 4,096 operations, or more with deeper nesting, all in
-    one revision. ``ops`` must not be longer than :func:`most_nested` allows.
+    one revision. ``ops`` must not be longer than :func:`max_nested` allows.
     """
     if len(ops) <= max_ops:
         return ops
@@ -198,7 +198,7 @@ def nested(ops: Sequence[Op | Txn], max_ops: int) -> Sequence[Op | Txn]:
     return [Txn().then(*nested(group, max_ops - outside)) for group in groups]
 
 
-def most_nested(max_ops: int) -> int:
+def max_nested(max_ops: int) -> int:
     """Return the maximum number of operations that :func:`nested` accepts."""
     outside = max_ops // 2
-    return max(max_ops, outside * most_nested(max_ops - outside)) if outside > 1 else max_ops
+    return max(max_ops, outside * max_nested(max_ops - outside)) if outside > 1 else max_ops

@@ -31,7 +31,7 @@ class Destination(NamedTuple):
     """The most recently modified key."""
 
 
-def obstacle(
+def rejection_reason(
     found: MirrorProgress | None,
     written_at: int,
     prefix: bytes,

@@ -39,7 +39,7 @@ def _responses(
     source = ServerStreamSource(core.caller, rpc, endpoint, timeout)
     while True:
         attempt = ServerStreamAttempt(core.caller, rpc)
-        subchannel = core.run(source.place(attempt))
+        subchannel = core.run(source.pick(attempt))
         failed: AttemptFailed | None = None
         timer = Timer(wait_seconds(source.begin_seconds), attempt.cancel_unless_begun)
         try:

@@ -35,7 +35,7 @@ from ...recipes.mirroring.copying import (
     Route,
     Write,
     in_parts,
-    most_nested,
+    max_nested,
     nested,
 )
 from ...recipes.mirroring.progress import (
@@ -46,7 +46,7 @@ from ...recipes.mirroring.progress import (
     overlapping,
     progress_key,
 )
-from ...recipes.mirroring.takeover import Destination, Source, interference, obstacle
+from ...recipes.mirroring.takeover import Destination, Source, interference, rejection_reason
 from ...results import KeyValue, RangeResult
 from ..kv import KV
 from ..lease import Leases
@@ -119,7 +119,7 @@ class MirrorCopy:
             is_lost = self._is_compacted(source, found.revision + 1, facts.revision)
             facts = facts._replace(has_compacted=is_lost)
         there = self._contents(mirrors.revision)
-        reason = obstacle(found, self._revision, self._route.prefix, facts, there)
+        reason = rejection_reason(found, self._revision, self._route.prefix, facts, there)
         if found is None and start_revision:
             reason = ""
         if reason and not overwrite:
@@ -134,11 +134,11 @@ class MirrorCopy:
             if not start_revision:
                 begun = replace(begun, **MirrorProgress.restart(facts.revision, now))
             else:
-                self._check_is_there(source, start_revision, facts.revision)
+                self._check_revision_exists(source, start_revision, facts.revision)
                 begun = replace(begun, revision=start_revision - 1, keys=UNCOUNTED)
         self._claim(found, begun)
 
-    def _check_is_there(self, source: KV, revision: int, latest: int) -> None:
+    def _check_revision_exists(self, source: KV, revision: int, latest: int) -> None:
         """Raise Compacted or FutureRevision if the source cannot replay from ``revision``."""
         if revision != latest + 1:
             source.count(self._route.prefix or b"\0", revision=revision)
@@ -146,7 +146,7 @@ class MirrorCopy:
     def _is_compacted(self, source: KV, revision: int, latest: int) -> bool:
         """Return whether the source has compacted any change at or after ``revision``."""
         try:
-            self._check_is_there(source, revision, latest)
+            self._check_revision_exists(source, revision, latest)
         except Compacted:
             return True
         return False
@@ -288,7 +288,7 @@ class MirrorCopy:
         then = replace(self.progress, number=next(self._numbers), **progress)
         value = then.to_bytes()
         while True:
-            if len(writes) > most_nested(self._max_ops - 1):
+            if len(writes) > max_nested(self._max_ops - 1):
                 raise RequestTooLarge(TOO_MANY_OPS.text, code=TOO_MANY_OPS.code, rpc=KV_TXN.path)
             ops = nested([self._route.op(write) for write in writes], self._max_ops - 1)
             txn = (

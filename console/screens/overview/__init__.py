@@ -15,7 +15,7 @@ from ...sources.diagnostics import Diagnostics
 from ...sources.members import Members
 from ...view_context import ViewContext
 from . import actions, maintenance
-from .diagram import diagram
+from .diagram import diagram_of
 from .failure_simulation import consequence, without
 from .findings import findings_json, updated
 from .headline import Headline, headline, past_headline
@@ -43,7 +43,7 @@ async def view(context: ViewContext, thing: str) -> View:
     stopped = [each.name for each in members if each.name in thing.split(",")]
     return health | {
         "quorum": quorum_of(members),
-        "picture": diagram(members, stopped, has_alarm=bool(health.get("alarms"))),
+        "picture": diagram_of(members, stopped, has_alarm=bool(health.get("alarms"))),
         "stopped": stopped,
         "then": _simulation_result(members, stopped),
         "ifs": [(each.name, _style(each), consequence(members, [each.name])) for each in members],

@@ -35,7 +35,7 @@ class Diagram:
     """Empty if there is no leader or it is unknown."""
 
 
-def diagram(
+def diagram_of(
     members: Sequence[MemberState], stopped: Collection[str], *, has_alarm: bool = False
 ) -> Diagram:
     """Return the diagram, simulating the failure of the ``stopped`` members.

@@ -50,7 +50,7 @@ def updated(
             url: why for url, why in observations.unreachable.items() if url not in ignored
         },
         alarms=alarms_of(statuses) if statuses else observations.alarms,
-        read_trouble="" if has_leader else observations.read_trouble,
+        read_error="" if has_leader else observations.read_error,
     )
 
 
@@ -65,7 +65,7 @@ def _facts(
             return facts
         return EndpointFacts(report.endpoint, report.error)
     if has_leader or not facts.is_leaderless:
-        facts = replace(facts, trouble="", cause=None)
+        facts = replace(facts, error="", cause=None)
     if report.status is None:
         return replace(facts, is_for_root=True)
     return replace(facts, status=report.status)

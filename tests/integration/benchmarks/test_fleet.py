@@ -55,7 +55,7 @@ def test_only_pinned_single_has_one_connection(policy):
 @pytest.mark.parametrize("policy", BUILT_IN)
 def test_only_pinned_policies_do_not_return_to_a_restarted_member(policy):
     found = outcome(policy, "restart")
-    assert any(found.picks[0][int(found.undone_at) :]) != policy.startswith("pinned")
+    assert any(found.picks[0][int(found.repaired_at) :]) != policy.startswith("pinned")
 
 
 def test_health_aware_fails_fewer_requests_than_round_robin_in_a_partition():

@@ -21,13 +21,13 @@ def test_a_founder_waits_for_its_own_cluster(binary: Path | None) -> None:
         own, others = ((each.numbers[0], each.numbers[1]) for each in ports)
         both = f"a=http://127.0.0.1:{own[1]},b=http://127.0.0.1:{others[1]}"
         token = "--initial-cluster-token=new"
-        founder = LocalMember(token, name="a", ports=own, cluster=both, binary=binary)
-        closing.callback(founder.close)
+        initial_member = LocalMember(token, name="a", ports=own, cluster=both, binary=binary)
+        closing.callback(initial_member.close)
         with LocalMember(name="b", ports=others, binary=binary):
-            founder.launch()
-            eventually(lambda: "cluster ID mismatch" in founder.output)
-            assert founder.is_alive
+            initial_member.launch()
+            eventually(lambda: "cluster ID mismatch" in initial_member.output)
+            assert initial_member.is_alive
         successor = LocalMember(token, name="b", ports=others, cluster=both, binary=binary)
         closing.callback(successor.close)
         successor.start()
-        founder.wait_until_ready()
+        initial_member.wait_until_ready()

@@ -94,12 +94,12 @@ def test_catching_up_during_writes(pair: Pair) -> None:
         for outcome in [side.begin(rpcs.KV_PUT, request) for request in puts]:
             assert outcome().status == "OK"
 
-    def is_there(stream: Any) -> bool:
+    def has_arrived(stream: Any) -> bool:
         return sum(len(reply.events) for reply in stream.replies) >= 1001
 
     seen = []
     for stream in streams:
-        assert stream.wait_for(is_there, pair.settle_seconds)
+        assert stream.wait_for(has_arrived, pair.settle_seconds)
         seen.append([event.kv.mod_revision for reply in stream.replies for event in reply.events])
         assert all(r.header.revision >= e.kv.mod_revision for r in stream.replies for e in r.events)
         stream.close()

@@ -194,7 +194,7 @@ def test_a_learner_on_the_leaders_side_of_a_partition_costs_no_quorum(newest, is
     case = next(each for each in CASES if each.name == "2 + 2")
     programs = (newest, None) if is_in_etcd else (None, newest)
     record = run(case, LEARNER, *programs)
-    assert (record.undone, record.elections > 0) == ("yes", True)
+    assert (record.reverted, record.elections > 0) == ("yes", True)
 
 
 def test_a_second_voter_of_the_other_kind_brings_the_quorum_back(newest):

@@ -18,7 +18,7 @@ def run(name, fleet, policy="health_aware"):
 
 
 def failures_after(found, seconds):
-    return sum(found.failures[int(found.undone_at + seconds) :])
+    return sum(found.failures[int(found.repaired_at + seconds) :])
 
 
 @pytest.mark.parametrize("fault", ["restart", "partition from peers"])
@@ -33,7 +33,7 @@ def test_a_recovered_member_gets_few_probes_and_its_share_of_requests(fault):
 @pytest.mark.parametrize("fault", ["partition from clients", "partition from peers"])
 def test_each_client_learns_of_a_fault_from_one_or_two_requests(fault):
     found = run(fault, Fleet(clients=300, slowness=1, seed=7, seconds_after=5))
-    lost = found.picks[0][int(found.struck_at) + 1 : int(found.undone_at)]
+    lost = found.picks[0][int(found.injected_at) + 1 : int(found.repaired_at)]
     assert sum(lost) < 1.5 * found.fleet.clients
     assert lost[-1] < 0.25 * found.fleet.even_picks
 

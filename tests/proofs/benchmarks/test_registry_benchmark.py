@@ -15,4 +15,4 @@ def test_a_small_run() -> None:
         [sys.executable, "-m", "benchmarks.client.registry.pinwheel_worker"], 4 * SERVICES
     )
     assert all(outcome.seconds for outcome in found.values())
-    assert all(outcome.most_empty == 0 for outcome in found.values())
+    assert all(outcome.max_empty == 0 for outcome in found.values())

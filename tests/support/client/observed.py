@@ -35,8 +35,8 @@ def endpoint(number, **facts):
     )
 
 
-def silent(number, trouble="Connection refused", cause=ConnectCause.REFUSED, **facts):
-    return EndpointFacts(f"http://10.0.0.{number}:2379", trouble, cause, **facts)
+def silent(number, error="Connection refused", cause=ConnectCause.REFUSED, **facts):
+    return EndpointFacts(f"http://10.0.0.{number}:2379", error, cause, **facts)
 
 
 def member(number, **facts):

@@ -28,7 +28,7 @@ from etcd_pinwheel.server_stub.cluster.membership import Cluster, ClusterMember
 from etcd_pinwheel.server_stub.lease.lessor import Lessor
 from etcd_pinwheel.server_stub.member.joining import (
     JoinRefused,
-    refuse_founding_twice,
+    reject_second_bootstrap,
     take_identity,
 )
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
@@ -80,29 +80,29 @@ def boot(world: World, member_id: int, disk: Disk) -> Parts:
     Raises :class:`StartRefused`, or the WAL's error for damage that no crash can cause.
     """
     directory = disk.path / "wal"
-    founding = founding_cluster(world.founders)
+    bootstrapping = initial_cluster(world.initial_members)
     if not directory.exists():
-        _check_first_start(world, member_id, founding)
+        _check_first_start(world, member_id, bootstrapping)
         disk.path.mkdir(exist_ok=True)
-        metadata = founding.metadata(member_id)
+        metadata = bootstrapping.metadata(member_id)
         options = {"segment_bytes": world.profile.segment_bytes, "segment_type": disk.segment_type}
         Wal.create(directory, metadata, **options).close()  # type: ignore[arg-type]
     wal, contents, start = _open_log(world, disk)
-    if not contents.entries and start == (0, 0) and member_id in world.founders:
-        contents.entries = founding.bootstrap_entries()
+    if not contents.entries and start == (0, 0) and member_id in world.initial_members:
+        contents.entries = bootstrapping.bootstrap_entries()
         contents.hard_state = raftpb.HardState(term=1, commit=len(contents.entries))
         world.rules.durable[member_id].may_save(contents.entries)
         wal.save(contents.hard_state, contents.entries)
     return _assemble(world, member_id, disk, wal, contents, start)
 
 
-def _check_first_start(world: World, member_id: int, founding: Cluster) -> None:
+def _check_first_start(world: World, member_id: int, bootstrapping: Cluster) -> None:
     """Raise :class:`StartRefused` if the peers say that a member with an empty disk is not new."""
     infos = world.cluster_infos(member_id)
     try:
-        if member_id in world.founders:
+        if member_id in world.initial_members:
             for info in infos:
-                refuse_founding_twice(founding, member_of(member_id), info)
+                reject_second_bootstrap(bootstrapping, member_of(member_id), info)
         else:
             if not infos:
                 raise StartRefused("no member can be asked about the cluster")
@@ -114,9 +114,9 @@ def _check_first_start(world: World, member_id: int, founding: Cluster) -> None:
         raise StartRefused(str(refused)) from refused
 
 
-def founding_cluster(founders: tuple[int, ...]) -> Cluster:
+def initial_cluster(initial_members: tuple[int, ...]) -> Cluster:
     """Return the initial cluster."""
-    return Cluster(CLUSTER_ID, tuple(member_of(each) for each in founders))
+    return Cluster(CLUSTER_ID, tuple(member_of(each) for each in initial_members))
 
 
 def _open_log(world: World, disk: Disk) -> tuple[Wal, WalContents, tuple[int, int]]:

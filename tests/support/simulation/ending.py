@@ -182,14 +182,14 @@ def _compare_access(world: World, member: Member) -> None:
 
 def _compare_watches(world: World) -> None:
     """Check that every watch has received all events."""
-    standing = _current_members(world)
+    current_members = _current_members(world)
     for watcher in world.watchers:
-        if watcher.member not in standing:
+        if watcher.member not in current_members:
             watcher.moves()
         missed: int | None = None
         for _ in range(5):  # time to start, get the compaction error and restart
             watcher.look()
-            for member in standing:
+            for member in current_members:
                 while member.parts.store.sync_watchers():
                     pass
             missed = world.ledger.model.next_change(watcher.key, watcher.seen)

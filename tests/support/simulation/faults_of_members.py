@@ -77,7 +77,7 @@ def commit_index_of_changes_forgotten(patch: Patch) -> None:
 
 def empty_disk_with_an_old_id(patch: Patch) -> None:
     """A member that has lost its disk restarts as if it were new (RethinkDB)."""
-    patch(booting, "refuse_founding_twice", lambda *_: None)
+    patch(booting, "reject_second_bootstrap", lambda *_: None)
     patch(booting, "take_identity", lambda *_: None)
 
 

@@ -12,7 +12,7 @@ from etcd_pinwheel.server_stub.peers.wire import Encoder, decode
 from etcd_pinwheel.server_stub.raft.messages import Message
 
 from .administrator import Administrator
-from .booting import CLUSTER_ID, founding_cluster
+from .booting import CLUSTER_ID, initial_cluster
 from .clock import Clock
 from .configs import Configuration
 from .disk import CrashingBackend, Disk
@@ -48,7 +48,7 @@ class World:
         self.network.message_faults = profile.message_faults
         self.ledger = Ledger()
         self.rules = Rules(self.ledger)
-        self.founders = tuple(range(1, profile.voters + 1))
+        self.initial_members = tuple(range(1, profile.voters + 1))
         self.members: dict[int, Member] = {}
         self.wiped: set[int] = set()
         self.clients_run = True
@@ -67,7 +67,7 @@ class World:
     def begin(self) -> None:
         """Start the initial members, the clients and the faults."""
         random = self.random
-        for each in self.founders:
+        for each in self.initial_members:
             self.add(each)
             self.clock.after(random.random() * 0.1, self.members[each].start)
         for caller in (*self.clients, *self.watchers):
@@ -95,8 +95,8 @@ class World:
     def _listed_by(self, member: Member) -> tuple[ClusterMember, ...]:
         """Return a member's member list, which is the initial one until it has applied that."""
         parts = member.parts
-        if parts.applier.index < len(self.founders):
-            return founding_cluster(self.founders).members
+        if parts.applier.index < len(self.initial_members):
+            return initial_cluster(self.initial_members).members
         return parts.membership.cluster.members
 
     def crashed(self, member: Member) -> None:
@@ -119,13 +119,13 @@ class World:
     def configuration(self) -> Configuration:
         """Return the newest configuration that any member has applied."""
         return self.rules.configs.newest() or Configuration(
-            frozenset(self.founders), frozenset(), frozenset()
+            frozenset(self.initial_members), frozenset(), frozenset()
         )
 
     def serving(self) -> list[int]:
         """Return the members that a client may call."""
         voters = sorted(self.configuration().voters - self.wiped)
-        return voters or list(self.founders)
+        return voters or list(self.initial_members)
 
     def new_request_id(self) -> int:
         """Return a unique id for a request or a lease."""

@@ -112,8 +112,8 @@ class Contract(RuleBasedStateMachine):
     def standings_match_the_endpoints_and_connections(self) -> None:
         standings = self.driver.balancer.standings(self.driver.now)
         assert set(standings) == set(self.driver.endpoints)
-        for endpoint, standing in standings.items():
-            assert standing.connected == (endpoint in self.driver.connected)
+        for endpoint, status in standings.items():
+            assert status.connected == (endpoint in self.driver.connected)
 
     @invariant()
     def some_endpoint_is_picked(self) -> None:
@@ -138,7 +138,7 @@ class Contract(RuleBasedStateMachine):
             driver.answer_probes()
             driver.sleep_until_woken()
         standings = driver.balancer.standings(driver.now)
-        eligible = {each for each, standing in standings.items() if standing.eligible}
+        eligible = {each for each, status in standings.items() if status.eligible}
         if self.policy in SPREADING:
             assert eligible == set(driver.endpoints)
             driver.pass_time(60.0)

@@ -69,16 +69,16 @@ def test_without_a_connection_there_is_no_address() -> None:
         assert balancer.pick(need, 0.0) is None
     balancer.update(Disconnected(A, "refused"), 0.0)
     assert pick(balancer) is None
-    assert not any(standing.eligible for standing in balancer.standings(0.0).values())
+    assert not any(status.eligible for status in balancer.standings(0.0).values())
 
 
 def test_the_first_to_connect_is_the_pin_and_later_ones_are_only_recorded() -> None:
     balancer = over(B, A, C)
     assert {pick(balancer) for _ in range(20)} == {B}
     standings = balancer.standings(0.0)
-    assert [each for each, standing in standings.items() if standing.pinned] == [B]
-    assert [each for each, standing in standings.items() if standing.eligible] == [B]
-    assert all(standing.connected for standing in standings.values())
+    assert [each for each, status in standings.items() if status.pinned] == [B]
+    assert [each for each, status in standings.items() if status.eligible] == [B]
+    assert all(status.connected for status in standings.values())
 
 
 def test_every_call_goes_to_the_pin() -> None:
@@ -142,7 +142,7 @@ def test_the_same_endpoints_again_change_nothing() -> None:
     assert pick(balancer) == A
     assert balancer.update(EndpointsChanged((B, A)), 0.0) == [Connect(B), Connect(A)]
     assert pick(balancer) == A
-    assert all(standing.connected for standing in balancer.standings(0.0).values())
+    assert all(status.connected for status in balancer.standings(0.0).values())
 
 
 def test_a_removed_pin_has_no_successor_if_no_other_is_connected() -> None:

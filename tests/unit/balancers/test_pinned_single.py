@@ -77,7 +77,7 @@ class Stage:
     @property
     def unhealthy(self) -> set[str]:
         standings = self.balancer.standings(self.now)
-        return {each for each, standing in standings.items() if standing.ejected_until is not None}
+        return {each for each, status in standings.items() if status.ejected_until is not None}
 
 
 def pinned(*endpoints: str, **options: float) -> Stage:
@@ -101,10 +101,10 @@ def test_the_first_to_connect_is_pinned_and_the_others_are_closed() -> None:
     stage = Stage(A, B, C)
     assert stage.up(B) == [close(A), close(C)]
     assert stage.pin == B
-    standing = stage.balancer.standings(stage.now)[B]
-    assert standing.pinned
-    assert standing.connected
-    assert standing.eligible
+    status = stage.balancer.standings(stage.now)[B]
+    assert status.pinned
+    assert status.connected
+    assert status.eligible
 
 
 def test_others_that_connect_later_are_ignored() -> None:
@@ -428,7 +428,7 @@ def test_an_endpoint_counts_as_closed_once_the_close_is_requested() -> None:
 
     def connected() -> set[str]:
         standings = stage.balancer.standings(stage.now)
-        return {each for each, standing in standings.items() if standing.connected}
+        return {each for each, status in standings.items() if status.connected}
 
     stage = refused(age=0.0)
     stage.up(C)

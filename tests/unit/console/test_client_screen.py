@@ -18,8 +18,8 @@ from etcd_pinwheel.console.sources.endpoints import state_of
 READY, FAILING = ConnectivityState.READY, ConnectivityState.FAILING
 
 
-def endpoint(state=READY, reason="", *, eligible=False, **standing):
-    known = EndpointStatus(connected=state is READY, eligible=eligible, **standing)
+def endpoint(state=READY, reason="", *, eligible=False, **status):
+    known = EndpointStatus(connected=state is READY, eligible=eligible, **status)
     return EndpointView("http://10.0.0.1:2379", state, reason, 5, 1, 0, known)
 
 

@@ -39,8 +39,8 @@ def test_a_failed_member_is_reported_once_even_before_the_doctor_runs():
 
 
 def test_a_newer_status_clears_outdated_findings():
-    down = EndpointFacts(CEDAR.client_urls[0], trouble="Connection refused")
-    seen = Observations([down], MEMBERS, read_trouble="timed out")
+    down = EndpointFacts(CEDAR.client_urls[0], error="Connection refused")
+    seen = Observations([down], MEMBERS, read_error="timed out")
     assert findings(seen, *map(report, MEMBERS)) == []
 
 

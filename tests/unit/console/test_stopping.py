@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcd_pinwheel.console.screens.overview.diagram import diagram
+from etcd_pinwheel.console.screens.overview.diagram import diagram_of
 from etcd_pinwheel.console.screens.overview.failure_simulation import consequence, without
 from tests.support.console.member_answers import cluster
 
@@ -47,7 +47,7 @@ def test_failure_tolerance(members, spare):
 
 
 def test_the_diagram_shows_the_next_leader_and_the_remaining_members():
-    diagram = diagram(cluster("Lfb"), ["alder"])
+    diagram = diagram_of(cluster("Lfb"), ["alder"])
     assert diagram.leader == "birch"
     assert [(each.is_here, each.leads, each.behind) for each in diagram.members] == [
         (False, False, 0),
@@ -57,7 +57,7 @@ def test_the_diagram_shows_the_next_leader_and_the_remaining_members():
 
 
 def test_the_diagram_shows_lost_quorum():
-    diagram = diagram(cluster("Lfd"), ["alder"])
+    diagram = diagram_of(cluster("Lfd"), ["alder"])
     assert (diagram.works, diagram.leader) == (False, "")
     assert [each.what for each in diagram.members] == [
         ["overview.is-stopped"],
@@ -68,7 +68,7 @@ def test_the_diagram_shows_lost_quorum():
 
 @pytest.mark.parametrize("stopped", [[], ["birch"]])
 def test_the_real_leader_is_drawn_first(stopped):
-    diagram = diagram(cluster("fLf"), stopped)
+    diagram = diagram_of(cluster("fLf"), stopped)
     assert [each.name for each in diagram.members] == ["birch", "alder", "cedar"]
 
 
@@ -77,5 +77,5 @@ def test_a_partitioned_member_does_not_count_toward_quorum():
 
 
 def test_the_diagram_shows_rejected_writes_under_an_alarm():
-    diagram = diagram(cluster("Lff"), [], has_alarm=True)
+    diagram = diagram_of(cluster("Lff"), [], has_alarm=True)
     assert (diagram.works, diagram.leader) == (False, "alder")

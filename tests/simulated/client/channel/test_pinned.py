@@ -104,6 +104,6 @@ async def test_calls_and_watches_leave_a_killed_pin(cluster, connect, policy):
         assert pinned(cluster, client) in others(cluster, member)
         await client.put("k", "new", timeout=PROMPT)
         assert (await watch.next_event(PROMPT)).value == b"new"
-    standing = view_of(client, member).status
-    assert not standing.connected
-    assert (standing.ejected_until is not None) == (policy == "pinned_single")
+    status = view_of(client, member).status
+    assert not status.connected
+    assert (status.ejected_until is not None) == (policy == "pinned_single")

@@ -300,7 +300,7 @@ def test_a_user_who_lacks_the_root_role():
 
 
 def test_reads_that_fail():
-    severity, text = only(seen(read_trouble="etcdserver: request timed out"))
+    severity, text = only(seen(read_error="etcdserver: request timed out"))
     assert severity is Severity.PROBLEM
     assert text.startswith("No key can be read. A linearizable read failed: etcdserver: r")
 

@@ -110,9 +110,9 @@ DIAGNOSES = [
 
 @pytest.mark.parametrize(("code", "text", "cause", "error"), DIAGNOSES)
 def test_diagnosis(code: Code, text: str, cause: Cause, error: type[CallError]) -> None:
-    trouble = classify(AttemptFailed(code, text), time_left=True)
-    assert trouble.cause is cause
-    assert error_class(trouble) is error
+    classified = classify(AttemptFailed(code, text), time_left=True)
+    assert classified.cause is cause
+    assert error_class(classified) is error
 
 
 # What an unknown text means, by its code; an unknown code arrives as UNKNOWN
@@ -139,17 +139,17 @@ DEFAULTS = {
 @pytest.mark.parametrize("text", ["an unknown text", ""])
 @pytest.mark.parametrize("code", [code for code in Code if code.name != "OK"])
 def test_the_default_of_a_text_that_nobody_knows(code: Code, text: str) -> None:
-    trouble = classify(AttemptFailed(code, text), time_left=True)
-    assert trouble.cause is DEFAULTS[code]
-    assert issubclass(error_class(trouble), OutcomeUnknown) == trouble.may_have_been_applied
+    classified = classify(AttemptFailed(code, text), time_left=True)
+    assert classified.cause is DEFAULTS[code]
+    assert issubclass(error_class(classified), OutcomeUnknown) == classified.may_have_been_applied
 
 
 @pytest.mark.parametrize(("code", "text", "cause", "error"), DIAGNOSES)
 def test_the_error_says_what_the_diagnosis_does(
     code: Code, text: str, cause: Cause, error: type[CallError]
 ) -> None:
-    trouble = classify(AttemptFailed(code, text), time_left=True)
-    assert issubclass(error, OutcomeUnknown) == trouble.may_have_been_applied
+    classified = classify(AttemptFailed(code, text), time_left=True)
+    assert issubclass(error, OutcomeUnknown) == classified.may_have_been_applied
 
 
 RESET = "Stream removed (RST_STREAM (Received RST_STREAM with error code 8))"
@@ -168,9 +168,9 @@ RESET = "Stream removed (RST_STREAM (Received RST_STREAM with error code 8))"
     ],
 )
 def test_a_passed_deadline_gives_one_error_whichever_side_notices_it(failed):
-    trouble = classify(failed, time_left=False)
-    assert (trouble.cause, trouble.text) == (Cause.DEADLINE_EXCEEDED, "Deadline Exceeded")
-    assert error_class(trouble) is TimedOut
+    classified = classify(failed, time_left=False)
+    assert (classified.cause, classified.text) == (Cause.DEADLINE_EXCEEDED, "Deadline Exceeded")
+    assert error_class(classified) is TimedOut
     assert classify(failed, time_left=True).cause is not Cause.DEADLINE_EXCEEDED
 
 
@@ -202,22 +202,22 @@ def test_a_member_that_ran_out_of_time_counts_as_timed_out_for_balancers() -> No
 @pytest.mark.parametrize("row", table.BY_TEXT.values(), ids=lambda row: row.text)
 def test_every_row_of_the_table_of_refusals_is_diagnosed(row: table.Refusal) -> None:
     failed = AttemptFailed(row.wire_code, row.text)
-    trouble = classify(failed, time_left=True)
-    assert trouble.code is row.code
-    assert trouble.cause not in {Cause.NOT_SENT, Cause.BROKEN, Cause.UNKNOWN_ERROR}
-    assert trouble.may_have_been_applied == (row in POSSIBLY_APPLIED)
-    error = error_class(trouble)
-    assert issubclass(error, OutcomeUnknown) == trouble.may_have_been_applied
-    assert issubclass(error, Refused) != trouble.may_have_been_applied
+    classified = classify(failed, time_left=True)
+    assert classified.code is row.code
+    assert classified.cause not in {Cause.NOT_SENT, Cause.BROKEN, Cause.UNKNOWN_ERROR}
+    assert classified.may_have_been_applied == (row in POSSIBLY_APPLIED)
+    error = error_class(classified)
+    assert issubclass(error, OutcomeUnknown) == classified.may_have_been_applied
+    assert issubclass(error, Refused) != classified.may_have_been_applied
 
 
 @pytest.mark.parametrize(("rpc", "row"), POSSIBLY_APPLIED_BY)
 def test_a_refusal_is_none_for_the_rpc_that_may_have_been_carried_out(
     rpc: Rpc[Any, Any], row: table.Refusal
 ) -> None:
-    trouble = classify(AttemptFailed(row.wire_code, row.text), time_left=True, rpc=rpc)
-    assert trouble.may_have_been_applied
-    assert issubclass(error_class(trouble), OutcomeUnknown)
+    classified = classify(AttemptFailed(row.wire_code, row.text), time_left=True, rpc=rpc)
+    assert classified.may_have_been_applied
+    assert issubclass(error_class(classified), OutcomeUnknown)
 
 
 def test_the_table_has_a_row_for_every_cause() -> None:

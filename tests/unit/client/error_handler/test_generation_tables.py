@@ -137,8 +137,8 @@ def judged(
 ) -> Row:
     """The verdicts on an RPC's failure, were it repeatable and were it not."""
     errors = BUILT_IN[policy].table
-    trouble = classify(failed, time_left=time_left)
-    repeatable, other = (errors.judge(trouble, rpc, kind) for kind in Idempotency)
+    classified = classify(failed, time_left=time_left)
+    repeatable, other = (errors.judge(classified, rpc, kind) for kind in Idempotency)
     return repeatable, other
 
 
@@ -227,9 +227,11 @@ def test_every_verdict_on_whatever_may_come_is_one(policy: str) -> None:
     """The stated default of all: there is a verdict, and it is to tell the caller about a write."""
     for code in Code:
         for text in ("", "nobody has ever said this", "etcdserver: nor this"):
-            trouble = classify(AttemptFailed(code, text), time_left=True)
+            classified = classify(AttemptFailed(code, text), time_left=True)
             for rpc in UNARY:
-                assert BUILT_IN[policy].table.judge(trouble, rpc, Idempotency.NON_IDEMPOTENT) in {
+                assert BUILT_IN[policy].table.judge(
+                    classified, rpc, Idempotency.NON_IDEMPOTENT
+                ) in {
                     RETURN,
                     SWITCH_RETURN,
                 }
@@ -265,9 +267,9 @@ def test_rule_1_no_generation_repeats_a_write_that_may_have_been_applied(
     failure: tuple[Code, str], policy: str
 ) -> None:
     for time_left in (True, False):
-        trouble = classify(AttemptFailed(*failure), time_left=time_left)
-        verdict = BUILT_IN[policy].table.judge(trouble, rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT)
-        if trouble.may_have_been_applied:
+        classified = classify(AttemptFailed(*failure), time_left=time_left)
+        verdict = BUILT_IN[policy].table.judge(classified, rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT)
+        if classified.may_have_been_applied:
             assert verdict in {RETURN, SWITCH_RETURN}
 
 

@@ -351,17 +351,17 @@ def test_a_wrong_password_is_told_at_once_in_the_servers_words(policy: str, row:
 
 
 @pytest.mark.parametrize("policy", ["pinned_single", "round_robin", "health_aware"])
-@pytest.mark.parametrize("trouble", [UNSENT, BROKEN, NO_LEADER, LEARNER])
-def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: AttemptFailed) -> None:
+@pytest.mark.parametrize("failure", [UNSENT, BROKEN, NO_LEADER, LEARNER])
+def test_an_authenticate_that_fails_goes_elsewhere(policy: str, failure: AttemptFailed) -> None:
     """Also if it may have been carried out: a second token does no harm."""
     stage = Stage(policy)
     if policy == "pinned_single":
-        stage.logins.append(trouble)
+        stage.logins.append(failure)
         flow = stage.put()
         step = next(flow)
         assert isinstance(step, Send)
         first = step.subchannel.endpoint.url
-        step = flow.throw(AttemptFailed(trouble.code, trouble.text))
+        step = flow.throw(AttemptFailed(failure.code, failure.text))
         while not isinstance(step, Send):
             for url in (A, B):
                 stage.channel.pool.subchannel_changed(
@@ -371,7 +371,7 @@ def test_an_authenticate_that_fails_goes_elsewhere(policy: str, trouble: Attempt
         assert step.rpc is rpcs.AUTH_AUTHENTICATE
         assert step.subchannel.endpoint.url != first
         return
-    stage.logins.append(trouble)
+    stage.logins.append(failure)
     assert stage.play(stage.put()) is OK
     assert stage.tokens == ["login", "login", "t1"]
     assert stage.at[0] != stage.at[1]

@@ -117,9 +117,9 @@ def test_moving_the_stream_of_a_hanging_member_is_no_success() -> None:
     runtime.probed(Probed(url, Health(serving=False, answered=False, reason="no answer")))
     assert attempt.moved
     attempt.finish(None)
-    standing = balancer.standings(1.3)[url]
-    assert standing.latency_seconds is None
-    assert not standing.eligible
+    status = balancer.standings(1.3)[url]
+    assert status.latency_seconds is None
+    assert not status.eligible
 
 
 def test_the_failure_says_whether_the_stream_was_open() -> None:

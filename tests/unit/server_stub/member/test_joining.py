@@ -18,7 +18,7 @@ from etcd_pinwheel.server_stub.member.boot import Booted, boot
 from etcd_pinwheel.server_stub.member.joining import (
     FirstStart,
     JoinRefused,
-    confirm_founding,
+    confirm_bootstrap,
     find_cluster,
     first_start,
 )
@@ -75,7 +75,9 @@ async def test_alone() -> None:
     """There is no other member to ask."""
     others = Others()
     start = await first_start(Settings(), others)
-    assert start == FirstStart(0x8E9E05C52164694D, Cluster.initial(Settings()), is_founding=True)
+    assert start == FirstStart(
+        0x8E9E05C52164694D, Cluster.initial(Settings()), is_bootstrapping=True
+    )
     assert others.asked == []
 
 
@@ -116,7 +118,7 @@ async def test_a_founder_that_was_removed_is_refused() -> None:
 
 async def test_a_member_without_a_cluster_does_not_count() -> None:
     nobody = ClusterInfo(FOUNDED.id, ())
-    assert (await first_start(settings(), Others(b=nobody))).is_founding
+    assert (await first_start(settings(), Others(b=nobody))).is_bootstrapping
     assert "could not retrieve" in await refusal(joining(), Others(a=nobody))
     assert (await first_start(joining(), Others(a=nobody, b=info(GROWN)))).own_id == 77
 
@@ -126,7 +128,9 @@ OTHER = Cluster.initial(settings(initial_cluster_token="other"))
 
 async def test_a_founder_among_members_of_another_cluster_starts() -> None:
     """They may be what still runs at the addresses of its own cluster."""
-    assert (await first_start(settings(), Others(b=info(OTHER, "b"), c=info(OTHER)))).is_founding
+    assert (
+        await first_start(settings(), Others(b=info(OTHER, "b"), c=info(OTHER)))
+    ).is_bootstrapping
 
 
 async def test_a_founder_that_ran_in_a_smaller_cluster_is_refused() -> None:
@@ -173,7 +177,7 @@ async def test_flags_that_contradict_each_other(wrong: dict[str, Any], text: str
 
 async def test_two_spellings_of_an_address_are_equal() -> None:
     told = settings(url="http://localhost:1", initial_cluster=(("a", ("http://127.0.0.1:1",)),))
-    assert (await first_start(told, Others())).is_founding
+    assert (await first_start(told, Others())).is_bootstrapping
     assert "missing" in await refusal(
         replace(told, name="a", initial_cluster=(("a", (B,)),)), Others()
     )
@@ -190,11 +194,11 @@ async def test_a_founder_is_confirmed_by_as_many_as_can_elect_it() -> None:
             return info(FOUNDED, "b")
         raise PeerUnreachable(urls[0])
 
-    await confirm_founding(FOUNDED, own.id, second_answers_late)
+    await confirm_bootstrap(FOUNDED, own.id, second_answers_late)
     assert asked.count(B) == 4
     assert C in asked
     alone = Cluster.initial(Settings())
-    await confirm_founding(alone, alone.members[0].id, Others())
+    await confirm_bootstrap(alone, alone.members[0].id, Others())
 
 
 async def test_a_founder_waits_until_others_are_in_its_own_cluster(
@@ -208,7 +212,7 @@ async def test_a_founder_waits_until_others_are_in_its_own_cluster(
         asked.extend(urls)
         return info(FOUNDED if urls[0] == B and asked.count(B) > 3 else OTHER, "b", "c")
 
-    await confirm_founding(FOUNDED, own.id, replaced_later)
+    await confirm_bootstrap(FOUNDED, own.id, replaced_later)
     assert asked.count(B) == 4
     told = [record for record in caplog.records if "cluster ID mismatch" in record.message]
     assert len(told) == 2, "once for each of the other members"
@@ -220,7 +224,7 @@ async def test_a_founder_that_ran_before_is_not_confirmed() -> None:
     own = FOUNDED.named("a")
     assert own is not None
     with pytest.raises(JoinRefused, match="has already been bootstrapped"):
-        await confirm_founding(FOUNDED, own.id, Others(c=info(FOUNDED, "a", "c")))
+        await confirm_bootstrap(FOUNDED, own.id, Others(c=info(FOUNDED, "a", "c")))
 
 
 # Joining
@@ -253,9 +257,9 @@ async def test_a_joining_member_takes_the_id_it_was_given() -> None:
         ("", "3.4.0", None),
     ],
 )
-@pytest.mark.parametrize("is_founding", [False, True])
-async def test_versions_are_checked_first(etcd_version, version, text, is_founding) -> None:
-    own, cluster = (settings("c", C), FOUNDED) if is_founding else (joining(), GROWN)
+@pytest.mark.parametrize("is_bootstrapping", [False, True])
+async def test_versions_are_checked_first(etcd_version, version, text, is_bootstrapping) -> None:
+    own, cluster = (settings("c", C), FOUNDED) if is_bootstrapping else (joining(), GROWN)
     others = Others(a=replace(info(cluster), etcd_version=etcd_version, version=version))
     with pytest.raises(JoinRefused, match=text) if text else nullcontext():
         await first_start(own, others)
@@ -339,7 +343,7 @@ def test_a_founder_that_took_part_is_confirmed(tmp_path: Path) -> None:
     own = settings(data_dir=tmp_path)
     cluster = Cluster.initial(own)
     with closing(DataDir.open(tmp_path)) as directory:
-        restarted(directory, FirstStart(cluster.members[0].id, cluster, is_founding=True))
+        restarted(directory, FirstStart(cluster.members[0].id, cluster, is_bootstrapping=True))
         restarted(directory)
         assert directory.is_unconfirmed
         wal, contents = Wal.open(directory.wal_path)

@@ -36,7 +36,7 @@ from tests.support.server_stub.memory_backend import MemoryBackend
 from tests.support.waiting import eventually_async
 
 OWN, SECOND, THIRD = 1, 2, 3
-FOUNDERS = Cluster(9, tuple(ClusterMember(each, (f"http://{each}",)) for each in (1, 2, 3)))
+INITIAL_MEMBERS = Cluster(9, tuple(ClusterMember(each, (f"http://{each}",)) for each in (1, 2, 3)))
 PUT = InternalRaftRequest(put=PutRequest(key=b"k")).SerializeToString()
 
 
@@ -45,7 +45,7 @@ class Disk:
 
     def __init__(self, directory: Path) -> None:
         self.wal = Wal.create(
-            directory / "wal", FOUNDERS.metadata(OWN), FOUNDERS.bootstrap_entries()
+            directory / "wal", INITIAL_MEMBERS.metadata(OWN), INITIAL_MEMBERS.bootstrap_entries()
         )
         self.is_free = threading.Event()
         self.is_free.set()
@@ -74,7 +74,7 @@ class Driven:
         self.store = Store(backend, lessor)
         membership, quota = Membership(backend, 9), Quota(backend, 0)
         applier = Applier(backend, self.store, lessor, membership, quota, lambda _: None)
-        log = Log(FOUNDERS.bootstrap_entries())
+        log = Log(INITIAL_MEMBERS.bootstrap_entries())
         self.raft = Raft(
             Config(id=OWN),
             log,

@@ -30,7 +30,7 @@ from etcd_pinwheel.client.recipes.mirroring.copying import (
 )
 from etcd_pinwheel.client.recipes.mirroring.lag import LagMeter, Question
 from etcd_pinwheel.client.recipes.mirroring.progress import UNCOUNTED, overlapping, progress_key
-from etcd_pinwheel.client.recipes.mirroring.takeover import Destination, Source, obstacle
+from etcd_pinwheel.client.recipes.mirroring.takeover import Destination, Source, rejection_reason
 from etcd_pinwheel.client.results import RangeResult
 from etcd_pinwheel.client.streams.watch import EventType, WatchBatch, WatchEvent
 from etcd_pinwheel.client.sync.recipes.mirror_copy import last_change
@@ -309,7 +309,7 @@ DESTINATION = Destination(2, kv(b"copy/x", revision=30))
 def test_takeover_checks_protect_the_destination(
     found: MirrorProgress | None, source: Source, destination: Destination, expected: str
 ) -> None:
-    reason = obstacle(found, 30, b"a/", source, destination)
+    reason = rejection_reason(found, 30, b"a/", source, destination)
     assert expected in reason
     assert bool(expected) == bool(reason)
 
