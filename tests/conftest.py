@@ -62,7 +62,7 @@ def pytest_report_header():
 
 
 def pytest_itemcollected(item):
-    if hasattr(item, "callspec") and item.callspec.params.get("make") == "etcd":
+    if hasattr(item, "callspec") and item.callspec.params.get("server_kind") == "etcd":
         item.add_marker(pytest.mark.real_etcd)
 
 

@@ -113,7 +113,7 @@ prove-types: types  ## both type checkers, on the source and on its callers
 	$(PYTEST) tests/project/test_types.py
 
 ON_3_5 = COMPARE_WITH=3.5 $(OLDEST_PYTEST) --variant=etcd,sync,grpcio
-OLDEST_BUNDLED = $(OLDEST_PYTEST) --variant=ours,sync,grpcio
+OLDEST_BUNDLED = $(OLDEST_PYTEST) --variant=bundled,sync,grpcio
 prove-versions: etcds $(OLDEST)/.installed  ## the oldest allowed dependencies, and etcd 3.5
 	$(call two_passes,$(ON_3_5) tests/integration/client)
 	$(OLDEST_BUNDLED) tests/contract tests/integration/cli tests/unit
@@ -149,7 +149,7 @@ prove-macos:  ## make test with the restrictions of macOS, on Linux
 SEEDS ?= 2000
 FIRST ?= 0
 soak:  ## simulate SEEDS clusters from seed FIRST on (0: no end)
-	$(BIN)/python -m tests.support.simulation --first $(FIRST) --seeds $(SEEDS)
+	$(BIN)/python -m tests.support.raft_simulator --first $(FIRST) --seeds $(SEEDS)
 
 combinations: etcds  ## every server, API, transport and balancer; takes hours
 	$(call two_passes,$(PYTEST) --all-combinations tests/integration tests/interop)

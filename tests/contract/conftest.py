@@ -22,12 +22,12 @@ __all__ = ["no_outside_programs"]
 
 
 @pytest.fixture
-def make(pytestconfig):
-    return "etcd" if "etcd" in pytestconfig.getoption("variant") else "ours"
+def server_kind(pytestconfig):
+    return "etcd" if "etcd" in pytestconfig.getoption("variant") else "bundled"
 
 
 @pytest.fixture(params=["sync", "async"])
-def face(request):
+def api(request):
     return request.param
 
 
@@ -71,17 +71,17 @@ def second_servers():
     with ExitStack() as stack:
 
         @cache
-        def start(make):
-            flags = (QUICK, "--bcrypt-cost=4", progress_interval_flag(make, "100ms"))
-            return stack.enter_context(LocalMember(*flags, binary=BINARIES[make]))
+        def start(server_kind):
+            flags = (QUICK, "--bcrypt-cost=4", progress_interval_flag(server_kind, "100ms"))
+            return stack.enter_context(LocalMember(*flags, binary=BINARIES[server_kind]))
 
         yield start
 
 
 @pytest.fixture
-def second_server(second_servers, make):
+def second_server(second_servers, server_kind):
     """Another shared, empty server, with cheap password hashing and frequent progress reports."""
-    member = second_servers(make)
+    member = second_servers(server_kind)
     with Client([member.endpoint]) as client:
         empty(client)
     return member
@@ -94,14 +94,14 @@ def clusters():
     with ExitStack() as stack:
 
         @cache
-        def start(make):
-            cluster = LocalCluster(*flags, size=3, processes=True, binary=BINARIES[make])
+        def start(server_kind):
+            cluster = LocalCluster(*flags, size=3, processes=True, binary=BINARIES[server_kind])
             return stack.enter_context(cluster)
 
         yield start
 
 
 @pytest.fixture
-def cluster(clusters, make):
+def cluster(clusters, server_kind):
     """A three-process cluster that a module's tests share. Killed members are restarted."""
-    return clusters(make).start()
+    return clusters(server_kind).start()

@@ -71,8 +71,8 @@ def test_enable_and_disable(root, connect, second_server):
     anonymous.put("k", "v")
 
 
-def test_status(root, make):
-    if is_etcd_before(make, "3.5"):
+def test_status(root, server_kind):
+    if is_etcd_before(server_kind, "3.5"):
         skip_as_not_applicable("etcd 3.5 added AuthStatus")
     assert not root.auth.status().enabled
     root.auth.enable()

@@ -51,7 +51,7 @@ NEVER_AWAITED = {
 }
 
 
-@pytest.mark.parametrize("face", ["sync"])
+@pytest.mark.parametrize("api", ["sync"])
 @pytest.mark.parametrize("name", AWAITED | STORED)
 def test_the_blocking_client_rejects_an_async_function(etcd, name):
     for function in ASYNC:
@@ -59,14 +59,14 @@ def test_the_blocking_client_rejects_an_async_function(etcd, name):
             (AWAITED | STORED)[name](etcd, function)
 
 
-@pytest.mark.parametrize("face", ["sync"])
+@pytest.mark.parametrize("api", ["sync"])
 @pytest.mark.parametrize("name", [name for name in AWAITED if name != "progress"])
 def test_the_blocking_client_rejects_a_function_that_returns_a_coroutine(etcd, name):
     with pytest.raises(InvalidArgument, match="an async function requires AsyncClient"):
         AWAITED[name](etcd, lambda _: coroutine())
 
 
-@pytest.mark.parametrize("face", ["async"])
+@pytest.mark.parametrize("api", ["async"])
 @pytest.mark.parametrize("name", AWAITED)
 def test_the_asyncio_client_awaits_an_async_function(etcd, name):
     calls = []

@@ -20,7 +20,7 @@ def members_by_id(etcd, cluster):
 
 
 @pytest.mark.parametrize(
-    ("policy", "face"), scaled(ALTERNATING, list(itertools.product(POLICIES, APIS)))
+    ("policy", "api"), scaled(ALTERNATING, list(itertools.product(POLICIES, APIS)))
 )
 def test_failover(connect, cluster, policy):
     etcd = connect(cluster.endpoints, balancer=policy)

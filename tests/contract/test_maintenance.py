@@ -59,7 +59,7 @@ def test_endpoint_selects_the_member(connect, server, second_server, tmp_path):
 
 
 @one_api
-def test_recovery_from_a_full_store(connect, make):
+def test_recovery_from_a_full_store(connect, server_kind):
     def is_full():
         try:
             etcd.put("k", bytes(200_000))
@@ -67,7 +67,9 @@ def test_recovery_from_a_full_store(connect, make):
             return True
         return False
 
-    with LocalMember(QUICK, "--quota-backend-bytes=1000000", binary=BINARIES[make]) as member:
+    with LocalMember(
+        QUICK, "--quota-backend-bytes=1000000", binary=BINARIES[server_kind]
+    ) as member:
         etcd = connect([member.endpoint])
         assert etcd.maintenance.alarms() == ()
         eventually(is_full)
@@ -85,8 +87,8 @@ def test_recovery_from_a_full_store(connect, make):
 
 
 @one_api
-def test_downgrade(connect, own_server, make):
-    if is_etcd_before(make, "3.6"):
+def test_downgrade(connect, own_server, server_kind):
+    if is_etcd_before(server_kind, "3.6"):
         skip_as_not_applicable("etcd reports downgrades since 3.6")
     etcd = connect([own_server.endpoint])
     major, minor = etcd.maintenance.status().version.split(".")[:2]

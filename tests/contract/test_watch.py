@@ -143,12 +143,14 @@ def test_close_and_cancel_end_iteration(etcd):
         assert list(watch) == []
 
 
-def test_request_progress(etcd, make):
+def test_request_progress(etcd, server_kind):
     with etcd.watch("k") as watch:
         revision = etcd.put("other", "").revision
         watch.request_progress()
         batch = watch.next_batch(DEADLINE)
-    if is_etcd_before(make, "3.4.25"):  # its response proves nothing beyond the watch's start
+    if is_etcd_before(
+        server_kind, "3.4.25"
+    ):  # its response proves nothing beyond the watch's start
         revision -= 1
     assert (batch.is_progress, batch.revision) == (True, revision)
 

@@ -10,7 +10,7 @@ from tests.support.contract import DEADLINE, TTL
 
 
 @pytest.fixture
-def face():
+def api():
     return "sync"
 
 

@@ -18,7 +18,7 @@ from etcd_pinwheel import Client, PermissionDenied, load_settings
 from etcd_pinwheel.server_stub.__main__ import main
 from tests.support.promises.stored import members_on, unpack
 
-SOON = 20.0
+WAIT_SECONDS = 20.0
 IN_FORCE = {"db": {"pool_size": 20, "hosts": ["a"]}, "mail": True}
 
 
@@ -64,7 +64,7 @@ def test_jobs_and_counters(stored: Path) -> None:
     with members_on(stored, {"recipes": None}) as endpoints, Client(endpoints) as etcd:
         jobs = []
         for _ in range(3):
-            with etcd.queue("pictures").take(ttl=10, timeout=SOON) as job:
+            with etcd.queue("pictures").take(ttl=10, timeout=WAIT_SECONDS) as job:
                 jobs.append(job.text)
         assert jobs == ["owl", "cat", "dog"], "the most urgent first"
         assert etcd.counter("visits").add(1) == 42
@@ -119,12 +119,12 @@ def test_a_mirror_goes_on(stored: Path) -> None:
     ):
         etcd.releases("billing").publish({"region": "us"})
         with etcd.make_mirror(copy, prefix="settings/") as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             assert mirror.copied == 2, "the new release and the key that names it"
 
 
 def test_barriers(stored: Path) -> None:
     with members_on(stored, {"copy": None}) as endpoints, Client(endpoints) as etcd:
         assert not etcd.barrier("doors").hold(), "it is closed"
-        with etcd.double_barrier("start", 1, timeout=SOON):
+        with etcd.double_barrier("start", 1, timeout=WAIT_SECONDS):
             pass

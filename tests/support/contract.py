@@ -42,5 +42,5 @@ def granted_ttls(client, prefix):
     return {client.leases.time_to_live(lease).granted_ttl for lease in leases}
 
 
-one_api = pytest.mark.parametrize("face", scaled(["sync"], ["sync", "async"]))
+one_api = pytest.mark.parametrize("api", scaled(["sync"], ["sync", "async"]))
 """For a test that mostly waits for a server. Only ``make prove`` repeats it with AsyncClient."""

@@ -26,15 +26,15 @@ def test_tables_with_more_keys_show_speed_cost_memory_and_fan_out() -> None:
     put, watched = (
         growth_row(1_000, row) for row in (CONCURRENT_PUTS.row, fanout_row(GROWTH_WATCHERS))
     )
-    ours = {"rate": 500, "p50_ms": 2, "p99_ms": 9, "leader_us": 50, "follower_us": 20}
+    bundled = {"rate": 500, "p50_ms": 2, "p99_ms": 9, "leader_us": 50, "follower_us": 20}
     memory = {"leader_mb": 70, "follower_mb": 60}
     made = {
         table.title: table
         for table in tables(
             Samples(
                 [
-                    sample(BUNDLED, put, **ours, **memory),
-                    sample(ETCD, put, **{**ours, "rate": 1000}, **memory),
+                    sample(BUNDLED, put, **bundled, **memory),
+                    sample(ETCD, put, **{**bundled, "rate": 1000}, **memory),
                     sample(BUNDLED, watched, all_ms=8.0),
                 ]
             ),

@@ -11,7 +11,7 @@ from benchmarks.client.registry.__main__ import Outcome, Samples, draw, main, ta
 
 OUTCOME = Outcome([(-3.0, 40), (-2.9, 0), (0.0, 0), (1.5, 40)], 0, 1.5, 1234)
 MEASURED = {
-    "ours": {"with its data": OUTCOME, "with an empty store": replace(OUTCOME, seconds=None)},
+    "bundled": {"with its data": OUTCOME, "with an empty store": replace(OUTCOME, seconds=None)},
     "by hand": {"with its data": OUTCOME, "with an empty store": OUTCOME},
 }
 
@@ -28,7 +28,7 @@ def test_samples_of_all_processes_are_added() -> None:
 
 def test_the_tables_and_the_picture(tmp_path: Path) -> None:
     rows = table(MEASURED).rows
-    assert rows[0] == ("Restart with its data", "ours", "1.5 s", "0", "1,234")
+    assert rows[0] == ("Restart with its data", "bundled", "1.5 s", "0", "1,234")
     assert rows[2][2] == "over 90 s"
     drawn = draw(tmp_path / "drawn.svg", MEASURED).read_text()
     assert ">Restart with an empty store<" in drawn

@@ -14,7 +14,7 @@ from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from etcd_pinwheel.testing import LocalMember
 from tests.support.certificates import sign
 from tests.support.client.intermediaries import Tunnel
-from tests.support.faults.staging import POLICIES
+from tests.support.faults.live_cluster import POLICIES
 from tests.support.real_etcds import ETCD, since
 from tests.support.secured.tls_cluster import client_of, lose_quorum, secured_cluster
 from tests.support.waiting import eventually
@@ -35,10 +35,10 @@ def diagnose(cluster, endpoints=None, **settings):
 
 
 @pytest.mark.timing
-def test_a_lost_quorum_is_found_by_every_user_and_balancer(make, transport):
+def test_a_lost_quorum_is_found_by_every_user_and_balancer(server_kind, transport):
     users = [{"username": "ann"}, {"password": "wrong"}, ANONYMOUS]
     variants = [*users, *({"balancer": name} for name in POLICIES)]
-    with secured_cluster(make) as cluster, ThreadPoolExecutor(len(variants)) as pool:
+    with secured_cluster(server_kind) as cluster, ThreadPoolExecutor(len(variants)) as pool:
         lose_quorum(cluster)
         for text in pool.map(lambda each: diagnose(cluster, timeout=3, **each), variants):
             assert "There is no leader. The cluster has lost its quorum" in text
@@ -50,8 +50,8 @@ def test_a_lost_quorum_is_found_by_every_user_and_balancer(make, transport):
 
 @pytest.mark.slow
 @pytest.mark.timing
-def test_a_learner_does_not_hide_a_lost_quorum(make):
-    with secured_cluster(make) as cluster:
+def test_a_learner_does_not_hide_a_lost_quorum(server_kind):
+    with secured_cluster(server_kind) as cluster:
         cluster.add_learner()
         lose_quorum(cluster)
         for user in ({}, ANONYMOUS):
@@ -62,8 +62,8 @@ def test_a_learner_does_not_hide_a_lost_quorum(make):
 
 @pytest.mark.slow
 @pytest.mark.timing
-def test_a_lost_quorum_through_a_proxy(make):
-    with secured_cluster(make) as cluster, closing(Tunnel()) as tunnel:
+def test_a_lost_quorum_through_a_proxy(server_kind):
+    with secured_cluster(server_kind) as cluster, closing(Tunnel()) as tunnel:
         proxy = f"127.0.0.1:{tunnel.port}"
         assert "cannot be reached" not in diagnose(cluster, proxy=proxy)
         assert tunnel.asked
@@ -74,14 +74,14 @@ def test_a_lost_quorum_through_a_proxy(make):
     assert f"{cluster[1].endpoint} cannot be reached" in text
 
 
-def test_a_peer_port_with_mutual_tls(make):
-    with secured_cluster(make, "--client-cert-auth", size=1, peer_scheme="https") as cluster:
+def test_a_peer_port_with_mutual_tls(server_kind):
+    with secured_cluster(server_kind, "--client-cert-auth", size=1, peer_scheme="https") as cluster:
         assert "is a peer address" in diagnose(cluster, cluster[0].peer_url)
 
 
 @pytest.mark.slow
-def test_a_member_that_is_partitioned_then_hung_then_dead(make):
-    with secured_cluster(make, STABLE_LEADER, partitions=True, processes=True) as cluster:
+def test_a_member_that_is_partitioned_then_hung_then_dead(server_kind):
+    with secured_cluster(server_kind, STABLE_LEADER, partitions=True, processes=True) as cluster:
         leader = cluster.wait_for_leader()
         member = next(each for each in cluster if each is not leader)
         assert "The endpoints do not include" in diagnose(cluster, leader.client_url)
@@ -98,8 +98,8 @@ def test_a_member_that_is_partitioned_then_hung_then_dead(make):
         assert "one more failure stops them. Restart or replace" in diagnose(cluster)
 
 
-def test_wrong_client_settings(make, transport):
-    with secured_cluster(make, size=1) as cluster:
+def test_wrong_client_settings(server_kind, transport):
+    with secured_cluster(server_kind, size=1) as cluster:
         address, peer = cluster[0].endpoint, f"127.0.0.1:{cluster[0].peer_port}"
         for endpoint, settings, expected in (
             (None, {}, "There is only one voter."),
@@ -118,11 +118,11 @@ def test_wrong_client_settings(make, transport):
 @pytest.mark.parametrize(
     ("age_days", "advice"), [(5, "Renew the member's"), (-5, "Compare the clocks")]
 )
-def test_a_certificate_outside_its_validity(make, tmp_path, age_days, advice):
+def test_a_certificate_outside_its_validity(server_kind, tmp_path, age_days, advice):
     ca = sign(tmp_path, "ca")
     server = sign(tmp_path, "server", ca, age_days=age_days)
     flags = (f"--cert-file={server.certificate_file}", f"--key-file={server.key_file}")
-    binary = ETCD if make == "etcd" else None
+    binary = ETCD if server_kind == "etcd" else None
     with (
         LocalMember(*flags, binary=binary, client_scheme="https") as member,
         Client(member.client_url, ca=ca.certificate_file, username="ann", password="x") as etcd,
@@ -130,14 +130,14 @@ def test_a_certificate_outside_its_validity(make, tmp_path, age_days, advice):
         assert advice in text_of(examine(etcd).findings)
 
 
-def test_a_missing_client_certificate(make):
-    with secured_cluster(make, "--client-cert-auth", size=1) as cluster:
+def test_a_missing_client_certificate(server_kind):
+    with secured_cluster(server_kind, "--client-cert-auth", size=1) as cluster:
         assert "requires a client certificate" in diagnose(cluster, cert=None, key=None)
 
 
 @pytest.mark.slow
-def test_endpoints_of_different_clusters(make):
-    with secured_cluster(make, size=1) as one, secured_cluster(make, size=1) as other:
+def test_endpoints_of_different_clusters(server_kind):
+    with secured_cluster(server_kind, size=1) as one, secured_cluster(server_kind, size=1) as other:
         endpoints = [
             Endpoint(each.endpoints[0], Tls(**each.client_settings)) for each in (one, other)
         ]
@@ -145,8 +145,8 @@ def test_endpoints_of_different_clusters(make):
 
 
 @pytest.mark.slow
-def test_a_learner_and_a_full_database(make):
-    with secured_cluster(make, f"--quota-backend-bytes={1 << 20}", size=1) as cluster:
+def test_a_learner_and_a_full_database(server_kind):
+    with secured_cluster(server_kind, f"--quota-backend-bytes={1 << 20}", size=1) as cluster:
         cluster.add_learner()
         assert "a learner, which does not vote" in diagnose(cluster)
         with client_of(cluster) as etcd, pytest.raises(NoSpace):
@@ -155,7 +155,7 @@ def test_a_learner_and_a_full_database(make):
 
 
 @pytest.mark.slow
-def test_an_advertised_url_that_clients_cannot_use(make):
+def test_an_advertised_url_that_clients_cannot_use(server_kind):
     ports = ReservedPorts(2)
     port, closed = ports.numbers
     plaintext = f"http://127.0.0.1:{port}"
@@ -165,13 +165,13 @@ def test_an_advertised_url_that_clients_cannot_use(make):
         (plaintext, f"which clients cannot use. {plaintext} is plaintext"),
     ):
         flag = f"--advertise-client-urls={url}"
-        with secured_cluster(make, flag, size=1, client_ports=[port]) as cluster:
+        with secured_cluster(server_kind, flag, size=1, client_ports=[port]) as cluster:
             assert f"advertises {url}, {expected}" in diagnose(cluster)
 
 
 @pytest.mark.slow
-def test_a_corruption_alarm(make):
-    with secured_cluster(make, size=1) as cluster, client_of(cluster) as etcd:
+def test_a_corruption_alarm(server_kind):
+    with secured_cluster(server_kind, size=1) as cluster, client_of(cluster) as etcd:
         (member,) = etcd.members.list()
         alarm = AlarmRequest(action="ACTIVATE", memberID=member.id, alarm="CORRUPT")
         etcd.call(MAINTENANCE_ALARM, alarm)
@@ -180,9 +180,9 @@ def test_a_corruption_alarm(make):
 
 
 @pytest.mark.slow
-def test_a_fragmented_database(make, monkeypatch):
+def test_a_fragmented_database(server_kind, monkeypatch):
     monkeypatch.setattr(health, "WASTED_BYTES", 1 << 20)
-    with secured_cluster(make, size=1) as cluster, client_of(cluster) as etcd:
+    with secured_cluster(server_kind, size=1) as cluster, client_of(cluster) as etcd:
         for _ in range(4):
             etcd.put("k", bytes(1 << 20))
         etcd.compact(etcd.put("k", "").header.revision, physical=True)
@@ -194,15 +194,15 @@ def test_a_fragmented_database(make, monkeypatch):
 
 @since("3.7")
 @pytest.mark.slow
-def test_a_downgrade_in_progress(make):
-    with secured_cluster(make, size=1) as cluster, client_of(cluster) as etcd:
+def test_a_downgrade_in_progress(server_kind):
+    with secured_cluster(server_kind, size=1) as cluster, client_of(cluster) as etcd:
         eventually(lambda: etcd.maintenance.status().storage_version == "3.7.0")
         etcd.maintenance.enable_downgrade("3.6")
         assert "The cluster is being downgraded to 3.6.0." in diagnose(cluster)
 
 
 @pytest.mark.slow
-def test_the_measurements_reach_their_checks(make, monkeypatch):
+def test_the_measurements_reach_their_checks(server_kind, monkeypatch):
     """These faults are costly to stage, so the limits are lowered and one member is altered."""
     monkeypatch.setattr(reaching, "SLOW_SECONDS", 0)
     monkeypatch.setattr(reaching, "MAX_CLOCK_SKEW_SECONDS", -1)
@@ -210,7 +210,7 @@ def test_the_measurements_reach_their_checks(make, monkeypatch):
     monkeypatch.setattr(health, "LAG_ENTRIES", -1)
     monkeypatch.setattr(health, "NEAR_QUOTA", 0)
     monkeypatch.setattr(client_settings, "MIN_ROUND_TRIPS", 10**9)
-    with secured_cluster(make, STABLE_LEADER, size=2) as cluster, client_of(cluster) as etcd:
+    with secured_cluster(server_kind, STABLE_LEADER, size=2) as cluster, client_of(cluster) as etcd:
         seen = examine(etcd).seen
     one, other = seen.endpoints
     other = replace(

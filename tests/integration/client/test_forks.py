@@ -26,7 +26,7 @@ pytestmark = [
     not_applicable(not hasattr(os, "fork"), "no fork here"),
 ]
 
-SOON = 60
+WAIT_SECONDS = 60
 
 
 def run(program: str, *arguments: str) -> str:
@@ -36,7 +36,7 @@ def run(program: str, *arguments: str) -> str:
         [*command, "-c", textwrap.dedent(program), *arguments],
         capture_output=True,
         text=True,
-        timeout=SOON,
+        timeout=WAIT_SECONDS,
         check=False,
     )
     assert done.stderr == ""
@@ -269,14 +269,14 @@ def test_gunicorn_preloads_a_client(server: LocalMember, free_port: int, tmp_pat
         ) as gunicorn,
     ):
         try:
-            eventually(lambda: answer_of(address) is not None, SOON)
+            eventually(lambda: answer_of(address) is not None, WAIT_SECONDS)
             answers = {answer_of(address) for _ in range(50)}
             workers = {str(answer).partition(" ")[0] for answer in answers}
             assert {str(answer).partition(" ")[2] for answer in answers} == {"b"}
             assert str(gunicorn.pid) not in workers
         finally:
             gunicorn.send_signal(signal.SIGTERM)
-            gunicorn.wait(SOON)
+            gunicorn.wait(WAIT_SECONDS)
         log.seek(0)
         assert "Traceback" not in log.read()
 

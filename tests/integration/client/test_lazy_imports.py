@@ -94,12 +94,12 @@ def test_another_policy_does_not_import_health_aware():
 
 
 @pytest.mark.parametrize("module", [each for each in FEATURES if "config_sources" not in each])
-def test_a_forked_child_fails_over_without_imports_or_file_descriptors(module, face, tmp_path):
+def test_a_forked_child_fails_over_without_imports_or_file_descriptors(module, api, tmp_path):
     with LocalCluster(QUICK, "--auth-token", signing_keys(tmp_path)) as cluster:
         if module == "client.auth":
             enable_auth(cluster.wait_for_leader())
         settings = {"endpoints": cluster.endpoints, **FEATURES[module]}
-        command = [sys.executable, "-W", "ignore", "-c", FAILOVER, face, repr(settings)]
+        command = [sys.executable, "-W", "ignore", "-c", FAILOVER, api, repr(settings)]
         with subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         ) as process:

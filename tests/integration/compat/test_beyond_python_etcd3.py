@@ -24,7 +24,7 @@ from tests.support.certificates import sign
 from tests.support.secured.etcds import ALICE, secured
 from tests.support.waiting import eventually, wait_until_disconnected
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 process = pytest.mark.process
 
 
@@ -103,7 +103,7 @@ def test_a_program_outlives_the_leader() -> None:
         leader.kill()
         cluster.wait_for_leader()
         etcd.put("k", "v", lease=lease)
-        assert next(events).value == responses.get(timeout=SOON).events[0].value == b"v"
+        assert next(events).value == responses.get(timeout=WAIT_SECONDS).events[0].value == b"v"
         assert lease.refresh()[0].TTL == 60
         eventually(
             lambda: etcd.channel and etcd.endpoint_in_use.netloc != leader.endpoint, message="moved"
@@ -126,7 +126,7 @@ def test_an_outage_is_reported_soon_and_watches_miss_nothing(
         assert caught.value.__cause__.error.elapsed_seconds < calls.DEFAULT_TIMEOUT_SECONDS / 2
         with pytest.raises(grpc._channel._InactiveRpcError, match="UNAVAILABLE"):
             next(cut_off.members)
-        monkeypatch.setattr(calls, "ENDPOINT_TIMEOUT_SECONDS", SOON)
+        monkeypatch.setattr(calls, "ENDPOINT_TIMEOUT_SECONDS", WAIT_SECONDS)
         etcd.put("k1", "v")
         etcd.delete("k1")
         proxy.heal()
@@ -145,7 +145,7 @@ def test_a_watch_fails_when_the_cluster_has_lost_its_history() -> None:
         etcd.pinwheel.set_endpoints(second.endpoint)
         with pytest.raises(exceptions.ConnectionFailedError):
             next(events)
-        assert outcomes.get(timeout=SOON).code() is grpc.StatusCode.UNAVAILABLE
+        assert outcomes.get(timeout=WAIT_SECONDS).code() is grpc.StatusCode.UNAVAILABLE
 
 
 @process
@@ -181,7 +181,7 @@ def test_a_silent_member_times_out(member: LocalMember) -> None:
 
 @process
 def test_a_token_is_renewed() -> None:
-    with secured(make="ours") as server:
+    with secured(server_kind="bundled") as server:
         (host,) = server.endpoints
         with pytest.raises(grpc.RpcError, match="invalid user ID or password"):
             etcd3.client(host, user="alice", password="wrong")
@@ -190,10 +190,10 @@ def test_a_token_is_renewed() -> None:
             etcd.put("a", "v")
             request = etcd3.etcdrpc.RangeRequest(key=b"a")
             own_stub = etcd3.etcdrpc.KVStub(etcd.channel)
-            assert own_stub.Range(request, SOON, metadata=etcd.metadata).count == 1
-            assert etcd.kvstub.Range(request, SOON, metadata=etcd.metadata).count == 1
+            assert own_stub.Range(request, WAIT_SECONDS, metadata=etcd.metadata).count == 1
+            assert etcd.kvstub.Range(request, WAIT_SECONDS, metadata=etcd.metadata).count == 1
             with pytest.raises(ValueError, match="another token"):
-                etcd.kvstub.Range(request, SOON, metadata=[("token", "root's")])
+                etcd.kvstub.Range(request, WAIT_SECONDS, metadata=[("token", "root's")])
             with pytest.raises(grpc.RpcError) as caught:
                 etcd.watch("b")
             copied = pickle.loads(pickle.dumps(caught.value))
@@ -219,7 +219,7 @@ def test_tls_by_files_and_by_credentials(tmp_path: Path) -> None:
         ):
             one.put("k", "v")
             assert several.get("k")[0] == b"v"
-            grpc.channel_ready_future(one.channel).result(SOON)
+            grpc.channel_ready_future(one.channel).result(WAIT_SECONDS)
     with pytest.raises(ValueError, match="get_secure_creds"):
         etcd3.Endpoint("etcd", 2379, creds=grpc.local_channel_credentials())
 
@@ -244,12 +244,12 @@ def test_one_thread_calls_back_in_order_and_survives_errors(etcd: Any, caplog: A
     written = [(key, b"%d" % number) for key in (b"a", b"b") for number in range(20)]
     for key, value in written:
         etcd.put(key, value)
-    got = [seen.get(timeout=SOON) for _ in written]
+    got = [seen.get(timeout=WAIT_SECONDS) for _ in written]
     assert sorted((each[:2] for each in got), key=lambda each: each[0]) == written
     (thread,) = {each[2] for each in got}
     for watch_id in (*ids, 404):
         etcd.cancel_watch(watch_id)
-    thread.join(SOON)
+    thread.join(WAIT_SECONDS)
     assert not thread.is_alive()
     assert "ZeroDivisionError" in caplog.text
 
@@ -261,7 +261,7 @@ def test_slow_callbacks_get_the_events_of_all_watches_in_order(etcd: Any) -> Non
     all_written = threading.Event()
 
     def callback(response: Any) -> None:
-        all_written.wait(SOON)
+        all_written.wait(WAIT_SECONDS)
         for event in response.events:
             seen.put(event.mod_revision)
 
@@ -270,7 +270,7 @@ def test_slow_callbacks_get_the_events_of_all_watches_in_order(etcd: Any) -> Non
     events, _ = etcd.watch("a", range_end="c")
     written = [(etcd.put(key, "v"), next(events))[1].mod_revision for key in "abaabbba"]
     all_written.set()
-    assert [seen.get(timeout=SOON) for _ in written] == written
+    assert [seen.get(timeout=WAIT_SECONDS) for _ in written] == written
 
 
 @process
@@ -284,7 +284,7 @@ def test_a_callback_may_watch_and_close(etcd: Any) -> None:
         seen.put(event.value)
 
     etcd.add_watch_callback("k", callback, start_revision=etcd.put("k", "v").header.revision)
-    assert seen.get(timeout=SOON) == b"v"
+    assert seen.get(timeout=WAIT_SECONDS) == b"v"
     eventually(lambda: not callback_threads(), message="the thread has ended")
 
 
@@ -294,7 +294,7 @@ def test_a_callback_gets_the_error_that_ends_its_watch(etcd: Any) -> None:
     etcd.put("k", "v")
     etcd.compact(revision := etcd.put("k", "v").header.revision)
     etcd.add_watch_callback("k", outcomes.put, start_revision=1)
-    assert outcomes.get(timeout=SOON).compacted_revision == revision
+    assert outcomes.get(timeout=WAIT_SECONDS).compacted_revision == revision
     eventually(lambda: not callback_threads(), message="the thread has ended")
 
 
@@ -303,7 +303,7 @@ def test_closing_the_client_ends_an_iteration(etcd: Any) -> None:
     with ThreadPoolExecutor(1) as pool:
         events = pool.submit(list, etcd.watch("k")[0])
         etcd.close()
-        assert events.result(SOON) == []
+        assert events.result(WAIT_SECONDS) == []
 
 
 @process
@@ -324,7 +324,7 @@ def test_a_client_that_is_not_closed_ends_with_its_last_use(etcd: Any, member: L
     del watching
     gc.collect()
     etcd.put("k", "v")
-    assert responses.get(timeout=SOON).events[0].value == b"v"
+    assert responses.get(timeout=WAIT_SECONDS).events[0].value == b"v"
     watcher().close()
 
 

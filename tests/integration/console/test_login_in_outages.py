@@ -11,15 +11,15 @@ from etcd_pinwheel.console.api import ConsoleConfig
 from etcd_pinwheel.console.notes import Notes
 from etcd_pinwheel.console.standalone import standalone
 from tests.support.console.asgi_browser import Browser
-from tests.support.faults.staging import POLICIES
+from tests.support.faults.live_cluster import POLICIES
 from tests.support.secured.tls_cluster import PASSWORD, lose_quorum, secured_cluster
 
 pytestmark = [pytest.mark.process, pytest.mark.timing]
 
 
 @pytest.fixture
-def cluster(make):
-    with secured_cluster(make) as cluster:
+def cluster(server_kind):
+    with secured_cluster(server_kind) as cluster:
         lose_quorum(cluster)
         yield cluster
 

@@ -43,7 +43,7 @@ def plan_of(console):
 
 def test_the_order_and_the_quorum_check_are_enforced():
     with (
-        small_cluster("ours", 3) as cluster,
+        small_cluster("bundled", 3) as cluster,
         ServedConsole(cluster.endpoints, write=True, name="shop", production=True) as console,
     ):
         leader = cluster.wait_for_leader()
@@ -67,7 +67,7 @@ def test_the_order_and_the_quorum_check_are_enforced():
 
 def test_a_corrupt_alarm_is_never_disarmed():
     with (
-        small_cluster("ours", 1) as cluster,
+        small_cluster("bundled", 1) as cluster,
         Client(cluster.endpoints) as etcd,
         ServedConsole(cluster.endpoints, write=True) as console,
     ):
@@ -94,7 +94,7 @@ def test_a_long_defragmentation_outlives_its_request_and_is_not_retried(monkeypa
     monkeypatch.setattr(AsyncMaintenance, "defragment", time_out)
     monkeypatch.setattr(f"{MODULE}.RESPONSE_SECONDS", 0)
     with (
-        small_cluster("ours", 1) as cluster,
+        small_cluster("bundled", 1) as cluster,
         ServedConsole(cluster.endpoints, write=True) as console,
     ):
         step = {"name": "defragment", "member": cluster[0].name}

@@ -168,9 +168,12 @@ def test_a_user_without_permission_to_read_the_status(monkeypatch):
             assert not any("down" in text or "reached" in text for text in texts(view))
 
 
-@pytest.mark.parametrize("make", ["ours", "etcd"])
-def test_a_partitioned_leader(make):
-    with new_cluster(make, partitions=True) as cluster, ServedConsole(cluster.endpoints) as console:
+@pytest.mark.parametrize("server_kind", ["bundled", "etcd"])
+def test_a_partitioned_leader(server_kind):
+    with (
+        new_cluster(server_kind, partitions=True) as cluster,
+        ServedConsole(cluster.endpoints) as console,
+    ):
         former = cluster.wait_for_leader()
         cluster.isolate(former)
         view = until(console, lambda view: view["title"][1] == ["overview.cut-off", [former.name]])
@@ -179,9 +182,9 @@ def test_a_partitioned_leader(make):
         assert ["lead", former.name] not in view["may"]
 
 
-@pytest.mark.parametrize("make", ["ours", "etcd"])
-def test_lost_quorum_is_reported_although_logins_fail(make):
-    with new_cluster(make, "--bcrypt-cost=4") as cluster:
+@pytest.mark.parametrize("server_kind", ["bundled", "etcd"])
+def test_lost_quorum_is_reported_although_logins_fail(server_kind):
+    with new_cluster(server_kind, "--bcrypt-cost=4") as cluster:
         with Client(cluster.endpoints) as etcd:
             etcd.auth.add_user("root", "secret")
             etcd.auth.grant_role("root", "root")

@@ -13,7 +13,7 @@ from etcd_pinwheel.console.screens import SCREENS
 from etcd_pinwheel.console.visitor import Visitor
 from tests.support.console.served_console import new_cluster
 
-pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etcd"])]
+pytestmark = [pytest.mark.process, pytest.mark.parametrize("server_kind", ["bundled", "etcd"])]
 
 
 @pytest.fixture(autouse=True)
@@ -23,8 +23,8 @@ def short_intervals(monkeypatch):
 
 
 @pytest.fixture
-def console_cluster(make):
-    with new_cluster(make, "--bcrypt-cost=4", size=1) as cluster:
+def console_cluster(server_kind):
+    with new_cluster(server_kind, "--bcrypt-cost=4", size=1) as cluster:
         yield cluster
 
 
@@ -106,15 +106,15 @@ async def test_compacted_keys_are_no_longer_offered_for_restore(console_cluster,
         assert ("trouble" in message, message["view"]["count"]) == (False, 0)
 
 
-async def test_another_store_at_the_same_address(make):
-    with new_cluster(make, size=1) as cluster, Client(cluster.endpoints) as etcd:
+async def test_another_store_at_the_same_address(server_kind):
+    with new_cluster(server_kind, size=1) as cluster, Client(cluster.endpoints) as etcd:
         port = int(cluster.endpoints[0].rpartition(":")[2])
         for n in range(5):
             etcd.put("key", f"former {n}")
         async with Page(AsyncClient(cluster.endpoints), "keys", "key") as page:
             await page.until(lambda message: message["view"]["value"]["text"] == "former 4")
             cluster.close()
-            with new_cluster(make, size=1, client_ports=[port]):
+            with new_cluster(server_kind, size=1, client_ports=[port]):
                 message = await page.until(
                     lambda message: message.get("clock", {}).get("revision") == 1
                 )

@@ -19,7 +19,7 @@ from etcd_pinwheel.server_stub.acceptor import (
     descriptors_for_clients,
 )
 from tests.support.certificates import sign
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS
 from tests.support.server_stub.inprocess.sockets import caller, is_over, nothing_left_open
 from tests.support.waiting import eventually_async
 
@@ -61,7 +61,7 @@ async def test_closed_while_a_connection_arrives(turns: int, tls: ssl.SSLContext
         for _ in range(turns):
             await asyncio.sleep(0)
         begun = set(connected)
-        await asyncio.wait_for(server.close(), PATIENCE_SECONDS)
+        await asyncio.wait_for(server.close(), WAIT_SECONDS)
         assert connected <= begun
         for each in begun:
             assert each.transport is not None
@@ -171,7 +171,7 @@ async def test_callers_with_and_without_tls_on_one_port(tmp_path: Path) -> None:
         await eventually_async(lambda: len(connected) == 2)
         found = {each.transport.get_extra_info("ssl_object") is None for each in connected}
         assert found == {True, False}
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             await server.close()
         for each in connected:
             each.transport.abort()

@@ -88,8 +88,8 @@ def test_version_imports_almost_nothing() -> None:
     assert "etcd_pinwheel.server_stub.version" in imported
     heavy = {"asyncio", "logging", "dataclasses", "google.protobuf", "grpc", "structlog", "lmdb"}
     assert not imported & heavy
-    ours = {name for name in imported if name.startswith("etcd_pinwheel.")}
-    assert ours <= {
+    bundled = {name for name in imported if name.startswith("etcd_pinwheel.")}
+    assert bundled <= {
         "etcd_pinwheel.former_paths",  # by the package itself, with any import
         "etcd_pinwheel.lazy",
         "etcd_pinwheel.server_stub",

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.process
 
 DESCRIPTORS = 80
 REQUEST = b"GET /version HTTP/1.1\r\nHost: member\r\n\r\n"
-PATIENCE_SECONDS = 30
+WAIT_SECONDS = 30
 
 
 def is_answered(connection: socket.socket) -> bool:
@@ -37,15 +37,15 @@ def test_idle_connections_do_not_use_up_descriptors() -> None:
         put = channel.unary_unary(
             KV_PUT.path, PutRequest.SerializeToString, KV_PUT.reply.FromString
         )
-        put(PutRequest(key=b"k"), timeout=PATIENCE_SECONDS, wait_for_ready=True)
+        put(PutRequest(key=b"k"), timeout=WAIT_SECONDS, wait_for_ready=True)
         address = ("127.0.0.1", member.client_port)
         flood = [
-            kept.enter_context(socket.create_connection(address, timeout=PATIENCE_SECONDS))
+            kept.enter_context(socket.create_connection(address, timeout=WAIT_SECONDS))
             for _ in range(DESCRIPTORS)
         ]
         answered = [is_answered(each) for each in flood]
         assert any(answered)
         assert not all(answered)
         for _ in range(40):
-            put(PutRequest(key=b"k"), timeout=PATIENCE_SECONDS)
+            put(PutRequest(key=b"k"), timeout=WAIT_SECONDS)
         wait_for_output(member, "saved snapshot")

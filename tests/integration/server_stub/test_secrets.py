@@ -88,7 +88,9 @@ async def storm(endpoint: str) -> int:
 @pytest.mark.timing
 def test_a_storm_of_logins_does_not_stop_heartbeats() -> None:
     """Each takes tens of milliseconds of a processor, so the leader is busy for seconds."""
-    with secured("--bcrypt-cost=10", "--election-timeout=3000", size=3, make="ours") as cluster:
+    with secured(
+        "--bcrypt-cost=10", "--election-timeout=3000", size=3, server_kind="bundled"
+    ) as cluster:
         cluster.cluster.statuses(20)  # logs in, which may outlast the polls of wait_for_leader
         leader = cluster.cluster.wait_for_leader()
         terms = {status.term for status in cluster.cluster.statuses(20).values()}

@@ -27,14 +27,14 @@ expect.set_options(timeout=TIMEOUT_MS)
 
 
 @pytest.fixture(params=["etcd"])
-def make(request):
+def server_kind(request):
     """Test the page with etcd only. The shop and failure tests cover both servers."""
     return request.param
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(steady_cluster, make)
+def console_cluster(shared, server_kind):
+    return shared(steady_cluster, server_kind)
 
 
 @pytest.fixture(scope="module")

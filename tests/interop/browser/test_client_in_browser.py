@@ -43,13 +43,15 @@ def fact(page, term):
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(partitionable_cluster, make)
+def console_cluster(shared, server_kind):
+    return shared(partitionable_cluster, server_kind)
 
 
-def partitionable_cluster(make):
+def partitionable_cluster(server_kind):
     """Return a cluster that can be partitioned, and keeps its leader if a process stalls."""
-    return new_cluster(make, "--heartbeat-interval=250", "--election-timeout=4000", partitions=True)
+    return new_cluster(
+        server_kind, "--heartbeat-interval=250", "--election-timeout=4000", partitions=True
+    )
 
 
 def test_the_screen_follows_the_balancer(open_page, console_cluster, axe):

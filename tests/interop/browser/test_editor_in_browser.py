@@ -16,8 +16,8 @@ LINE_NUMBER = "(line) => getComputedStyle(line, '::before').content"
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(single_member, make)
+def console_cluster(shared, server_kind):
+    return shared(single_member, server_kind)
 
 
 def edit(page):

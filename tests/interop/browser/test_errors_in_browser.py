@@ -19,8 +19,8 @@ QUOTA_BYTES = 1 << 20
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(single_member, make)
+def console_cluster(shared, server_kind):
+    return shared(single_member, server_kind)
 
 
 def open_key(open_page, name, **options):
@@ -29,10 +29,10 @@ def open_key(open_page, name, **options):
     return page
 
 
-def test_saving_under_a_nospace_alarm_names_the_alarm(open_page, make, axe):
+def test_saving_under_a_nospace_alarm_names_the_alarm(open_page, server_kind, axe):
     open_page.expects("409 (Conflict)")
     with (
-        new_cluster(make, f"--quota-backend-bytes={QUOTA_BYTES}", size=1) as cluster,
+        new_cluster(server_kind, f"--quota-backend-bytes={QUOTA_BYTES}", size=1) as cluster,
         Client(cluster.endpoints) as etcd,
         ServedConsole(cluster.endpoints, write=True) as console,
     ):

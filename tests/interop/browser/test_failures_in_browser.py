@@ -8,12 +8,12 @@ from playwright.sync_api import expect
 from etcd_pinwheel import Client
 from tests.support.console.served_console import ServedConsole, new_cluster
 
-pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["ours", "etcd"])]
+pytestmark = [pytest.mark.process, pytest.mark.parametrize("server_kind", ["bundled", "etcd"])]
 
 
 @pytest.fixture
-def console_cluster(make):
-    with new_cluster(make, processes=True) as cluster:
+def console_cluster(server_kind):
+    with new_cluster(server_kind, processes=True) as cluster:
         yield cluster
 
 

@@ -39,8 +39,8 @@ def console_with_model(cluster):
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(single_member, make)
+def console_cluster(shared, server_kind):
+    return shared(single_member, server_kind)
 
 
 @pytest.fixture

@@ -19,8 +19,8 @@ def production_console(cluster):
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(single_member, make)
+def console_cluster(shared, server_kind):
+    return shared(single_member, server_kind)
 
 
 @pytest.fixture

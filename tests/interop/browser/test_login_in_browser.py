@@ -14,9 +14,9 @@ pytestmark = pytest.mark.process
 
 
 @pytest.fixture
-def served(make):
+def served(server_kind):
     """The command, started without a user. Ann can write prices and read texts."""
-    with new_cluster(make, "--bcrypt-cost=4", size=1) as cluster:
+    with new_cluster(server_kind, "--bcrypt-cost=4", size=1) as cluster:
         with Client(cluster.endpoints) as etcd:
             for name in ("root", "ann"):
                 etcd.auth.add_user(name, "secret")
@@ -59,10 +59,10 @@ def test_each_user_has_their_own_etcd_permissions(open_page, served, axe):
     assert "token" not in page.url
 
 
-def test_a_lost_quorum_is_named_without_cluster_details(open_page, make):
+def test_a_lost_quorum_is_named_without_cluster_details(open_page, server_kind):
     for status in ("401 (Unauthorized)", "409 (Conflict)", "503 (Service Unavailable)"):
         open_page.expects(status)
-    with secured_cluster(make) as cluster:
+    with secured_cluster(server_kind) as cluster:
         endpoints, ca = ",".join(cluster.endpoints), cluster.client_settings["ca"]
         lose_quorum(cluster)
         with console(f"--endpoints={endpoints}", f"--cacert={ca}") as served:

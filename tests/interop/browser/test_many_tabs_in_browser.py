@@ -13,8 +13,8 @@ TABS = 8
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(single_member, make)
+def console_cluster(shared, server_kind):
+    return shared(single_member, server_kind)
 
 
 def value_in(page):

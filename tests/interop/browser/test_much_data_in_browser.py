@@ -21,9 +21,9 @@ RECORD_NOTICES = """place => {
 
 
 @pytest.fixture
-def console_cluster(make):
+def console_cluster(server_kind):
     """A single member is enough, and is three times cheaper to fill."""
-    with new_cluster(make, size=1, processes=True) as cluster:
+    with new_cluster(server_kind, size=1, processes=True) as cluster:
         yield cluster
 
 

@@ -15,8 +15,8 @@ pytestmark = pytest.mark.process
 
 
 @pytest.fixture
-def console_cluster(make, size, quota_bytes):
-    with small_cluster(make, size, quota_bytes) as cluster:
+def console_cluster(server_kind, size, quota_bytes):
+    with small_cluster(server_kind, size, quota_bytes) as cluster:
         yield cluster
 
 

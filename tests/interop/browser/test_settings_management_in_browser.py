@@ -23,8 +23,8 @@ class Pool(BaseModel):
     name: str = "main"
 
 
-def single_member(make):
-    return new_cluster(make, size=1)
+def single_member(server_kind):
+    return new_cluster(server_kind, size=1)
 
 
 def with_models(cluster):
@@ -36,8 +36,8 @@ def without_models(cluster, write):
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(single_member, make)
+def console_cluster(shared, server_kind):
+    return shared(single_member, server_kind)
 
 
 @pytest.fixture

@@ -49,8 +49,8 @@ class ServedShop(ServedConsole):
 
 
 @pytest.fixture
-def console_cluster(make):
-    with steady_cluster(make) as cluster:
+def console_cluster(server_kind):
+    with steady_cluster(server_kind) as cluster:
         yield cluster
 
 
@@ -60,7 +60,7 @@ def served(console_cluster):
         yield shop
 
 
-@pytest.mark.parametrize("make", ["ours", "etcd"])
+@pytest.mark.parametrize("server_kind", ["bundled", "etcd"])
 @pytest.mark.parametrize(
     ("width", "theme", "language"),
     [

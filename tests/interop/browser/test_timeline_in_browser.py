@@ -11,8 +11,8 @@ pytestmark = pytest.mark.process
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(single_member, make)
+def console_cluster(shared, server_kind):
+    return shared(single_member, server_kind)
 
 
 def test_the_timeline_collapses_on_a_short_window_and_remembers_a_choice(open_page, etcd, axe):

@@ -91,10 +91,10 @@ def test_no_rpc_is_forgotten() -> None:
 def test_callers_are_refused_as_by_etcd(secured: Pair, rpc: Rpc[Any, Any]) -> None:
     found, differing = [], []
     for caller in CALLERS:
-        etcd, ours = secured.on_each(lambda side, who=caller: answer(side, rpc, who))
-        found.append(next((word for word, text in REFUSALS.items() if text in ours), "-"))
-        differing += [Delta(f"to {caller}", etcd, ours)] if etcd != ours else []
-        if rpc is rpcs.AUTH_AUTH_DISABLE and ours == "OK":
+        etcd, bundled = secured.on_each(lambda side, who=caller: answer(side, rpc, who))
+        found.append(next((word for word, text in REFUSALS.items() if text in bundled), "-"))
+        differing += [Delta(f"to {caller}", etcd, bundled)] if etcd != bundled else []
+        if rpc is rpcs.AUTH_AUTH_DISABLE and bundled == "OK":
             secured.on_each(lambda side: side.log_in("", ""))
             secured.call(rpcs.AUTH_AUTH_ENABLE)
     assert found == EXPECTED[rpc.name]

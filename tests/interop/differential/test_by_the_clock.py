@@ -14,7 +14,7 @@ from tests.support.lockstep.watches import by_watcher
 from tests.support.waiting import eventually
 
 StartServers = Callable[..., Servers]
-PATIENCE_SECONDS = 30.0
+WAIT_SECONDS = 30.0
 
 
 def test_periodic_progress_notifications(start_servers: StartServers) -> None:
@@ -31,11 +31,11 @@ def test_periodic_progress_notifications(start_servers: StartServers) -> None:
     for stream in streams:
         for create in creates:
             stream.send(pb.WatchRequest(create_request=create))
-        assert stream.wait_for(lambda s: len(s.replies) >= len(creates) + 3, PATIENCE_SECONDS)
+        assert stream.wait_for(lambda s: len(s.replies) >= len(creates) + 3, WAIT_SECONDS)
         received.append([plain(reply) for reply in by_watcher(stream.replies)[0][:2]])
         stream.close()
-    etcd, ours = received
-    assert etcd == ours
+    etcd, bundled = received
+    assert etcd == bundled
 
 
 def is_compacted(side: Any, revision: int) -> bool:
@@ -46,7 +46,7 @@ def is_compacted(side: Any, revision: int) -> bool:
 def await_compaction(pair: Pair, revision: int) -> None:
     eventually(
         lambda: all(pair.on_each(lambda side: is_compacted(side, revision))),
-        PATIENCE_SECONDS,
+        WAIT_SECONDS,
         interval_seconds=0.1,
     )
 

@@ -72,8 +72,8 @@ def test_snapshots(pair: Pair, tmp_path: Path) -> None:
         for value in (b"1", b"2"):
             side.call(rpcs.KV_PUT, pb.PutRequest(key=b"a", value=value))
         saved = snapshot_to(side, tmp_path)
-        ours = run_pinwheel(side, "snapshot", "save", str(tmp_path / "ours"))
-        assert ours.stdout.startswith(f"Snapshot saved at {tmp_path / 'ours'}\n")
+        bundled = run_pinwheel(side, "snapshot", "save", str(tmp_path / "ours"))
+        assert bundled.stdout.startswith(f"Snapshot saved at {tmp_path / 'ours'}\n")
         for form in FORMATS:
             same_as_etcdutl(side, "status", str(saved), "-w", form)
         same_as_etcdutl(side, "status", str(tmp_path / "ours"))
@@ -86,8 +86,8 @@ def same_as_etcdutl(side: Remote, *words: str) -> None:
     theirs = subprocess.run(
         [ETCDUTL, "snapshot", *words], capture_output=True, text=True, check=False
     )
-    ours = run_pinwheel(side, "snapshot", *words)
-    assert (ours.returncode, ours.stdout) == (theirs.returncode, theirs.stdout), words
+    bundled = run_pinwheel(side, "snapshot", *words)
+    assert (bundled.returncode, bundled.stdout) == (theirs.returncode, theirs.stdout), words
 
 
 NUMBER = re.compile(r"-?[\d.]+")
@@ -104,6 +104,6 @@ def test_check_datascale(etcds: Pair) -> None:
         theirs = etcdctl.until(lambda lines: lines[-1].startswith("PASS"))
     finally:
         etcdctl.stop()
-    ours = run_pinwheel(etcds.ours, *words).stdout.splitlines()
+    bundled = run_pinwheel(etcds.bundled, *words).stdout.splitlines()
     theirs = [line.rpartition("p/s")[2] for line in theirs]
-    assert [NUMBER.sub("N", line) for line in ours] == [NUMBER.sub("N", line) for line in theirs]
+    assert [NUMBER.sub("N", line) for line in bundled] == [NUMBER.sub("N", line) for line in theirs]

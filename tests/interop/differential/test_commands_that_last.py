@@ -122,7 +122,7 @@ def start_both(etcds: Pair) -> Iterator[Callable[..., tuple[Background, Backgrou
         def start(*words: str) -> tuple[Background, Background]:
             both = (
                 Background(etcds.etcd, *words),
-                Background(etcds.ours, *words, program=PINWHEEL),
+                Background(etcds.bundled, *words, program=PINWHEEL),
             )
             for each in both:
                 started.callback(each.stop)
@@ -139,8 +139,8 @@ def test_until_ctrl_c(programs: Programs, start_both: Any, words: str, count: in
     programs("put", "a", "1")
     line = words.replace("REV", str(programs.pair.base_revision + 1))
     both = start_both(*line.split())
-    theirs, ours = (masked("\n".join(each.lines(count))) for each in both)
-    assert theirs == ours
+    theirs, bundled = (masked("\n".join(each.lines(count))) for each in both)
+    assert theirs == bundled
     for each in both:
         each.interrupt()
     codes = [each.wait() for each in both]
@@ -152,8 +152,8 @@ def test_leaders_and_progress(programs: Programs, start_both: Any) -> None:
     """Running commands print the changes that other clients make."""
     for leader in start_both("elect", "an-election", "me"):
         assert leader.lines(2)[1] == "me"
-    theirs, ours = (each.lines(2) for each in start_both("elect", "--listen", "an-election"))
-    assert masked("\n".join(theirs)) == masked("\n".join(ours))
+    theirs, bundled = (each.lines(2) for each in start_both("elect", "--listen", "an-election"))
+    assert masked("\n".join(theirs)) == masked("\n".join(bundled))
     watches = start_both("watch", "--interactive", "-w", "json")
     for watch in watches:
         watch.send_line(f"watch a --rev={programs.pair.base_revision + 1}")
@@ -161,8 +161,8 @@ def test_leaders_and_progress(programs: Programs, start_both: Any) -> None:
     for watch in watches:
         assert watch.lines(1)
         watch.send_line("progress")
-    theirs, ours = (each.lines(3) for each in watches)
-    assert theirs == ours
+    theirs, bundled = (each.lines(3) for each in watches)
+    assert theirs == bundled
 
 
 @since("3.7")
@@ -199,6 +199,6 @@ def _environments(programs: Programs, folder: Path, *words: str, exits_with: int
 
     programs.each(command)
     saved = [(folder / side.name).read_text() for side in programs.pair.sides]
-    etcd, ours = (re.sub(r"\b[0-9a-f]{16}\b", "ID", text) for text in saved)
-    assert etcd == ours
-    return ours
+    etcd, bundled = (re.sub(r"\b[0-9a-f]{16}\b", "ID", text) for text in saved)
+    assert etcd == bundled
+    return bundled

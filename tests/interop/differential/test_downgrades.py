@@ -33,6 +33,6 @@ def answers(side: Remote) -> list[str]:
 
 
 def test_only_the_release_before_is_accepted(pair: Pair) -> None:
-    etcd, ours = pair.on_each(answers)
-    assert etcd == ours
+    etcd, bundled = pair.on_each(answers)
+    assert etcd == bundled
     assert etcd.count("OK") == 1

@@ -123,9 +123,9 @@ def test_watch(ctl: Ctl, pair: Pair, start_both: Start) -> None:
     ctl("put", "apple", "4")
     ctl("put", "kiwi", "7")
     ctl("del", "--prefix", "a")
-    etcd, ours = (watch.lines(9 + 5 + 3 + 5) for watch in watches)
+    etcd, bundled = (watch.lines(9 + 5 + 3 + 5) for watch in watches)
     assert len(etcd) == 9 + 5 + 3 + 5
-    assert etcd == ours
+    assert etcd == bundled
     assert "DELETE" in etcd
 
 
@@ -142,8 +142,8 @@ def test_interactive_watch(fruit: Ctl, start_both: Start) -> None:
 def test_watch_with_a_command(fruit: Ctl, start_both: Start, pair: Pair) -> None:
     words = ("watch", "apple", f"--rev={pair.base_revision + 1}", "--", "sh", "-c")
     script = "echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE"
-    etcd, ours = (watch.lines(8) for watch in start_both(*words, script))
-    assert etcd == ours
+    etcd, bundled = (watch.lines(8) for watch in start_both(*words, script))
+    assert etcd == bundled
     assert '"PUT" "apple" "4"' in etcd
 
 
@@ -221,7 +221,7 @@ def test_elect(ctl: Ctl, start_both: Start) -> None:
 
 def test_make_mirror(fruit: Ctl, pair: Pair) -> None:
     """Mirror one server into the other."""
-    mirror = Background(pair.ours, "make-mirror", pair.etcd.endpoint, "--dest-prefix", "m/")
+    mirror = Background(pair.bundled, "make-mirror", pair.etcd.endpoint, "--dest-prefix", "m/")
     try:
         keys: dict[str, Any] = {"key": b"m/", "range_end": b"m0"}
         mirrored = pair.etcd.stream(rpcs.WATCH_WATCH)
@@ -272,7 +272,7 @@ def test_check_perf_writes(start_both: Start, pair: Pair) -> None:
 @pytest.mark.slow
 def test_check_perf_completes_without_errors(pair: Pair) -> None:
     """Its verdict is about speed, which depends on the machine's load and is not asserted."""
-    check = Background(pair.ours, "check", "perf", "--load=s", "--auto-compact")
+    check = Background(pair.bundled, "check", "perf", "--load=s", "--auto-compact")
     try:
         code, lines = check.wait(120), check.lines(0)
         text = "\n".join(lines)

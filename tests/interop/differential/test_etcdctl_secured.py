@@ -150,7 +150,7 @@ def secured(
     clients = "--advertise-client-urls=https://127.0.0.1:2379"
     with ExitStack() as started:
         sides = []
-        for name, binary in (("etcd", ETCD), ("ours", subject)):
+        for name, binary in (("etcd", ETCD), ("bundled", subject)):
             member = LocalMember(
                 *ADVERTISED, clients, *flags, binary=binary, name="twin", client_scheme="https"
             )

@@ -380,7 +380,7 @@ def flags_in(text: str) -> set[str]:
     return {name for names in shown for name in names if name} - {"-h", "--help"}
 
 
-def ours(command: tuple[str, ...]) -> tuple[click.Command, set[str]]:
+def bundled(command: tuple[str, ...]) -> tuple[click.Command, set[str]]:
     """Return our command of that name, and its flags including the global ones."""
     context = click.Context(program, info_name="etcdctl")
     for name in command:
@@ -400,7 +400,7 @@ def test_every_command_and_flag_exists() -> None:
     global_flags = flags_in(subprocess.check_output([ETCDCTL, "options"], text=True))
     assert "--endpoints" in global_flags
     for command in found:
-        missing = (flags_in(help_of(ETCDCTL, *command)) | global_flags) - ours(command)[1]
+        missing = (flags_in(help_of(ETCDCTL, *command)) | global_flags) - bundled(command)[1]
         assert not missing, command
 
 
@@ -432,7 +432,7 @@ def test_every_command_and_flag_is_compared() -> None:
 @pytest.mark.parametrize("command", ["snapshot status", "snapshot restore", "defrag"])
 def test_flags_of_etcdutl(command: str) -> None:
     flags = flags_in(help_of(ETCDUTL, *command.split()).partition("Global Flags:")[0])
-    assert flags <= ours(tuple(command.split()))[1]
+    assert flags <= bundled(tuple(command.split()))[1]
 
 
 @since("3.7")

@@ -47,7 +47,7 @@ RANGE = {"requestRange": {"key": A, "rangeEnd": "AA==", "sortOrder": "DESCEND"}}
 MISSPELLED = json.dumps({"compare": [CONDITION | {"target": "CREATED"}], "success": [PUT]})
 
 DELIBERATE = [
-    # Path, body, etcd's status and ours.
+    # Path, body, etcd's status and the bundled server's.
     # etcd ignores what follows the first value, which may be a second request that is lost:
     ("/v3/kv/range", f'{{"key": "{A}"}} {{"key": "{B}"}}', 200, 400),
     # It ignores misspelled options, also the target of a condition, which then is another one:
@@ -100,10 +100,10 @@ def test_answers(pair: Pair) -> None:
     newer = NEWER_REQUESTS if CURRENT.is_since("3.6") else []
     for path, body in [*REQUESTS, *newer]:
         sent = body if isinstance(body, str) else json.dumps(body)
-        etcd, ours = both(pair, path, "POST", sent)
-        found = list(between(lines(etcd.body), lines(ours.body), "body"))
-        found += between(etcd.status, ours.status, "status")
-        found += between(etcd.content_type, ours.content_type, "content-type")
+        etcd, bundled = both(pair, path, "POST", sent)
+        found = list(between(lines(etcd.body), lines(bundled.body), "body"))
+        found += between(etcd.status, bundled.status, "status")
+        found += between(etcd.content_type, bundled.content_type, "content-type")
         if found:
             raise Disagreement(f"POST {path} {sent}", found)
 
@@ -112,8 +112,8 @@ def test_answers(pair: Pair) -> None:
 def test_deliberate_differences(
     pair: Pair, path: str, body: str, etcd_status: int, our_status: int
 ) -> None:
-    etcd, ours = both(pair, path, "POST", body)
-    assert (etcd.status, ours.status) == (etcd_status, our_status)
+    etcd, bundled = both(pair, path, "POST", body)
+    assert (etcd.status, bundled.status) == (etcd_status, our_status)
 
 
 @contextmanager
@@ -127,13 +127,13 @@ def watching(side: Remote) -> Iterator[Callable[[], Any]]:
 
 
 def test_a_watch(pair: Pair) -> None:
-    with watching(pair.etcd) as etcd, watching(pair.ours) as ours:
-        found = list(between(etcd(), ours(), "created"))
+    with watching(pair.etcd) as etcd, watching(pair.bundled) as bundled:
+        found = list(between(etcd(), bundled(), "created"))
         for value in (b"1", b"2"):
             pair.call(rpcs.KV_PUT, key=b"a", value=value)
-            found += between(etcd(), ours(), "put")
+            found += between(etcd(), bundled(), "put")
         pair.call(rpcs.KV_DELETE_RANGE, key=b"a")
-        found += between(etcd(), ours(), "deleted")
+        found += between(etcd(), bundled(), "deleted")
         assert not found
 
 
@@ -158,8 +158,8 @@ def test_pages_of_other_sites(pair: Pair, method: str, path: str) -> None:
         connection.close()
         return response.status, [response.getheader(name) for name in SHARED]
 
-    etcd, ours = pair.on_each(ask)
-    assert etcd == ours
+    etcd, bundled = pair.on_each(ask)
+    assert etcd == bundled
 
 
 def test_tokens(start_servers: Any) -> None:
@@ -172,8 +172,8 @@ def test_tokens(start_servers: Any) -> None:
         ("/v3/auth/user/grant", {"user": "root", "role": "root"}),
         ("/v3/auth/enable", {}),
     ]:
-        etcd, ours = both(pair, path, "POST", json.dumps(body))
-        assert lines(etcd.body) == lines(ours.body)
+        etcd, bundled = both(pair, path, "POST", json.dumps(body))
+        assert lines(etcd.body) == lines(bundled.body)
 
     def ask(side: Remote) -> list[tuple[int, Any]]:
         connection = http.client.HTTPConnection(side.endpoint, timeout=20)

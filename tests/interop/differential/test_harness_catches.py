@@ -180,7 +180,7 @@ def test_the_program_passes(pair: Pair) -> None:
 @pytest.mark.parametrize("what", FAULTS)
 def test_a_changed_answer_is_detected(pair: Pair, what: str) -> None:
     name, fault = FAULTS[what]
-    faulty = FaultyRemote(pair.ours, name, fault)
+    faulty = FaultyRemote(pair.bundled, name, fault)
     faulty_pair = Pair(pair.etcd, faulty)
     faulty_pair.settle_seconds = 0.5
     prepared = Run(faulty_pair)
@@ -192,13 +192,13 @@ def test_a_changed_answer_is_detected(pair: Pair, what: str) -> None:
         faulty.close()
 
 
-@pytest.mark.parametrize("side", ["etcd", "ours"])
+@pytest.mark.parametrize("side", ["etcd", "bundled"])
 def test_only_etcd_may_omit_prev_kv_from_past_events(pair, side):
     def omit(reply):
         for event in reply.events:
             event.ClearField("prev_kv")
 
-    sides = {"etcd": pair.etcd, "ours": pair.ours}
+    sides = {"etcd": pair.etcd, "bundled": pair.bundled}
     faulty = sides[side] = FaultyRemote(sides[side], "Watch", watch_response(omit))
     prepared = Run(Pair(**sides))
     faulty.is_faulty = True
@@ -207,7 +207,7 @@ def test_only_etcd_may_omit_prev_kv_from_past_events(pair, side):
         Call("DeleteRange", {"key": b"a"}),
         Watch(0, {"create_request": {"key": b"a", "start_revision": Rev(1), "prev_kv": True}}),
     ]
-    expected = pytest.raises(Disagreement, match="prev_kv") if side == "ours" else nullcontext()
+    expected = pytest.raises(Disagreement, match="prev_kv") if side == "bundled" else nullcontext()
     with closing(faulty), expected:
         prepared(program, hashes=False)
 

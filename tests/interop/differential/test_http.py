@@ -39,12 +39,12 @@ def compare(pair: Pair, what: str, found: list[Delta]) -> None:
 )
 @pytest.mark.parametrize("method", ["GET", "POST", "HEAD"])
 def test_pages(pair: Pair, method: str, path: str) -> None:
-    etcd, ours = both(pair, path, method)
-    found = list(between(vars(etcd) | {"body": ""}, vars(ours) | {"body": ""}, path))
-    if etcd.body.startswith("{") and ours.body.startswith("{"):
-        found += between(etcd.document, ours.document, f"{path}.body")
-    elif etcd.body != ours.body:
-        found.append(Delta(f"{path}.body", etcd.body, ours.body))
+    etcd, bundled = both(pair, path, method)
+    found = list(between(vars(etcd) | {"body": ""}, vars(bundled) | {"body": ""}, path))
+    if etcd.body.startswith("{") and bundled.body.startswith("{"):
+        found += between(etcd.document, bundled.document, f"{path}.body")
+    elif etcd.body != bundled.body:
+        found.append(Delta(f"{path}.body", etcd.body, bundled.body))
     compare(pair, f"{method} {path}", found)
 
 
@@ -54,9 +54,9 @@ def test_pages(pair: Pair, method: str, path: str) -> None:
 )
 def test_health_under_an_alarm(pair: Pair, alarm: int, path: str) -> None:
     pair.call(rpcs.MAINTENANCE_ALARM, action=1, memberID=7, alarm=alarm)
-    etcd, ours = both(pair, path)
+    etcd, bundled = both(pair, path)
     pair.call(rpcs.MAINTENANCE_ALARM, action=2, memberID=7, alarm=alarm)
-    compare(pair, path, list(between(vars(etcd), vars(ours), path)))
+    compare(pair, path, list(between(vars(etcd), vars(bundled), path)))
 
 
 def test_metrics(pair: Pair) -> None:
@@ -88,10 +88,10 @@ def test_samples_have_the_same_names_and_labels(start_servers: Callable[..., Ser
     for action in (1, 2):
         pair.call(rpcs.MAINTENANCE_ALARM, action=action, memberID=7, alarm=1)
     both(pair, "/livez")
-    etcd, ours = (samples(page.body) for page in both(pair, "/metrics"))
-    missing = {name for name in etcd.keys() - ours.keys() if not ONE_S_OWN.match(name)}
+    etcd, bundled = (samples(page.body) for page in both(pair, "/metrics"))
+    missing = {name for name in etcd.keys() - bundled.keys() if not ONE_S_OWN.match(name)}
     compare(pair, "/metrics", [Delta(f"/metrics.{plain(name)}", name, ABSENT) for name in missing])
-    assert 'etcd_server_request_duration_seconds_count{success="true",type="Put"}' in ours
+    assert 'etcd_server_request_duration_seconds_count{success="true",type="Put"}' in bundled
 
 
 def plain(sample: str) -> str:
@@ -101,16 +101,16 @@ def plain(sample: str) -> str:
 
 def test_whole_numbers_are_integers(pair: Pair) -> None:
     """Also those that etcd writes with an exponent, which few programs expect."""
-    _, ours = both(pair, "/metrics")
-    for name, value in samples(ours.body).items():
+    _, bundled = both(pair, "/metrics")
+    for name, value in samples(bundled.body).items():
         assert not value.endswith(".0"), name
-    assert int(samples(ours.body)["etcd_server_quota_backend_bytes"]) == 2**31
+    assert int(samples(bundled.body)["etcd_server_quota_backend_bytes"]) == 2**31
 
 
 def test_calls_are_counted_from_0_for_every_code(pair: Pair) -> None:
     """A rate needs the value before the first call."""
     put = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
-    etcd, ours = (
+    etcd, bundled = (
         {
             name
             for name in samples(page.body)
@@ -118,8 +118,8 @@ def test_calls_are_counted_from_0_for_every_code(pair: Pair) -> None:
         }
         for page in both(pair, "/metrics")
     )
-    assert etcd == ours
-    assert len(ours) == 17
+    assert etcd == bundled
+    assert len(bundled) == 17
 
 
 def test_deleted_keys_are_not_counted(pair: Pair) -> None:
@@ -175,5 +175,5 @@ def test_metrics_count_the_same(pair: Pair) -> None:
         grown.append(
             {name: float(end[name]) - float(start[name]) for name in COUNTED if name in start}
         )
-    etcd, ours = grown
-    compare(pair, "/metrics", list(between(etcd, ours, "/metrics")))
+    etcd, bundled = grown
+    compare(pair, "/metrics", list(between(etcd, bundled, "/metrics")))

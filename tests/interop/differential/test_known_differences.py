@@ -44,9 +44,9 @@ def reproduces(*ids: str) -> Callable[[Scenario], Scenario]:
     return register
 
 
-def behaves(pair: Pair, what: str, etcd: str, ours: str) -> None:
+def behaves(pair: Pair, what: str, etcd: str, bundled: str) -> None:
     """Record a difference in behaviour, not in the fields of one reply."""
-    assert not list(pair.excuses.unexplained("behaviour", [Delta(what, etcd, ours)]))
+    assert not list(pair.excuses.unexplained("behaviour", [Delta(what, etcd, bundled)]))
 
 
 @reproduces("invalid-sort-option")
@@ -60,9 +60,9 @@ def killed_by(servers: Servers, rpc: Any, **fields: Any) -> tuple[str, str]:
     request = rpc.request(**fields)
     servers.pair.etcd.call(rpc, request)
     servers.etcd.wait(10)
-    outcome: Outcome = servers.pair.ours.call(rpc, request)
-    assert servers.ours.is_alive
-    assert servers.pair.ours.call(rpcs.KV_PUT, pb.PutRequest(key=b"a")).status == "OK"
+    outcome: Outcome = servers.pair.bundled.call(rpc, request)
+    assert servers.bundled.is_alive
+    assert servers.pair.bundled.call(rpcs.KV_PUT, pb.PutRequest(key=b"a")).status == "OK"
     return "the server dies", outcome.status
 
 
@@ -106,11 +106,11 @@ def _(pair: Pair, fresh: Fresh) -> None:
         {"request_delete_range": {"key": b"a", "range_end": b"\0"}},
         {"request_put": {"key": b"a", "ignore_value": True}},
     ]
-    ours = servers.pair.ours
+    bundled = servers.pair.bundled
     outcome = killed_by(servers, rpcs.KV_TXN, success=ops)
     what = "a txn that deletes from a key on, and then puts the key with ignore_value"
     behaves(pair, what, *outcome)
-    assert ours.call(rpcs.KV_RANGE, pb.RangeRequest(key=b"a")).reply.kvs[0].version == 2
+    assert bundled.call(rpcs.KV_RANGE, pb.RangeRequest(key=b"a")).reply.kvs[0].version == 2
 
 
 def nested_txns(others: int) -> bytes:
@@ -132,8 +132,8 @@ def _(pair: Pair, fresh: Fresh) -> None:
     }
     for others, refusal in refusals.items():
         payload = nested_txns(others)
-        etcd, ours = (side.call_raw(path, payload).status for side in pair.sides)
-        outcome = "refused" if ours.startswith(refusal) else ours
+        etcd, bundled = (side.call_raw(path, payload).status for side in pair.sides)
+        outcome = "refused" if bundled.startswith(refusal) else bundled
         behaves(pair, f"a txn with {others} others within each other", etcd, outcome)
 
 
@@ -223,7 +223,7 @@ def _(pair: Pair, fresh: Fresh) -> None:
     servers = fresh(f"--quota-backend-bytes={MIB}")
     delete = pb.TxnRequest(success=[{"request_delete_range": {"key": b"k0"}}])
     ends = []
-    for side in (servers.pair.etcd, servers.pair.ours):
+    for side in (servers.pair.etcd, servers.pair.bundled):
         # Each put costs less than a page: without a page for a put there is none for a deletion
         for number in range(2000):
             put = pb.PutRequest(key=b"k%d" % number, value=b"x" * 1024)
@@ -354,8 +354,8 @@ def _(pair: Pair, fresh: Fresh) -> None:
 
 @reproduces("version-page")
 def _(pair: Pair, fresh: Fresh) -> None:
-    etcd, ours = both(pair, "/version")
-    found = between(etcd.document, ours.document, "/version.body")
+    etcd, bundled = both(pair, "/version")
+    found = between(etcd.document, bundled.document, "/version.body")
     assert not list(pair.excuses.unexplained("http", found))
 
 
@@ -369,9 +369,9 @@ def _(pair: Pair, fresh: Fresh) -> None:
     for row in rows():
         for path in row.path:
             asked, _, _ = path.partition(", of a member without a quorum")
-            etcd, ours = answers().get(asked, ("", ""))
-            if etcd != ours:
-                behaves(pair, path, etcd, ours)
+            etcd, bundled = answers().get(asked, ("", ""))
+            if etcd != bundled:
+                behaves(pair, path, etcd, bundled)
 
 
 @reproduces(
@@ -386,8 +386,8 @@ def _(pair: Pair, fresh: Fresh) -> None:
         rpcs.ELECTION_OBSERVE,
     )
     for rpc in asked:
-        etcd, ours = (answer(side, rpc, "nobody") for side in servers.sides)
-        found = [Delta("to nobody", etcd, ours)] if etcd != ours else []
+        etcd, bundled = (answer(side, rpc, "nobody") for side in servers.sides)
+        found = [Delta("to nobody", etcd, bundled)] if etcd != bundled else []
         assert not list(pair.excuses.unexplained(rpc.name, found))
 
 
@@ -412,7 +412,9 @@ def _(pair: Pair, fresh: Fresh) -> None:
 @reproduces("exit-after-a-signal")
 def _(pair: Pair, fresh: Fresh) -> None:
     servers = fresh()
-    behaves(pair, "the exit code after SIGTERM", str(servers.etcd.stop()), str(servers.ours.stop()))
+    behaves(
+        pair, "the exit code after SIGTERM", str(servers.etcd.stop()), str(servers.bundled.stop())
+    )
 
 
 @reproduces("invalid-permission")
@@ -446,9 +448,9 @@ def _(pair: Pair, fresh: Fresh) -> None:
 @reproduces("name-not-utf8")
 def _(pair: Pair, fresh: Fresh) -> None:
     path, request = rpcs.AUTH_ROLE_ADD.path, b"\x0a\x01\xfe"  # field 1, the name
-    etcd, ours = fresh().pair.on_each(lambda side: side.call_raw(path, request).status)
+    etcd, bundled = fresh().pair.on_each(lambda side: side.call_raw(path, request).status)
     assert etcd.startswith("INTERNAL") or etcd == "OK"
-    behaves(pair, "a new role name that is not UTF-8", etcd, ours)
+    behaves(pair, "a new role name that is not UTF-8", etcd, bundled)
 
 
 @reproduces("probes-while-starting")
@@ -514,8 +516,8 @@ def _(pair: Pair, fresh: Fresh) -> None:
 
 @reproduces("memory-of-go")
 def _(pair: Pair, fresh: Fresh) -> None:
-    etcd, ours = (page.document for page in both(pair, "/debug/vars"))
-    missing = etcd.keys() - ours.keys()
+    etcd, bundled = (page.document for page in both(pair, "/debug/vars"))
+    missing = etcd.keys() - bundled.keys()
     assert missing
     found = [Delta(f"/debug/vars.{name}", "some", "absent") for name in missing]
     assert not list(pair.excuses.unexplained("http", found))
@@ -531,14 +533,16 @@ def _(pair: Pair, fresh: Fresh) -> None:
         return side.call(rpcs.CLUSTER_MEMBER_UPDATE, asked).status
 
     for urls in ([], ["nonsense"]):
-        etcd, ours = (update(side, urls) for side in (servers.pair.etcd, servers.pair.ours))
-        behaves(pair, "an update of a member to URLs that are none", etcd, ours)
+        etcd, bundled = (update(side, urls) for side in (servers.pair.etcd, servers.pair.bundled))
+        behaves(pair, "an update of a member to URLs that are none", etcd, bundled)
 
 
 @reproduces("member-remove-of-the-last-voter")
 def _(pair: Pair, fresh: Fresh) -> None:
     servers = fresh("--strict-reconfig-check=false")
-    (own,) = servers.pair.ours.call(rpcs.CLUSTER_MEMBER_LIST, pb.MemberListRequest()).reply.members
+    (own,) = servers.pair.bundled.call(
+        rpcs.CLUSTER_MEMBER_LIST, pb.MemberListRequest()
+    ).reply.members
     ends = killed_by(servers, rpcs.CLUSTER_MEMBER_REMOVE, ID=own.ID)
     behaves(pair, "a removal of the last voter, without the strict check", *ends)
 
@@ -554,8 +558,8 @@ def _(pair: Pair, fresh: Fresh) -> None:
         members = side.call(rpcs.CLUSTER_MEMBER_UPDATE, update).reply.members
         return bool(next(each.isLearner for each in members if each.ID == learner.ID))
 
-    etcd, ours = (str(updated(side)) for side in (servers.pair.etcd, servers.pair.ours))
-    behaves(pair, "whether a learner is listed as one after an update", etcd, ours)
+    etcd, bundled = (str(updated(side)) for side in (servers.pair.etcd, servers.pair.bundled))
+    behaves(pair, "whether a learner is listed as one after an update", etcd, bundled)
 
 
 @reproduces("not-supported-for-learner")
@@ -587,17 +591,17 @@ def _(pair: Pair, fresh: Fresh) -> None:
     found: dict[str, str] = {}
     while len(found) < 2:
         time.sleep(1.1 - time.time() % 1)  # the start of a second
-        for name, side in (("etcd", servers.pair.etcd), ("ours", servers.pair.ours)):
+        for name, side in (("etcd", servers.pair.etcd), ("bundled", servers.pair.bundled)):
             if (status := added_again(side)) is not None:
                 found[name] = status
     what = "a member added again in the second in which it was added and removed"
-    behaves(pair, what, found["etcd"], found["ours"])
+    behaves(pair, what, found["etcd"], found["bundled"])
 
 
 @not_applicable(SUBJECT is not None, "two etcds of one release do not differ")
 @pytest.mark.parametrize("row", [row.id for row in rows() if row.is_current])
 def test_a_difference_exists(pair: Pair, start_servers: Callable[..., Servers], row: str) -> None:
-    watched = Pair(pair.etcd, pair.ours, Excuses())
+    watched = Pair(pair.etcd, pair.bundled, Excuses())
     vars(watched).update({**vars(pair), "excuses": watched.excuses})
     SCENARIOS[row](watched, start_servers)
     assert row in watched.excuses.fired
@@ -610,7 +614,7 @@ def test_every_scenario_has_a_row() -> None:
 def test_rows_have_unique_ids() -> None:
     assert len({row.id for row in rows()}) == len(rows())
     for row in rows():
-        prose = (row.what, row.etcd_does, row.ours_does, row.reason)
+        prose = (row.what, row.etcd_does, row.bundled_does, row.reason)
         assert all(prose), row.id
         assert not any("|" in text for text in prose), row.id
 
@@ -623,14 +627,14 @@ def test_a_row_explains_nothing_else() -> None:
     """If one value differs, the row does not apply."""
     found = next(row for row in rows() if row.id == "hash-at-compacted-revision")
     row = dataclasses.replace(found, until=None)
-    delta = Delta("status", row.etcd, row.ours)
+    delta = Delta("status", row.etcd, row.bundled)
     excuses = Excuses([row])
     asked = pb.HashKVRequest(revision=3)
     assert not list(excuses.unexplained("HashKV", [delta], asked, at_compacted_revision=True))
     for other in (
         dataclasses.replace(delta, path="hash"),
         dataclasses.replace(delta, etcd="OK"),
-        dataclasses.replace(delta, ours=row.etcd + "!"),
+        dataclasses.replace(delta, bundled=row.etcd + "!"),
     ):
         assert list(excuses.unexplained("HashKV", [other], asked, at_compacted_revision=True))
     assert list(excuses.unexplained("HashKV", [delta], asked, at_compacted_revision=False))

@@ -64,11 +64,11 @@ def test_sorting_of_equals(full: Pair, target: int, field: str, limit: int) -> N
     """The order of equal keys is a known difference (order-of-equals); the rest must be equal."""
     asked = {"sort_target": target, "sort_order": 2, "limit": limit, **EVERYTHING}
     request = rpcs.KV_RANGE.request(**asked)
-    etcd, ours = full.on_each(lambda side: side.call(rpcs.KV_RANGE, request).reply)
-    assert [getattr(kv, field) for kv in etcd.kvs] == [getattr(kv, field) for kv in ours.kvs]
-    assert (etcd.count, etcd.more, etcd.header) == (ours.count, ours.more, ours.header)
+    etcd, bundled = full.on_each(lambda side: side.call(rpcs.KV_RANGE, request).reply)
+    assert [getattr(kv, field) for kv in etcd.kvs] == [getattr(kv, field) for kv in bundled.kvs]
+    assert (etcd.count, etcd.more, etcd.header) == (bundled.count, bundled.more, bundled.header)
     if not limit:
-        theirs, our = (sorted(reply.kvs, key=lambda kv: kv.key) for reply in (etcd, ours))
+        theirs, our = (sorted(reply.kvs, key=lambda kv: kv.key) for reply in (etcd, bundled))
         assert theirs == our
 
 

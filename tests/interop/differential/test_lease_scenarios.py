@@ -35,9 +35,9 @@ def test_a_lease_expires(pair: Pair) -> None:
     try:
         for stream in streams:
             assert stream.wait_for(deleted, EXPIRY_SECONDS)
-        etcd, ours = (by_watcher(stream.replies)[0] for stream in streams)
-        assert etcd == ours
-        assert [event.kv.key for event in ours[-1].events] == [b"a", b"b", b"c"]
+        etcd, bundled = (by_watcher(stream.replies)[0] for stream in streams)
+        assert etcd == bundled
+        assert [event.kv.key for event in bundled[-1].events] == [b"a", b"b", b"c"]
     finally:
         for stream in streams:
             stream.close()
@@ -111,9 +111,9 @@ def test_many_messages_on_one_keep_alive_stream(pair: Pair) -> None:
                 stream.send(pb.LeaseKeepAliveRequest(ID=lease))
             stream.half_close()
             assert stream.wait_for(lambda s: s.ended is not None, pair.settle_seconds)
-        etcd, ours = streams
-        assert etcd.replies == ours.replies
-        assert etcd.ended == ours.ended == "OK"
+        etcd, bundled = streams
+        assert etcd.replies == bundled.replies
+        assert etcd.ended == bundled.ended == "OK"
         assert len(etcd.replies) == 5
     finally:
         for stream in streams:

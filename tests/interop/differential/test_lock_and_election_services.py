@@ -60,8 +60,8 @@ class Waiting:
 
     def outcome(self) -> Outcome:
         """Wait for the answers, and compare them."""
-        etcd, ours = map(_outcome, self._calls)
-        self._pair.compare(self._rpc, self._request, etcd, ours, token=False)
+        etcd, bundled = map(_outcome, self._calls)
+        self._pair.compare(self._rpc, self._request, etcd, bundled, token=False)
         return etcd
 
     def cancel(self) -> None:
@@ -127,9 +127,9 @@ class Observers:
 
         Its revision is that of the store, which may be further by then.
         """
-        etcd, ours = (next(stream).kv for stream in self._streams)
+        etcd, bundled = (next(stream).kv for stream in self._streams)
         assert etcd.value == value
-        assert etcd == ours
+        assert etcd == bundled
 
     def cancel(self) -> None:
         for stream in self._streams:
@@ -173,6 +173,6 @@ REFUSED: list[tuple[Rpc[Any, Any], dict[str, Any]]] = [
 @pytest.mark.parametrize(("rpc", "fields"), REFUSED)
 def test_refusals(pair: Pair, rpc: Rpc[Any, Any], fields: dict[str, Any]) -> None:
     """The same texts; etcd's codes are all UNKNOWN, as these services lose those of the others."""
-    etcd, ours = pair.on_each(lambda side: side.call(rpc, rpc.request(**fields)).status)
+    etcd, bundled = pair.on_each(lambda side: side.call(rpc, rpc.request(**fields)).status)
     assert etcd.startswith("UNKNOWN ")
-    assert etcd.partition(" ")[2] == ours.partition(" ")[2]
+    assert etcd.partition(" ")[2] == bundled.partition(" ")[2]

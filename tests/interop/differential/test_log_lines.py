@@ -57,7 +57,7 @@ NEWER_FLAGS = (
 )
 IS_NEW = CURRENT.is_since("3.7")
 
-BOTH = pytest.mark.parametrize("binary", [ETCD, None], ids=["etcd", "ours"])
+BOTH = pytest.mark.parametrize("binary", [ETCD, None], ids=["etcd", "bundled"])
 
 
 def read(log: Path) -> list[dict[str, Any]]:
@@ -125,8 +125,8 @@ def test_settings_at_the_start(tmp_path: Path) -> None:
             (line,) = [each for each in read(log) if each["msg"] == "starting an etcd server"]
         own = {"level", "ts", "caller"} | GOS_OWN | NOT_SERVED
         lines.append({name: each for name, each in line.items() if name not in own})
-    etcd, ours = lines
+    etcd, bundled = lines
     shared = {name for name in etcd if not name.startswith("discovery-")}
-    assert shared <= ours.keys()
-    differing = {name for name in shared if etcd[name] != ours[name]}
+    assert shared <= bundled.keys()
+    differing = {name for name in shared if etcd[name] != bundled[name]}
     assert all("url" in name or "dir" in name or name == "initial-cluster" for name in differing)

@@ -87,8 +87,8 @@ def test_alarms_of_other_members_and_both_types(pair: Pair) -> None:
         fields: dict[str, Any] = {"alarm": alarm}
         asked = pb.AlarmRequest(**fields)
         listed = [side.call(rpcs.MAINTENANCE_ALARM, asked).reply for side in pair.sides]
-        etcd, ours = (sorted((a.memberID, a.alarm) for a in reply.alarms) for reply in listed)
-        assert etcd == ours  # etcd iterates over a map
+        etcd, bundled = (sorted((a.memberID, a.alarm) for a in reply.alarms) for reply in listed)
+        assert etcd == bundled  # etcd iterates over a map
     for member, alarm in ((7, CORRUPT), (404, CORRUPT), (7, NOSPACE), (5, NOSPACE)):
         pair.call(rpcs.MAINTENANCE_ALARM, action=DEACTIVATE, memberID=member, alarm=alarm)
     pair.call(rpcs.MAINTENANCE_ALARM)
@@ -126,8 +126,8 @@ def fill(side: Remote) -> list[str]:
 def test_calls_without_space_and_after_freeing_it(start_servers: Callable[..., Servers]) -> None:
     """The amount of data that fits differs; the behaviour after that must not."""
     servers = start_servers(f"--quota-backend-bytes={16 * MIB}")
-    etcd, ours = servers.pair.on_each(fill)
-    assert etcd == ours
+    etcd, bundled = servers.pair.on_each(fill)
+    assert etcd == bundled
 
 
 @since("3.6")

@@ -92,28 +92,28 @@ def _sorted_members(found: re.Match[str]) -> str:
 class Sides:
     """Both clusters, whose answers must be the same."""
 
-    def __init__(self, etcd: LocalCluster, ours: LocalCluster) -> None:
-        self.etcd, self.ours = Side(etcd), Side(ours)
+    def __init__(self, etcd: LocalCluster, bundled: LocalCluster) -> None:
+        self.etcd, self.bundled = Side(etcd), Side(bundled)
 
     def __call__(self, *words: str, at: int = 0) -> str:
         return self.each(lambda _side: list(words), at=at)
 
     def each(self, words: Words, *, at: int = 0) -> str:
         """Run etcdctl with arguments that depend on the cluster; return the common output."""
-        asked = [(side, words(side)) for side in (self.etcd, self.ours)]
-        etcd, ours = (side.masked(side.run(*words_of, at=at)) for side, words_of in asked)
-        assert ours == etcd, f"etcdctl {' '.join(asked[1][1])} at member {at}"
+        asked = [(side, words(side)) for side in (self.etcd, self.bundled)]
+        etcd, bundled = (side.masked(side.run(*words_of, at=at)) for side, words_of in asked)
+        assert bundled == etcd, f"etcdctl {' '.join(asked[1][1])} at member {at}"
         return etcd
 
     def on_each(self, act: Callable[[Side], object]) -> None:
-        for side in (self.etcd, self.ours):
+        for side in (self.etcd, self.bundled):
             act(side)
 
     def until_equal(self, *words: str, has: str) -> None:
         """Wait until both outputs have `has`, then compare them."""
 
         def outputs():
-            return [side.masked(side.run(*words)) for side in (self.etcd, self.ours)]
+            return [side.masked(side.run(*words)) for side in (self.etcd, self.bundled)]
 
         eventually(
             lambda: all(has in output for output in outputs()),
@@ -128,18 +128,18 @@ class Sides:
 def three() -> Iterator[Sides]:
     with (
         LocalCluster(STEADY, size=3, binary=ETCD) as etcd,
-        LocalCluster(STEADY, size=3, processes=True) as ours,
+        LocalCluster(STEADY, size=3, processes=True) as bundled,
     ):
-        yield Sides(etcd, ours)
+        yield Sides(etcd, bundled)
 
 
 @pytest.fixture
 def one() -> Iterator[Sides]:
     with (
         LocalCluster(size=1, binary=ETCD) as etcd,
-        LocalCluster(size=1, processes=True) as ours,
+        LocalCluster(size=1, processes=True) as bundled,
     ):
-        yield Sides(etcd, ours)
+        yield Sides(etcd, bundled)
 
 
 def own(position: int) -> Callable[[Side], str]:

@@ -12,7 +12,7 @@ from tests.support.real_etcds import ETCD
 from tests.support.waiting import eventually
 
 
-@pytest.mark.parametrize("binary", [ETCD, None], ids=["etcd", "ours"])
+@pytest.mark.parametrize("binary", [ETCD, None], ids=["etcd", "bundled"])
 def test_a_founder_waits_for_its_own_cluster(binary: Path | None) -> None:
     with ExitStack() as closing:
         ports = [ReservedPorts(2) for _ in range(2)]

@@ -100,8 +100,8 @@ def with_etcd3gw(side: Remote) -> list[Any]:
 
 
 def test_etcd3gw(pair: Pair) -> None:
-    etcd, ours = pair.on_each(with_etcd3gw)
-    assert etcd == ours
+    etcd, bundled = pair.on_each(with_etcd3gw)
+    assert etcd == bundled
 
 
 def test_etcd3_for_node(pair: Pair, node_etcd3: Path) -> None:
@@ -115,9 +115,9 @@ def test_etcd3_for_node(pair: Pair, node_etcd3: Path) -> None:
             check=True,
         ).stdout
 
-    etcd, ours = pair.on_each(run)
-    assert etcd == ours
-    assert 'leader "me"' in ours
+    etcd, bundled = pair.on_each(run)
+    assert etcd == bundled
+    assert 'leader "me"' in bundled
 
 
 # One queue for a lock
@@ -205,7 +205,7 @@ Start = Callable[[Remote, ThreadPoolExecutor], Caller]
 def test_all_clients_wait_in_one_queue(pair: Pair, go_reader: Path) -> None:
     """In order; one that dies while it waits is skipped once its lease has ended."""
     kinds: list[Start] = [Recipe, Etcdctl, OverJson, lambda side, _: GoMutex(go_reader, side)]
-    side = pair.ours
+    side = pair.bundled
     with (
         ThreadPoolExecutor() as pool,
         Client([side.endpoint]) as client,

@@ -106,11 +106,11 @@ def log_in(pair: Pair, name: str) -> None:
         side.token = ""
     if name == NOBODY:
         return
-    etcd, ours = pair.on_each(lambda side: side.call(rpcs.AUTH_AUTHENTICATE, asked))
-    if etcd.status != ours.status:
-        raise Disagreement(f"{name} logs in: etcd {etcd.status}, ours {ours.status}", [])
+    etcd, bundled = pair.on_each(lambda side: side.call(rpcs.AUTH_AUTHENTICATE, asked))
+    if etcd.status != bundled.status:
+        raise Disagreement(f"{name} logs in: etcd {etcd.status}, bundled {bundled.status}", [])
     if etcd.status == "OK":
-        pair.etcd.token, pair.ours.token = etcd.reply.token, ours.reply.token
+        pair.etcd.token, pair.bundled.token = etcd.reply.token, bundled.reply.token
 
 
 def run(pair: Pair, program: list[Call | str]) -> None:

@@ -36,14 +36,16 @@ def merged(outcome: Outcome) -> Outcome:
 
 
 def assert_same(pair: Pair, request: pb.RangeRequest) -> None:
-    ours = merged(pair.ours.call(rpcs.KV_RANGE_STREAM, request))
+    bundled = merged(pair.bundled.call(rpcs.KV_RANGE_STREAM, request))
     answers = [pair.etcd.call(rpcs.KV_RANGE, request)]
     if CURRENT.is_since("3.7") and not request.sort_target:
         answers.append(merged(pair.etcd.call(rpcs.KV_RANGE_STREAM, request)))
     for etcd in answers:
-        assert etcd.status == ours.status
+        assert etcd.status == bundled.status
         if etcd.status == "OK":
-            left = list(pair.excuses.unexplained("Range", deltas(etcd.reply, ours.reply), request))
+            left = list(
+                pair.excuses.unexplained("Range", deltas(etcd.reply, bundled.reply), request)
+            )
             if left:
                 raise Disagreement(f"RangeStream {request}", left)
 

@@ -345,8 +345,8 @@ def test_grpc_health(pair: Pair, service: str) -> None:
         except grpc.RpcError as error:
             return Outcome.of_error(error).status
 
-    etcd, ours = pair.on_each(check)
-    assert etcd == ours
+    etcd, bundled = pair.on_each(check)
+    assert etcd == bundled
 
 
 def test_grpc_health_of_all(pair: Pair) -> None:
@@ -359,9 +359,9 @@ def test_grpc_health_of_all(pair: Pair) -> None:
         except grpc.RpcError as error:
             return [Outcome.of_error(error).status.encode()]
 
-    etcd, ours = pair.on_each(listed)
-    assert ours == [b"\x0a\x06\x0a\x00\x12\x02\x08\x01"]
-    assert etcd == ours or not CURRENT.is_since("3.7")
+    etcd, bundled = pair.on_each(listed)
+    assert bundled == [b"\x0a\x06\x0a\x00\x12\x02\x08\x01"]
+    assert etcd == bundled or not CURRENT.is_since("3.7")
 
 
 @pytest.mark.parametrize("service", ["", "nonsense"])
@@ -374,5 +374,5 @@ def test_grpc_health_watch(pair: Pair, service: str) -> None:
         stream.cancel()
         return reply
 
-    etcd, ours = pair.on_each(first)
-    assert etcd == ours
+    etcd, bundled = pair.on_each(first)
+    assert etcd == bundled

@@ -1,4 +1,4 @@
-"""Snapshots take a store from our server to etcd, and from etcd to ours."""
+"""Snapshots take a store from the bundled server to etcd, and back."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 
 from etcd_pinwheel.protos import rpcs
 from tests.support.lockstep.pair import EVERYTHING
-from tests.support.lockstep.snapshots import CURRENT_ETCD, OURS, Make, Server, Start, run, save
+from tests.support.lockstep.snapshots import BUNDLED, CURRENT_ETCD, Make, Server, Start, run, save
 from tests.support.lockstep.snapshots import start as start
 from tests.support.real_etcds import release
 
@@ -25,10 +25,10 @@ with_older = (
 both_ways = pytest.mark.parametrize(
     ("source", "target"),
     [
-        pytest.param(OURS, CURRENT_ETCD, id="to etcd"),
-        pytest.param(CURRENT_ETCD, OURS, id="from etcd"),
-        pytest.param(OURS, OLDER, id="to an older etcd", marks=with_older),
-        pytest.param(OLDER, OURS, id="from an older etcd", marks=with_older),
+        pytest.param(BUNDLED, CURRENT_ETCD, id="to etcd"),
+        pytest.param(CURRENT_ETCD, BUNDLED, id="from etcd"),
+        pytest.param(BUNDLED, OLDER, id="to an older etcd", marks=with_older),
+        pytest.param(OLDER, BUNDLED, id="from an older etcd", marks=with_older),
     ],
 )
 
@@ -97,7 +97,7 @@ def test_every_release_serves_our_store(start: Start, tmp_path: Path, minor: str
     """Our cluster's version does not keep an older etcd from starting."""
     chosen = release(minor)
     target = Make(chosen.etcd, (chosen.etcdutl, "snapshot", "restore"))
-    old = start(OURS)
+    old = start(BUNDLED)
     everything(old)
     saved = save(old, tmp_path / "snapshot")
     status = json.loads(run(chosen.etcdutl, "snapshot", "status", saved, "-w", "json"))

@@ -25,7 +25,7 @@ def signed(tmp_path_factory: pytest.TempPathFactory) -> Signed:
 
 @pytest.fixture(scope="module")
 def members(signed: Signed) -> Iterator[list[LocalMember]]:
-    """Start a real etcd and ours, each with http and https on one port, and with signed tokens."""
+    """Start etcd and the bundled server, with http and https on one port, and signed tokens."""
     files = f"pub-key={signed.certificate_file},priv-key={signed.key_file}"
     flags = [
         f"--cert-file={signed.certificate_file}",
@@ -64,15 +64,15 @@ def test_http_and_https_on_one_port(members: list[LocalMember], signed: Signed) 
 
 
 def test_debug_vars(members: list[LocalMember], signed: Signed) -> None:
-    etcd, ours = (
+    etcd, bundled = (
         json.loads(fetch(f"{member.client_url}/debug/vars", signed)) for member in members
     )
     del etcd["memstats"]  # of Go
-    assert ours.keys() == etcd.keys()
-    assert GATES in ours["cmdline"]
+    assert bundled.keys() == etcd.keys()
+    assert GATES in bundled["cmdline"]
     assert GATES in etcd["cmdline"]
-    assert ours["file_descriptor_limit"] == etcd["file_descriptor_limit"]
-    status, our_status = etcd["raft.status"], ours["raft.status"]
+    assert bundled["file_descriptor_limit"] == etcd["file_descriptor_limit"]
+    status, our_status = etcd["raft.status"], bundled["raft.status"]
     assert our_status.keys() == status.keys()
     for name in ("raftState", "leadtransferee"):
         assert our_status[name] == status[name]
@@ -83,11 +83,11 @@ def test_debug_vars(members: list[LocalMember], signed: Signed) -> None:
 
 
 def test_feature_gates(members: list[LocalMember], signed: Signed) -> None:
-    etcd, ours = (
+    etcd, bundled = (
         [line for line in page.splitlines() if line.startswith("etcd_server_feature_enabled")]
         for page in (fetch(f"{member.client_url}/metrics", signed) for member in members)
     )
-    assert ours == etcd
+    assert bundled == etcd
     assert len({line[-1] for line in etcd}) == 2
 
 

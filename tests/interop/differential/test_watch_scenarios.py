@@ -168,11 +168,11 @@ def test_the_id_of_a_compacted_watch_stays_reserved(pair: Pair, open_watch: Open
 def test_a_half_closed_stream_continues(pair: Pair, open_watch: OpenWatch) -> None:
     watch = open_watch()
     create(watch, key=b"a")
-    for stream in (watch.etcd, watch.ours):
+    for stream in (watch.etcd, watch.bundled):
         stream.half_close()
     put(pair, b"a")
     watch.settle()
-    assert watch.etcd.ended is watch.ours.ended is None
+    assert watch.etcd.ended is watch.bundled.ended is None
 
 
 def test_progress_of_watchers_that_are_up_to_date(pair: Pair, open_watch: OpenWatch) -> None:

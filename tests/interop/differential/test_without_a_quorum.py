@@ -10,8 +10,8 @@ from tests.support.lockstep.orphan import CALLS, PAGES, STREAMS, answers
 def test_a_member_without_a_quorum_answers_as_etcd() -> None:
     assert answers().keys() == {*CALLS, *PAGES, *STREAMS}
     found = [
-        Delta(f"{asked}, of a member without a quorum", etcd, ours)
-        for asked, (etcd, ours) in answers().items()
-        if etcd != ours
+        Delta(f"{asked}, of a member without a quorum", etcd, bundled)
+        for asked, (etcd, bundled) in answers().items()
+        if etcd != bundled
     ]
     assert not list(Excuses().unexplained("behaviour", found))

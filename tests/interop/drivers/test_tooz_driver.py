@@ -14,7 +14,7 @@ import pytest
 from etcd_pinwheel import Client, ConfigError, NotSent, PermissionDenied
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalCluster, LocalMember
 from tests.support.drivers import pages
-from tests.support.drivers.lost_answers import AnswerLoser
+from tests.support.drivers.lost_responses import ResponseDropper
 from tests.support.drivers.secured import Secured
 from tests.support.real_etcds import ETCD
 from tests.support.waiting import eventually, sockets, wait_until_disconnected
@@ -260,7 +260,7 @@ def test_a_thread_whose_lock_was_broken_leaves_the_next_one_alone(start: Start) 
 
 
 def test_a_lost_answer_does_not_make_a_member_its_own_rival(etcd: Client, start: Start) -> None:
-    with AnswerLoser(etcd) as way:
+    with ResponseDropper(etcd) as way:
         one = start(b"one", way.endpoint)
         try:
             way.lose_answer("tooz/groups/g/")

@@ -29,7 +29,7 @@ SKIPPED = {
 @pytest.mark.timing
 @pytest.mark.parametrize(
     "binary",
-    [pytest.param(ETCD, id="etcd", marks=pytest.mark.real_etcd), pytest.param(None, id="ours")],
+    [pytest.param(ETCD, id="etcd", marks=pytest.mark.real_etcd), pytest.param(None, id="bundled")],
 )
 def test_the_tests_of_tooz_pass(binary: Path | None) -> None:
     with LocalMember("--unsafe-no-fsync", binary=binary) as member:

@@ -26,7 +26,7 @@ pytestmark = [
     pytest.mark.timeout(600),
 ]
 
-PATIENCE_SECONDS = 90
+WAIT_SECONDS = 90
 HEARTBEATS = "--rdzv-conf=keep_alive_interval=2,keep_alive_max_attempt=7"
 """The page's interval. With three attempts, a slow election makes live agents count as dead."""
 TRAINING = re.compile(r"^rank (\d) of 2 trains in process (\d+)$", re.MULTILINE)
@@ -109,7 +109,7 @@ def next_round(*agents: Agent, after: list[Worker] | None = None) -> list[Worker
         assert all(agent.process.poll() is None for agent in agents)
         return all(agent.workers and agent.workers[-1] not in (after or []) for agent in agents)
 
-    eventually(are_new, PATIENCE_SECONDS)
+    eventually(are_new, WAIT_SECONDS)
     workers = [agent.workers[-1] for agent in agents]
     assert sorted(worker.rank for worker in workers) == [0, 1]
     return workers
@@ -129,7 +129,7 @@ def test_a_job_outlives_a_member_a_worker_and_an_agent(launch: Launch, tmp_path:
 
         cluster.wait_for_leader().kill()  # and it stays dead
         revision = state_revision()
-        eventually(lambda: state_revision() > revision, PATIENCE_SECONDS, message="no heartbeat")
+        eventually(lambda: state_revision() > revision, WAIT_SECONDS, message="no heartbeat")
         assert [agent.workers for agent in agents] == [[worker] for worker in workers]
 
         psutil.Process(workers[0].pid).kill()
@@ -142,7 +142,7 @@ def test_a_job_outlives_a_member_a_worker_and_an_agent(launch: Launch, tmp_path:
         next_round(*agents, after=workers)
 
         (tmp_path / "done").touch()
-        assert [agent.process.wait(PATIENCE_SECONDS) for agent in agents] == [0, 0]
+        assert [agent.process.wait(WAIT_SECONDS) for agent in agents] == [0, 0]
         assert not any("exit barrier" in agent.output for agent in agents)
         keys = etcd.get_prefix("")
         assert keys
@@ -160,5 +160,5 @@ def test_the_store_does_what_a_tcp_store_does(variables: dict[str, str]) -> None
 def test_the_back_ends_of_torch_fail_since_3_6(backend: str, launch: Launch) -> None:
     with LocalMember("--unsafe-no-fsync", binary=release("3.6").etcd) as member:
         agent = launch([member.endpoint], f"--rdzv-backend={backend}")
-        assert agent.process.wait(PATIENCE_SECONDS) == 1
+        assert agent.process.wait(WAIT_SECONDS) == 1
     assert "404 page not found" in agent.output

@@ -15,7 +15,7 @@ from etcd_pinwheel import Client, ConfigError, InvalidArgument, WaitTimedOut
 from etcd_pinwheel.client.integrations.torchrun.job import Job
 from etcd_pinwheel.client.integrations.torchrun.options import SETTINGS, Options
 from tests.support.drivers import pages
-from tests.support.drivers.lost_answers import AnswerLoser
+from tests.support.drivers.lost_responses import ResponseDropper
 from tests.support.drivers.secured import Secured
 from tests.support.waiting import eventually
 
@@ -141,7 +141,7 @@ def test_jobs_are_apart(agent: Agents) -> None:
 
 
 def test_lost_answers_change_no_result(etcd: Client, agent: Agents) -> None:
-    with AnswerLoser(etcd) as way, ExitStack() as stack:
+    with ResponseDropper(etcd) as way, ExitStack() as stack:
         stack.callback(agent.close)
         job = agent(at=way.endpoint)
         way.lose_answer(STATE)

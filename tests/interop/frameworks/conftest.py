@@ -13,9 +13,9 @@ from tests.support.frameworks.programs import Shell
 
 
 @pytest.fixture
-def make() -> str:
+def server_kind() -> str:
     """One server is enough: these tests are about the frameworks."""
-    return "ours"
+    return "bundled"
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from celery import Celery
 
 from etcd_pinwheel import Client
 from tests.support.frameworks.pages import Page
-from tests.support.frameworks.programs import SOON, Shell
+from tests.support.frameworks.programs import WAIT_SECONDS, Shell
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
@@ -62,7 +62,7 @@ def worker(shell: Shell, export: Callable[[str], object]) -> Iterator[subprocess
     shell.run("mkfifo ann && echo 'for Bob' > bob")
     export("ann")
     with shell.start(PAGE.command("celery --app")) as process:
-        eventually(lambda: "exporting ann" in shell.log, SOON)
+        eventually(lambda: "exporting ann" in shell.log, WAIT_SECONDS)
         yield process
 
 
@@ -70,14 +70,14 @@ def test_a_task_runs_once_at_a_time_and_to_its_end(
     shell: Shell, etcd: Client, worker: subprocess.Popen[bytes], export: Callable[[str], object]
 ) -> None:
     export("ann")
-    eventually(lambda: "'already running'" in shell.log, SOON)
+    eventually(lambda: "'already running'" in shell.log, WAIT_SECONDS)
     export("bob")
-    eventually(lambda: "for Bob" in shell.log, SOON)
+    eventually(lambda: "for Bob" in shell.log, WAIT_SECONDS)
     worker.terminate()
-    eventually(lambda: "Warm shutdown" in shell.log, SOON)
+    eventually(lambda: "Warm shutdown" in shell.log, WAIT_SECONDS)
     assert etcd.count("exports/ann/", prefix=True) == 1
     shell.run("echo 'for Ann' > ann")
-    assert worker.wait(SOON) == 0
+    assert worker.wait(WAIT_SECONDS) == 0
     assert "for Ann" in shell.log
     assert shell.log.count("exporting ann") == 1
     assert etcd.count("", prefix=True) == 0
@@ -89,4 +89,4 @@ def test_a_cold_shutdown_releases_the_lock(etcd: Client, worker: subprocess.Pope
     worker.send_signal(signal.SIGQUIT)
     # Its end is not awaited: the pool hangs if it has killed a process that held its queue's lock.
     # The task's other lease lives longer than this waits, so it is not gone by expiring
-    eventually(lambda: etcd.count("", prefix=True) == 0, SOON / 2)
+    eventually(lambda: etcd.count("", prefix=True) == 0, WAIT_SECONDS / 2)

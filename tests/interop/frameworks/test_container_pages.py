@@ -30,7 +30,7 @@ from tests.support.frameworks.containers import (
     why_not,
 )
 from tests.support.frameworks.pages import Page
-from tests.support.frameworks.programs import SOON, get
+from tests.support.frameworks.programs import WAIT_SECONDS, get
 from tests.support.plugins.builds import prebuilt
 from tests.support.waiting import eventually
 
@@ -119,27 +119,27 @@ def test_compose_up_and_stop(node: Node, image: Image) -> None:
     kind, *check = SERVICES["etcd"]["healthcheck"]["test"]
     assert kind == "CMD"
     member = up(node, image, "etcd")
-    eventually(lambda: member.run(check).returncode == 0, SOON)
+    eventually(lambda: member.run(check).returncode == 0, WAIT_SECONDS)
     member.assert_confined()
     with client_of(member) as etcd, etcd.services("shop") as shops:
         app = up(node, image, "app")
-        eventually(lambda: app.run(image.health_check).returncode == 0, SOON)
+        eventually(lambda: app.run(image.health_check).returncode == 0, WAIT_SECONDS)
         app.assert_confined()
-        assert shops.wait_for(len, timeout=SOON)
+        assert shops.wait_for(len, timeout=WAIT_SECONDS)
         assert [each.address for each in shops.instances] == [f"{app.host}:8000"]
         assert app.stop() == 143
         assert etcd.count("services/", prefix=True) == 0
 
         without = DOCKER.files["app.py"].replace("etcd.close_on_signal()", "")
         deaf = up(node, image, "app", command=["python", "-c", without])
-        eventually(lambda: deaf.run(image.health_check).returncode == 0, SOON)
+        eventually(lambda: deaf.run(image.health_check).returncode == 0, WAIT_SECONDS)
         deaf.process.terminate()
         assert deaf.run(image.health_check).returncode == 0
         deaf.stop(signal.SIGKILL)
         assert etcd.count("services/", prefix=True) > 0
 
     app = up(node, image, "app")
-    eventually(lambda: app.run(image.health_check).returncode == 0, SOON)
+    eventually(lambda: app.run(image.health_check).returncode == 0, WAIT_SECONDS)
     assert member.run(image.health_check).returncode == 1  # it can fail: no program is there
     assert member.stop() == 0
     assert app.run(image.health_check).returncode == 0
@@ -183,7 +183,7 @@ class Pod:
         return 200 <= status < 400
 
     def comes_to_pass(self, kind: str) -> bool:
-        return eventually(lambda: self.passes(kind), SOON)
+        return eventually(lambda: self.passes(kind), WAIT_SECONDS)
 
 
 def publish(node: Node, *pods: Pod) -> None:
@@ -225,13 +225,13 @@ def test_the_pods_start_in_any_order_and_survive_a_lost_one(
     with client_of(again.container) as etcd:
         assert etcd.get("colour", serializable=True).text == "green"
         with etcd.services("shop") as shops:
-            assert shops.wait_for(len, timeout=SOON)
+            assert shops.wait_for(len, timeout=WAIT_SECONDS)
             assert shops.pick().address == f"{shop.container.host}:8000"
 
     # Without its volume it is refused
     assert pods.pop("etcd-2").container.stop() == 0
     empty = Pod(node, image, "StatefulSet", "etcd-2", disk="empty")
-    eventually(lambda: not empty.container.is_running(), SOON)
+    eventually(lambda: not empty.container.is_running(), WAIT_SECONDS)
     assert empty.container.stop() == 1
     assert "has already been bootstrapped" in capfd.readouterr().err
 

@@ -15,7 +15,7 @@ from jupyter_client.session import Session
 from etcd_pinwheel import Client
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.frameworks.pages import Page
-from tests.support.frameworks.programs import SOON, Shell
+from tests.support.frameworks.programs import WAIT_SECONDS, Shell
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
@@ -35,7 +35,7 @@ class Notebook:
     def connect(self) -> None:
         """Wait until the kernel's outputs arrive: those before the subscription are lost."""
         self._session.send(self._sockets["shell"], "kernel_info_request")
-        assert self._sockets["shell"].poll(int(SOON * 1000))
+        assert self._sockets["shell"].poll(int(WAIT_SECONDS * 1000))
         while not self._sockets["iopub"].poll(100):
             self._session.send(self._sockets["shell"], "kernel_info_request")
 
@@ -69,7 +69,7 @@ class Notebook:
         self.kernel.send_signal(signal.SIGINT)
         shown = []
         while True:
-            if not self._sockets["iopub"].poll(int(SOON * 1000)):
+            if not self._sockets["iopub"].poll(int(WAIT_SECONDS * 1000)):
                 # Python handles a signal that arrives just before a wait only with the next signal
                 self.kernel.send_signal(signal.SIGINT)
             if (text := self.next_output()) is None:
@@ -83,7 +83,7 @@ class Notebook:
     def shut_down(self) -> int:
         """Do what Jupyter does to stop or restart a kernel; return the exit code."""
         self._session.send(self._sockets["control"], "shutdown_request", {"restart": False})
-        return self.kernel.wait(SOON)
+        return self.kernel.wait(WAIT_SECONDS)
 
 
 @pytest.fixture
@@ -99,7 +99,7 @@ def notebook(shell: Shell) -> Iterator[Notebook]:
         sockets = {name: context.socket(kind) for name, kind in kinds.items()}
         sockets["iopub"].subscribe(b"")
         for name, socket in sockets.items():
-            socket.rcvtimeo = int(SOON * 1000)
+            socket.rcvtimeo = int(WAIT_SECONDS * 1000)
             socket.connect(f"tcp://127.0.0.1:{ports[f'{name}_port']}")
         with shell.start("python -m ipykernel_launcher -f kernel.json") as kernel:
             opened = Notebook(kernel, sockets)
@@ -127,12 +127,12 @@ def test_the_cells_in_their_order(notebook: Notebook, etcd: Client, shell: Shell
             printed += notebook.next_output() or ""
         return "\n" in printed
 
-    eventually(prints_a_change, SOON)
+    eventually(prints_a_change, WAIT_SECONDS)
     assert printed.startswith("b'losses/1' b'0.5'\n")
     assert "KeyboardInterrupt" in notebook.interrupt()
 
     etcd.put("losses/1", "0.25")
-    eventually(lambda: notebook.run(SHOW) == ["{'losses/1': 0.25}"], SOON)
+    eventually(lambda: notebook.run(SHOW) == ["{'losses/1': 0.25}"], WAIT_SECONDS)
     assert notebook.run(AWAIT) == ["1"]
     assert notebook.run("import asyncio; asyncio.run(None)") == ["RuntimeError"]
     assert notebook.run(OPEN) == ["WaitTimedOut"]
@@ -153,5 +153,5 @@ def test_only_the_blocking_client_renews_while_a_cell_computes(
     assert notebook.run("lost = await AsyncClient().lock('loop', ttl=7).open()") == []
     assert etcd.count("loop/", prefix=True) == 1
     notebook.begin("import threading; threading.Event().wait()")
-    eventually(lambda: etcd.count("loop/", prefix=True) == 0, SOON)
+    eventually(lambda: etcd.count("loop/", prefix=True) == 0, WAIT_SECONDS)
     assert etcd.count("threads/", prefix=True) == 1

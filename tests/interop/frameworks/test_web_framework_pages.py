@@ -12,7 +12,7 @@ import pytest
 
 from etcd_pinwheel import Client
 from tests.support.frameworks.pages import Page
-from tests.support.frameworks.programs import SOON, Shell, get, stop
+from tests.support.frameworks.programs import WAIT_SECONDS, Shell, get, stop
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
@@ -40,13 +40,13 @@ def assert_greets_and_counts(address: str, etcd: Client) -> None:
     assert answer(address) == {"greeting": "hello", "visits": 1}
     assert answer(address) == {"greeting": "hello", "visits": 2}
     etcd.releases("shop").publish({"greeting": "ahoy"})
-    eventually(lambda: answer(address)["greeting"] == "ahoy", SOON)
+    eventually(lambda: answer(address)["greeting"] == "ahoy", WAIT_SECONDS)
 
 
 def test_fastapi_with_workers(shell: Shell, etcd: Client) -> None:
     FASTAPI.write_files(shell.folder)
     with shell.serve(FASTAPI.command("--workers")) as (uvicorn, address):
-        eventually(lambda: len(registered(etcd)) == len(followers(etcd)) == 2, SOON)
+        eventually(lambda: len(registered(etcd)) == len(followers(etcd)) == 2, WAIT_SECONDS)
         with etcd.services("shop") as shops:
             assert [each.address for each in shops.instances] == ["10.0.0.7:8000"]
         assert_greets_and_counts(address, etcd)
@@ -60,7 +60,7 @@ def test_fastapi_with_the_reloader(shell: Shell, etcd: Client) -> None:
     with shell.serve(FASTAPI.command("--reload")) as (uvicorn, address):
         (before,) = registered(etcd)
         shell.save_until("main.py", "hello", "hi", lambda: "Reloading" in shell.log)
-        eventually(lambda: answer(address).get("greeting") == "hi", SOON)
+        eventually(lambda: answer(address).get("greeting") == "hi", WAIT_SECONDS)
         (after,) = registered(etcd)
         assert after != before
         assert stop(uvicorn) == 0
@@ -78,7 +78,7 @@ def test_flask_under_gunicorn(shell: Shell, etcd: Client, at_import: str) -> Non
     (shell.folder / "gunicorn.conf.py").write_text(GUNICORN_HOOKS)
     with shell.serve(FLASK.command("gunicorn")) as (gunicorn, address):
         assert_greets_and_counts(address, etcd)
-        eventually(lambda: len(registered(etcd)) == 2 and bool(followers(etcd)), SOON)
+        eventually(lambda: len(registered(etcd)) == 2 and bool(followers(etcd)), WAIT_SECONDS)
         assert stop(gunicorn) == 0
         assert registered(etcd) == followers(etcd) == set()
     shell.assert_no_complaints()
@@ -89,10 +89,10 @@ def test_flask_with_the_reloader(shell: Shell, etcd: Client) -> None:
     with shell.serve(FLASK.command("flask run")) as (_, address):
         assert shell.log.count("imported") == 2
         assert answer(address) == {"greeting": "hello", "visits": 1}
-        eventually(lambda: bool(followers(etcd)), SOON)
+        eventually(lambda: bool(followers(etcd)), WAIT_SECONDS)
         (before,) = followers(etcd)
         shell.save_until("app.py", "hello", "hi", lambda: "Detected change" in shell.log)
-        eventually(lambda: answer(address).get("greeting") == "hi", SOON)
+        eventually(lambda: answer(address).get("greeting") == "hi", WAIT_SECONDS)
         assert before not in followers(etcd)
     shell.assert_no_complaints()
 
@@ -110,8 +110,8 @@ def test_django_under_gunicorn(project: Shell, etcd: Client) -> None:
         assert get(address)[0] == 200
         project.run(DJANGO.command("echo"))
         project.run(DJANGO.command("settings publish"))
-        eventually(lambda: get(address) == (503, "Back soon"), SOON)
-        eventually(lambda: bool(followers(etcd)), SOON)
+        eventually(lambda: get(address) == (503, "Back soon"), WAIT_SECONDS)
+        eventually(lambda: bool(followers(etcd)), WAIT_SECONDS)
         assert stop(gunicorn) == 0
         assert followers(etcd) == set()
     project.assert_no_complaints()
@@ -120,10 +120,10 @@ def test_django_under_gunicorn(project: Shell, etcd: Client) -> None:
 def test_django_with_the_reloader(project: Shell, etcd: Client) -> None:
     with project.serve(DJANGO.command("runserver")) as (_, address):
         assert get(address)[0] == 200
-        eventually(lambda: bool(followers(etcd)), SOON)
+        eventually(lambda: bool(followers(etcd)), WAIT_SECONDS)
         (before,) = followers(etcd)
         project.save_until("shop/etcd.py", "False", "True", lambda: "reloading" in project.log)
-        eventually(lambda: get(address) == (503, "Back soon"), SOON)
+        eventually(lambda: get(address) == (503, "Back soon"), WAIT_SECONDS)
         assert before not in followers(etcd)
     project.assert_no_complaints()
 
@@ -133,10 +133,10 @@ def test_django_migrates_in_its_turn(project: Shell, etcd: Client) -> None:
         etcd.lock("migrate", ttl=60) as other_machine,
         project.start(DJANGO.command("pinwheel lock")) as migration,
     ):
-        eventually(lambda: etcd.count("migrate/", prefix=True) == 2, SOON)
+        eventually(lambda: etcd.count("migrate/", prefix=True) == 2, WAIT_SECONDS)
         assert not (project.folder / "db.sqlite3").exists()
         other_machine.release()
-        assert migration.wait(SOON) == 0
+        assert migration.wait(WAIT_SECONDS) == 0
     assert "Applying auth.0001_initial... OK" in project.log
     assert etcd.count("migrate/", prefix=True) == 0
     nowhere = f"unix://{project.folder}/no-etcd"

@@ -35,21 +35,21 @@ def add_app(member):
 
 def test_unusual_requests_leave_both_kinds_running_and_equal(etcd):
     with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[etcd, None]) as cluster:
-        theirs, ours = cluster
+        theirs, bundled = cluster
         assert send(theirs, "Txn", deep_txn(120, b"deep")) is None
         for name, unknown in ODD_FIELDS.items():
             send(theirs, "Put", field(1, name.encode()) + unknown)  # 3.7 rejects some
         lease_as_fixed32 = tag(3, 5) + bytes(4)
-        assert send(ours, "Put", field(1, b"mistyped") + lease_as_fixed32) is None
-        with client_of(ours) as client:
+        assert send(bundled, "Put", field(1, b"mistyped") + lease_as_fixed32) is None
+        with client_of(bundled) as client:
             client.put("z", "old")
             revision = client.txn().then(delete("z", from_key=True), put("z")).commit().revision
             for _ in range(2):  # the second time, there is nothing left to compact safely
                 client.compact(revision, physical=True)
-        add_app(ours)
+        add_app(bundled)
         assert "user name is empty" in send(theirs, "Txn", deep_txn(120, b"no login"))
 
-        with client_of(ours, **APP) as app:
+        with client_of(bundled, **APP) as app:
             with pytest.raises(PermissionDenied):
                 app.txn().then(put("/app/x", "lost"), get("/secret")).commit()
             written, read = app.txn().then(put("/app/y", "v"), get("/app/y")).commit().responses
@@ -68,10 +68,10 @@ def test_unusual_requests_leave_both_kinds_running_and_equal(etcd):
 def test_the_alarm_of_a_user_who_reaches_the_quota_stops_writes_everywhere(etcd):
     flags = (*STEADY, "--bcrypt-cost=4", "--quota-backend-bytes=1000000")
     with LocalCluster(*flags, binaries=[etcd, None]) as cluster:
-        theirs, ours = cluster
+        theirs, bundled = cluster
         add_app(theirs)
         with client_of(theirs, **APP) as app, pytest.raises(NoSpace):
             app.put("/app/large", bytes(1_200_000))
-        with client_of(ours, **APP) as app, pytest.raises(NoSpace):
+        with client_of(bundled, **APP) as app, pytest.raises(NoSpace):
             app.put("/app/small", "v")
         assert_alike(cluster, **ROOT)

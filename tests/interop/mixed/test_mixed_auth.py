@@ -88,24 +88,24 @@ def test_names_passwords_and_permissions(etcd, connect):
     chance = random.Random(SEED)
     with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[etcd, None]) as cluster:
         eventually(lambda: cluster_version(cluster[1]) not in UNDECIDED, SECONDS)
-        theirs, ours = map(connect, cluster)
+        theirs, bundled = map(connect, cluster)
         names = [b"ann", LONG, *([] if cluster_version(cluster[1]) == "3.7.0" else [LATIN_1])]
         for name in names:
             add_user_with_role(theirs, name)
-        add_user_with_role(ours, b"m" * 600)
+        add_user_with_role(bundled, b"m" * 600)
         for hashed in (b"YQ==\n", b"Y\rQ==", b"YWJj=", b"YWJj====", b"YQ", b"YR==", b"\xff"):
             theirs(rpcs.AUTH_USER_CHANGE_PASSWORD, name=b"m" * 600, hashedPassword=hashed)
         for _ in range(55):
             key = bytes([chance.choice(b"bdfhjlnp")])
             end = chance.choice([b"", key + b"~", bytes([key[0] + 1]), bytes([key[0] + 3])])
             perm = Permission(permType=chance.randrange(3), key=key, range_end=end)
-            call = chance.choice([theirs, theirs, ours])
+            call = chance.choice([theirs, theirs, bundled])
             change(call, rpcs.AUTH_ROLE_GRANT_PERMISSION, name=b"ann", perm=perm)
-        assert auth_state(ours) == auth_state(theirs)
+        assert auth_state(bundled) == auth_state(theirs)
 
         enable_auth(cluster[0])
         for name in names:
-            for login, writer in ((theirs, ours), (ours, theirs)):
+            for login, writer in ((theirs, bundled), (bundled, theirs)):
                 token = login(rpcs.AUTH_AUTHENTICATE, name=name, password=b"pw").token
                 # etcd rejects a token until it has applied the login. This read makes it catch up.
                 writer(rpcs.KV_RANGE, key=b"k")
@@ -116,7 +116,7 @@ def test_names_passwords_and_permissions(etcd, connect):
                 read = {"key": key, "range_end": end}
                 ops = [{"request_put": {"key": b"k"}}, {"request_delete_range": read}]
                 theirs(rpcs.KV_TXN, token, success=ops)
-                assert ours(rpcs.KV_RANGE, token, **read) == theirs(rpcs.KV_RANGE, token, **read)
+                assert bundled(rpcs.KV_RANGE, token, **read) == theirs(rpcs.KV_RANGE, token, **read)
         assert_alike(cluster, **ROOT)
 
 

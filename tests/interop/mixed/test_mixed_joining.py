@@ -62,30 +62,30 @@ def test_a_bundled_member_joins_etcd(etcd, by):
         cluster[0].restart()
         eventually(lambda: cluster_version(cluster[0])[:3] == etcd.parent.name[:3], SECONDS)
         stir(cluster, 150 if by == "snapshot" else 60)  # etcd drops the first after 100
-        ours = cluster.add_learner(binary=None)
-        assert ("installed a snapshot from another member" in ours.output) == (by == "snapshot")
-        assert ours.status(SECONDS).is_learner
-        cluster.promote(ours)
+        bundled = cluster.add_learner(binary=None)
+        assert ("installed a snapshot from another member" in bundled.output) == (by == "snapshot")
+        assert bundled.status(SECONDS).is_learner
+        cluster.promote(bundled)
         stir(cluster, 100)
-        let_lead(cluster, ours)
+        let_lead(cluster, bundled)
         stir(cluster, 100)
-        ours.kill()
-        ours.start()
+        bundled.kill()
+        bundled.start()
         assert_alike(cluster)
-        with client_of(ours) as here, client_of(cluster[0]) as there:
+        with client_of(bundled) as here, client_of(cluster[0]) as there:
             assert here.members.list() == there.members.list()
             assert sorted(here.leases.list()) == sorted(there.leases.list())
-        assert cluster_version(ours) == cluster_version(cluster[0])
+        assert cluster_version(bundled) == cluster_version(cluster[0])
 
 
 def test_an_etcd_joins_under_a_bundled_leader(etcd):
     """It gets the state, starts again from it, and passes it on."""
     with LocalCluster(*STEADY, binaries=[None, etcd]) as cluster:
-        ours, first = cluster
-        let_lead(cluster, ours)
+        bundled, first = cluster
+        let_lead(cluster, bundled)
         stir(cluster, 100)
         second = cluster.add_learner(*short_log(etcd), binary=etcd)
-        wait_for_output(ours, "sending a snapshot to a member")
+        wait_for_output(bundled, "sending a snapshot to a member")
         cluster.promote(second)
         cluster.remove(first)
         second.kill()
@@ -125,15 +125,15 @@ def test_a_cluster_of_3_4_is_refused_before_anything_is_written():
 
 def test_a_founder_of_3_4_that_starts_later_gets_no_entry():
     cluster = LocalCluster(*QUICK, binaries=[None, None, release("3.4").etcd])
-    *ours, old = cluster
+    *bundled, old = cluster
     try:
-        for member in ours:
+        for member in bundled:
             member.launch()
-        for member in ours:
+        for member in bundled:
             member.wait_until_ready()
         old.launch()
-        eventually(lambda: "failed version compatibility check" in ours[0].output, SECONDS)
-        assert cluster_version(ours[0]) == "3.0.0"
+        eventually(lambda: "failed version compatibility check" in bundled[0].output, SECONDS)
+        assert cluster_version(bundled[0]) == "3.0.0"
         assert old.is_alive
     finally:
         cluster.close()
@@ -188,7 +188,7 @@ def test_binaries_that_do_not_fit_are_refused(wrong):
         LocalCluster(**wrong)
 
 
-@pytest.mark.parametrize("is_in_etcd", [False, True], ids=["an etcd in ours", "ours in etcd"])
+@pytest.mark.parametrize("is_in_etcd", [False, True], ids=["etcd joins", "bundled joins"])
 def test_a_learner_on_the_leaders_side_of_a_partition_costs_no_quorum(newest, is_in_etcd):
     """The case "2 + 2" of etcd's design of learners; see also benchmarks/server/membership."""
     case = next(each for each in CASES if each.name == "2 + 2")

@@ -170,22 +170,22 @@ def test_txns_that_etcd_mistakes_do_not_reach_the_log(etcd):
 
 def checking(etcd):
     """Return the flags with which an etcd compares hashes often, and those of a bundled member."""
-    ours = (
+    bundled = (
         "--corrupt-check-time=300ms",
         "--feature-gates=CompactHashCheck=true",
         "--compact-hash-check-time=300ms",
     )
     if "3.5" not in etcd.parent.name:
-        return ours, ours
+        return bundled, bundled
     former = (
         "corrupt-check-time=300ms",
         "compact-hash-check-enabled",
         "compact-hash-check-time=300ms",
     )
-    return tuple(f"--experimental-{each}" for each in former), ours
+    return tuple(f"--experimental-{each}" for each in former), bundled
 
 
-@pytest.mark.parametrize("leader", [0, 1], ids=["ours leads", "etcd leads"])
+@pytest.mark.parametrize("leader", [0, 1], ids=["bundled leads", "etcd leads"])
 @pytest.mark.parametrize("check", ["periodic", "compactions"])
 def test_a_store_that_differs_is_found_and_equal_ones_are_not(etcd, leader, check):
     cluster = LocalCluster(*STEADY, binaries=[None, etcd, None])
@@ -254,24 +254,26 @@ def test_both_kinds_go_back_to_the_former_release(newest):
     former = release("3.6").etcd
     flags = (*STEADY, "--downgrade-check-time=100ms")
     with LocalCluster(*flags, binaries=[None, newest]) as cluster:
-        ours, etcd = cluster
+        bundled, etcd = cluster
         let_lead(cluster, etcd)
-        eventually(lambda: cluster_version(ours) == "3.7.0", SECONDS)
-        with client_of(ours) as client:
+        eventually(lambda: cluster_version(bundled) == "3.7.0", SECONDS)
+        with client_of(bundled) as client:
             client.maintenance.enable_downgrade("3.6")
         eventually(lambda: {cluster_version(each) for each in cluster} == {"3.6.0"}, SECONDS)
-        with urllib.request.urlopen(f"{ours.peer_url}/downgrade/enabled", timeout=SECONDS) as page:
+        with urllib.request.urlopen(
+            f"{bundled.peer_url}/downgrade/enabled", timeout=SECONDS
+        ) as page:
             assert page.read() == b"true"
         wait_for_output(etcd, "The server is ready to downgrade")
         etcd.stop()
         etcd.command = [str(former)]
         etcd.start()
-        ours.restart()
+        bundled.restart()
         eventually(
             lambda: any("the cluster has been downgraded" in each.output for each in cluster),
             SECONDS,
         )
-        let_lead(cluster, ours)
+        let_lead(cluster, bundled)
         cluster.promote(cluster.add_learner(binary=former))  # the log has the version 3.7
         assert_alike(cluster)
 

@@ -22,7 +22,7 @@ MONITORING = EXAMPLES / "monitoring"
 RECORDED = sorted((DATA / "recorded-faults").glob("*.yml"))
 BY_HAND = DATA / "alerts.yml"
 DEBIANS_ETCD = Path("/usr/bin/etcd")
-PROGRAMS = {"ours": None, "etcd 3.5": ETCD, "etcd 3.4": DEBIANS_ETCD}
+PROGRAMS = {"bundled": None, "etcd 3.5": ETCD, "etcd 3.4": DEBIANS_ETCD}
 METRIC = re.compile(r"\b(?:etcd|grpc_server|os_fd|process)_[a-z_]+\b")
 MEASURED_FIRST = {"etcd_network_peer_round_trip_time_seconds"}
 """What etcd exports only once it has measured it, after five seconds."""

@@ -20,9 +20,9 @@ SECONDS = 60
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("make", ["etcd", "ours"])
-def test_a_dead_member_is_replaced(make: str) -> None:
-    binary = ETCD if make == "etcd" else None
+@pytest.mark.parametrize("server_kind", ["etcd", "bundled"])
+def test_a_dead_member_is_replaced(server_kind: str) -> None:
+    binary = ETCD if server_kind == "etcd" else None
     ports = ReservedPorts(2)
     with LocalCluster("--unsafe-no-fsync", processes=True, binary=binary) as cluster:
         dead = cluster.wait_for_leader()

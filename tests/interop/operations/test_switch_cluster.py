@@ -24,12 +24,12 @@ EXAMPLE = EXAMPLES / "operations" / "switch_cluster.py"
 
 @pytest.fixture
 def other(
-    make: str,
+    server_kind: str,
     members: Callable[[str], LocalMember],
     sweepers: Callable[[LocalMember], Client],
 ) -> Iterator[Client]:
     """An empty server of the other make."""
-    member = members("ours" if make == "etcd" else "etcd")
+    member = members("bundled" if server_kind == "etcd" else "etcd")
     empty(sweepers(member))
     with Client(member.endpoint) as client:
         yield client

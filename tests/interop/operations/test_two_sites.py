@@ -10,7 +10,7 @@ import pytest
 pytestmark = pytest.mark.process
 
 
-@pytest.mark.parametrize("make", ["ours"])  # it starts its own
+@pytest.mark.parametrize("server_kind", ["bundled"])  # it starts its own
 def test_the_programs_move_to_the_copy_and_back(run_example: Callable[..., str]) -> None:
     said = run_example(Path("two_sites.py"))
     first, complete, *others = said.splitlines()

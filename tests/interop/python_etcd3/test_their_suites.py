@@ -128,32 +128,35 @@ def test_their_tests_pass(etcd3_sources, tmp_path: Path) -> None:
         runs = {}
         for number, requirement in enumerate(SOURCES):
             tests = etcd3_sources[requirement] / "tests"
-            for make, binary in (("etcd", ETCD), ("ours", None)):
-                folder = tmp_path / f"{number}-{make}"
-                runs[requirement, make] = pool.submit(run_suite, tests, binary, folder)
-    for (requirement, make), run in runs.items():
+            for server_kind, binary in (("etcd", ETCD), ("bundled", None)):
+                folder = tmp_path / f"{number}-{server_kind}"
+                runs[requirement, server_kind] = pool.submit(run_suite, tests, binary, folder)
+    for (requirement, server_kind), run in runs.items():
         passed, left_out = RESULTS[requirement]
         output = run.result()
         closing = f"{passed} passed, {left_out} deselected"
-        assert output.splitlines()[-1].startswith(closing), f"{requirement} on {make}:\n{output}"
+        assert output.splitlines()[-1].startswith(closing), (
+            f"{requirement} on {server_kind}:\n{output}"
+        )
         assert "error" not in output.splitlines()[-1], output
 
 
-def differences(nodes: list[ast.stmt], ours: object, path: str) -> Iterator[str]:
+def differences(nodes: list[ast.stmt], bundled: object, path: str) -> Iterator[str]:
     """Yield their public classes and functions that we lack, or that take other arguments."""
     for node in nodes:
         is_defined = isinstance(node, ast.ClassDef | ast.FunctionDef)
         if not is_defined or (node.name[0] == "_" and node.name != "__init__"):
             continue
         name = f"{path}.{node.name}"
-        if not hasattr(ours, node.name):
+        if not hasattr(bundled, node.name):
             if not any(
-                node.name in inspect.get_annotations(each) for each in getattr(ours, "__mro__", ())
+                node.name in inspect.get_annotations(each)
+                for each in getattr(bundled, "__mro__", ())
             ):
                 yield name
         elif isinstance(node, ast.ClassDef):
-            yield from differences(node.body, getattr(ours, node.name), name)
-        elif callable(found := getattr(ours, node.name)) and not takes(found, node.args):
+            yield from differences(node.body, getattr(bundled, node.name), name)
+        elif callable(found := getattr(bundled, node.name)) and not takes(found, node.args):
             yield name
 
 
@@ -172,6 +175,6 @@ def test_every_public_name_is_there_with_its_arguments(requirement: str, etcd3_s
     assert len(modules) == 9
     found = set()
     for path in modules:
-        ours = import_module(f"{etcd3.__name__}.{path.stem}")
-        found.update(differences(ast.parse(path.read_text()).body, ours, path.stem))
+        bundled = import_module(f"{etcd3.__name__}.{path.stem}")
+        found.update(differences(ast.parse(path.read_text()).body, bundled, path.stem))
     assert found == {"watch.Watcher.__init__"}  # it takes a stub, and only their client makes one

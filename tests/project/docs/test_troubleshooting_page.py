@@ -138,8 +138,8 @@ def test_an_error_event_or_warning(message, logged, recwarn):
 
 
 @pytest.mark.process
-def test_connection_errors(server, make, connect, transport):
-    with LocalCluster(size=1, tls=True, binary=ETCD if make == "etcd" else None) as secure:
+def test_connection_errors(server, server_kind, connect, transport):
+    with LocalCluster(size=1, tls=True, binary=ETCD if server_kind == "etcd" else None) as secure:
         places = {"tls": secure[0].endpoint, "plain": server.endpoint, "peer": server.peer_url}
         for message, (endpoint, settings) in CONNECTIONS.items():
             trust = secure.client_settings if settings else {}

@@ -14,9 +14,9 @@ import pytest
 @pytest.mark.process
 @pytest.mark.parametrize("fault", ["kill", "pause"])
 @pytest.mark.parametrize("transport", ["http2", "grpcio"])
-@pytest.mark.parametrize("face", ["sync", "async", "uvloop"])
-@pytest.mark.parametrize("make", ["etcd", "ours"])
-def {name}(make, face, transport, fault):
+@pytest.mark.parametrize("api", ["sync", "async", "uvloop"])
+@pytest.mark.parametrize("server_kind", ["etcd", "bundled"])
+def {name}(server_kind, api, transport, fault):
     pass
 """
 SKIPS = """
@@ -65,7 +65,11 @@ def cases(pytester, run):
 
 
 def test_every_value_runs_in_as_few_cases_as_the_largest_parameter_has_values(cases):
-    assert cases() == ["etcd-sync-http2-kill", "etcd-uvloop-http2-kill", "ours-async-grpcio-pause"]
+    assert cases() == [
+        "etcd-sync-http2-kill",
+        "etcd-uvloop-http2-kill",
+        "bundled-async-grpcio-pause",
+    ]
 
 
 def test_renaming_a_test_keeps_its_cases(cases):
@@ -73,8 +77,8 @@ def test_renaming_a_test_keeps_its_cases(cases):
 
 
 def test_a_variant_runs_with_each_of_the_tests_own_values(cases):
-    expected = ["ours-sync-grpcio-kill", "ours-sync-grpcio-pause"]
-    assert cases("--variant=ours,sync,grpcio") == expected
+    expected = ["bundled-sync-grpcio-kill", "bundled-sync-grpcio-pause"]
+    assert cases("--variant=bundled,sync,grpcio") == expected
 
 
 def test_a_test_that_runs_per_release_leaves_uvloop_to_those_runs(pytester, run):
@@ -93,12 +97,12 @@ def test_one_variant_runs_each_of_the_tests_own_values_once(cases):
 def test_one_variant_spreads_tests_over_servers_apis_and_transports(pytester, run):
     file = pytester.makepyfile("".join(MATRIX.format(name=f"test_{n}") for n in range(30)))
     output = run("matrix", "--collect-only", "-q", "--one-variant", file).stdout.str()
-    expected = product(["etcd", "ours"], ["sync", "async"], ["http2", "grpcio"])
+    expected = product(["etcd", "bundled"], ["sync", "async"], ["http2", "grpcio"])
     assert set(re.findall(r"\[(\w+)-(\w+)-(\w+)-", output)) == set(expected)
 
 
 def test_the_subset_is_chosen_after_filtering(cases):
-    assert len(cases("-k", "ours and uvloop and http2")) == 2
+    assert len(cases("-k", "bundled and uvloop and http2")) == 2
 
 
 def test_all_combinations(cases):
@@ -108,7 +112,7 @@ def test_all_combinations(cases):
 def test_a_long_table_is_spread_over_both_servers(pytester, run):
     source = MATRIX.format(name="test_put").replace('["kill", "pause"]', "range(10)")
     output = run("matrix", "--collect-only", "-q", pytester.makepyfile(source)).stdout.str()
-    assert (output.count("[etcd-"), output.count("[ours-")) == (5, 5)
+    assert (output.count("[etcd-"), output.count("[bundled-")) == (5, 5)
 
 
 @pytest.mark.parametrize(

@@ -22,12 +22,12 @@ pytestmark = pytest.mark.skipif(shutil.which("tcpdump") is None, reason="tcpdump
 
 @pytest.mark.timing
 @pytest.mark.process
-@pytest.mark.parametrize("make", ["etcd", "ours"])
-def test_a_small_run(make: str, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("server_kind", ["etcd", "bundled"])
+def test_a_small_run(server_kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
     # The benchmark needs one leader throughout, even if a member stalls
     stable = partial(LocalCluster, "--election-timeout=5000")
     monkeypatch.setattr("benchmarks.operations.request_paths.run.LocalCluster", stable)
-    results = list(measure(ETCD if make == "etcd" else None, calls=12))
+    results = list(measure(ETCD if server_kind == "etcd" else None, calls=12))
     assert results
     for typical in results:
         assert sorted(typical.at) == list(typical.at)

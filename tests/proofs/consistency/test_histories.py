@@ -30,7 +30,7 @@ SHORT_LOG = ("--snapshot-count=100", "--snapshot-catchup-entries=20")
 FAST_ELECTIONS = ("--heartbeat-interval=50", "--election-timeout=500")
 
 
-class Scene:
+class LoadedCluster:
     """A cluster under load, and its faults."""
 
     def __init__(self, cluster: LocalCluster, rng: random.Random) -> None:
@@ -53,120 +53,120 @@ class Scene:
         time.sleep(seconds * self.rng.uniform(0.7, 1.3))
 
 
-def kill_the_leader(scene: Scene) -> None:
+def kill_the_leader(harness: LoadedCluster) -> None:
     for _ in range(2):
-        leader = scene.leader
+        leader = harness.leader
         leader.kill()
-        scene.run_for(FAULT_SECONDS / 2)
+        harness.run_for(FAULT_SECONDS / 2)
         leader.restart()
-        scene.run_for(CALM_SECONDS)
+        harness.run_for(CALM_SECONDS)
 
 
-def kill_all(scene: Scene) -> None:
+def kill_all(harness: LoadedCluster) -> None:
     """Kill all members at once; each restarts with a torn log."""
     for _ in range(2):
-        for member in scene.cluster:
+        for member in harness.cluster:
             member.kill()
-        for member in scene.cluster:
+        for member in harness.cluster:
             tear(member)
-        scene.cluster.start()
-        scene.run_for(FAULT_SECONDS)
+        harness.cluster.start()
+        harness.run_for(FAULT_SECONDS)
 
 
-def kill_a_follower_for_long(scene: Scene) -> None:
+def kill_a_follower_for_long(harness: LoadedCluster) -> None:
     """So long that it needs a snapshot afterwards, not just the log."""
-    follower = scene.follower
+    follower = harness.follower
     follower.kill()
-    scene.run_for(2 * FAULT_SECONDS)
+    harness.run_for(2 * FAULT_SECONDS)
     follower.restart()
-    scene.run_for(CALM_SECONDS)
+    harness.run_for(CALM_SECONDS)
 
 
-def pause_the_leader(scene: Scene) -> None:
+def pause_the_leader(harness: LoadedCluster) -> None:
     """When it resumes, it still believes that it is the leader."""
     for _ in range(2):
-        leader = scene.leader
+        leader = harness.leader
         leader.pause()
-        scene.run_for(FAULT_SECONDS)
+        harness.run_for(FAULT_SECONDS)
         leader.resume()
-        scene.run_for(CALM_SECONDS)
+        harness.run_for(CALM_SECONDS)
 
 
-def pause_each_member(scene: Scene) -> None:
-    for member in scene.cluster:
+def pause_each_member(harness: LoadedCluster) -> None:
+    for member in harness.cluster:
         member.pause()
-        scene.run_for(0.3)
+        harness.run_for(0.3)
         member.resume()
-        scene.run_for(0.2)
+        harness.run_for(0.2)
 
 
-def isolate_the_leader(scene: Scene) -> None:
+def isolate_the_leader(harness: LoadedCluster) -> None:
     for resets in (False, True):
-        scene.cluster.isolate(scene.leader, resets=resets)
-        scene.run_for(FAULT_SECONDS)
-        scene.cluster.heal()
-        scene.run_for(CALM_SECONDS)
+        harness.cluster.isolate(harness.leader, resets=resets)
+        harness.run_for(FAULT_SECONDS)
+        harness.cluster.heal()
+        harness.run_for(CALM_SECONDS)
 
 
-def isolate_a_follower(scene: Scene) -> None:
-    scene.cluster.isolate(scene.follower)
-    scene.run_for(2 * FAULT_SECONDS)
-    scene.cluster.heal()
-    scene.run_for(CALM_SECONDS)
+def isolate_a_follower(harness: LoadedCluster) -> None:
+    harness.cluster.isolate(harness.follower)
+    harness.run_for(2 * FAULT_SECONDS)
+    harness.cluster.heal()
+    harness.run_for(CALM_SECONDS)
 
 
-def block_messages_to_the_leader(scene: Scene) -> None:
+def block_messages_to_the_leader(harness: LoadedCluster) -> None:
     """The others get its messages, but it gets none: check-quorum must make it step down."""
-    leader = scene.leader
-    for member in scene.cluster:
+    leader = harness.leader
+    for member in harness.cluster:
         if member is not leader:
-            scene.cluster.cut(member, leader)
-    scene.run_for(FAULT_SECONDS)
-    scene.cluster.heal()
-    scene.run_for(CALM_SECONDS)
+            harness.cluster.cut(member, leader)
+    harness.run_for(FAULT_SECONDS)
+    harness.cluster.heal()
+    harness.run_for(CALM_SECONDS)
 
 
-def cut_off_two_members_from_each_other(scene: Scene) -> None:
+def cut_off_two_members_from_each_other(harness: LoadedCluster) -> None:
     """Two members cannot reach each other, but both reach the third."""
-    one, other = scene.leader, scene.follower
-    scene.cluster.cut(one, other)
-    scene.cluster.cut(other, one)
-    scene.run_for(2 * FAULT_SECONDS)
-    scene.cluster.heal()
-    scene.run_for(CALM_SECONDS)
+    one, other = harness.leader, harness.follower
+    harness.cluster.cut(one, other)
+    harness.cluster.cut(other, one)
+    harness.run_for(2 * FAULT_SECONDS)
+    harness.cluster.heal()
+    harness.run_for(CALM_SECONDS)
 
 
-def change_the_members(scene: Scene) -> None:
+def change_the_members(harness: LoadedCluster) -> None:
     """A learner joins, is promoted, and is removed after a failure of the leader."""
-    learner = scene.cluster.add_learner()
-    scene.run_for(CALM_SECONDS)
-    scene.cluster.promote(learner)
-    scene.run_for(CALM_SECONDS)
-    victim = scene.leader
+    learner = harness.cluster.add_learner()
+    harness.run_for(CALM_SECONDS)
+    harness.cluster.promote(learner)
+    harness.run_for(CALM_SECONDS)
+    victim = harness.leader
     victim.kill()
-    scene.run_for(FAULT_SECONDS)
+    harness.run_for(FAULT_SECONDS)
     victim.restart()
-    scene.run_for(CALM_SECONDS)
-    scene.cluster.remove(learner)
+    harness.run_for(CALM_SECONDS)
+    harness.cluster.remove(learner)
 
 
-def compact_under_partitions(scene: Scene) -> None:
-    follower = scene.follower
-    scene.cluster.isolate(follower)
-    leader = scene.cluster.wait_for_leader(other_than=follower)
+def compact_under_partitions(harness: LoadedCluster) -> None:
+    follower = harness.follower
+    harness.cluster.isolate(follower)
+    leader = harness.cluster.wait_for_leader(other_than=follower)
     with Client([leader.endpoint], timeout=TIMEOUT_SECONDS) as client:
         for _ in range(5):
-            scene.run_for(0.4)
+            harness.run_for(0.4)
             revision = max(client.range("compacted").revision - 50, 1)
-            if revision > scene.compacted:  # on a slow machine there may be few new revisions
+            if revision > harness.compacted:  # on a slow machine there may be few new revisions
                 with suppress(OutcomeUnknown):  # if either of the two stalls, there is an election
                     client.compact(revision)
-                scene.compacted = revision
-    scene.cluster.heal()
-    scene.run_for(CALM_SECONDS)
+                harness.compacted = revision
+    harness.cluster.heal()
+    harness.run_for(CALM_SECONDS)
 
 
-FAULTS: dict[str, tuple[Callable[[Scene], None], tuple[str, ...]]] = {
+FAULTS: dict[str, tuple[Callable[[LoadedCluster], None], tuple[str, ...]]] = {
     "kill the leader": (kill_the_leader, ()),
     "kill all, tear their logs": (kill_all, ()),
     "kill a follower for long": (kill_a_follower_for_long, SHORT_LOG),
@@ -194,11 +194,11 @@ def run_with_fault(fault: str, binaries: Sequence[Path | None], leader: int | No
             let_lead(cluster, cluster[leader])
         workload = Workload(cluster.endpoints, seed=seed)
         with workload:
-            scene = Scene(cluster, random.Random(seed))
-            scene.run_for(CALM_SECONDS)
-            inject(scene)
+            harness = LoadedCluster(cluster, random.Random(seed))
+            harness.run_for(CALM_SECONDS)
+            inject(harness)
             workload.wait_for_enough_operations()
-        timeline = workload.check(scene.compacted)
+        timeline = workload.check(harness.compacted)
         assert_alike(cluster)
     print(f"{workload.known} of {len(workload.operations)} known, up to revision {timeline.last}")
 
@@ -219,16 +219,16 @@ def test_histories_of_etcd_are_strictly_serializable(fault: str) -> None:
 @pytest.mark.parametrize(
     ("fault", "minor", "leader"),
     [
-        ("kill the leader", "3.7", "ours"),
+        ("kill the leader", "3.7", "bundled"),
         ("kill the leader", "3.7", "etcd"),
-        ("pause the leader", "3.7", "ours"),
+        ("pause the leader", "3.7", "bundled"),
         ("pause the leader", "3.6", "etcd"),
-        ("isolate the leader", "3.5", "ours"),
+        ("isolate the leader", "3.5", "bundled"),
         ("isolate the leader", "3.7", "etcd"),
         ("block messages to the leader", "3.5", "etcd"),
-        ("compact under partitions", "3.6", "ours"),
+        ("compact under partitions", "3.6", "bundled"),
         ("kill a follower for long", "3.7", "etcd"),
-        ("change the members", "3.7", "ours"),
+        ("change the members", "3.7", "bundled"),
     ],
 )
 def test_histories_of_mixed_clusters_are_strictly_serializable(
@@ -236,4 +236,6 @@ def test_histories_of_mixed_clusters_are_strictly_serializable(
 ) -> None:
     """The first leader is alone of its kind, so the other kind takes over, and it follows then."""
     etcd = release(BUILT[minor]).etcd
-    run_with_fault(fault, [None, etcd, etcd] if leader == "ours" else [etcd, None, None], leader=0)
+    run_with_fault(
+        fault, [None, etcd, etcd] if leader == "bundled" else [etcd, None, None], leader=0
+    )

@@ -61,7 +61,7 @@ def test_histories_under_changes_of_users(
     seed = random.randrange(2**32)
     print(f"seed {seed}")
     fast = ("--heartbeat-interval=50", "--election-timeout=500")
-    with secured(*fast, size=3, partitions=True, make="ours") as cluster:
+    with secured(*fast, size=3, partitions=True, server_kind="bundled") as cluster:
         name, password = ROOT.split(":", 1)
         with Client(
             cluster.endpoints, username=name, password=password, timeout=TIMEOUT_SECONDS

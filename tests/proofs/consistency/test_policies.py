@@ -15,7 +15,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster
 from tests.support.consistency.workload import Workload
-from tests.support.faults.staging import POLICIES, new_cluster
+from tests.support.faults.live_cluster import POLICIES, new_cluster
 
 pytestmark = pytest.mark.process
 

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.process
 
 WORKER = Path(__file__).parent / "recipe_worker.py"
 FAST_ELECTIONS = ("--heartbeat-interval=50", "--election-timeout=500", "--unsafe-no-fsync")
-SOON = 60.0
+WAIT_SECONDS = 60.0
 FAULT_SECONDS = 1.0
 """Short enough for leases of 5 seconds to live on."""
 
@@ -45,7 +45,7 @@ def cluster() -> Iterator[LocalCluster]:
 
 @pytest.fixture
 def etcd(cluster: LocalCluster) -> Iterator[Client]:
-    with Client(cluster.endpoints, timeout=SOON) as client:
+    with Client(cluster.endpoints, timeout=WAIT_SECONDS) as client:
         yield client
 
 
@@ -75,7 +75,7 @@ class Workers:
             assert worker.stdin is not None
             worker.stdin.close()
         for worker in self._alive:
-            worker.wait(SOON)
+            worker.wait(WAIT_SECONDS)
 
 
 def faults(
@@ -97,7 +97,7 @@ def faults(
             member.pause()
             time.sleep(FAULT_SECONDS)
             member.resume()
-        with Client([member.endpoint], timeout=SOON) as client:
+        with Client([member.endpoint], timeout=WAIT_SECONDS) as client:
             client.get("anything")  # it has a leader: two faults at once would be an outage
 
 
@@ -140,7 +140,7 @@ def count_watchers(cluster: LocalCluster) -> int:
     """Return the number of watchers on all members."""
     total = 0
     for member in cluster:
-        with urlopen(f"{member.client_url}/metrics", timeout=SOON) as page:
+        with urlopen(f"{member.client_url}/metrics", timeout=WAIT_SECONDS) as page:
             metrics = page.read().decode()
         (count,) = re.findall(r"^etcd_debugging_mvcc_watcher_total (\d+)", metrics, re.MULTILINE)
         total += int(count)
@@ -154,7 +154,7 @@ def test_a_lock_is_held_by_one(cluster: LocalCluster, etcd: Client, seed: int) -
         faults(cluster, seed, more=lambda: workers.kill_one(rng))
         later: set[str] = set()
         while len(later) < 5:  # also after the last fault
-            later.add(watch.next_event(SOON).text.split()[0])
+            later.add(watch.next_event(WAIT_SECONDS).text.split()[0])
     written = [event.text.split() for event in history(etcd, "history")]
     fences = [int(fence) for fence, _ in written]
     assert fences == sorted(fences), "nobody writes after a later holder"
@@ -179,7 +179,7 @@ def test_no_job_is_lost_or_done_twice(cluster: LocalCluster, etcd: Client, seed:
         faults(cluster, seed, more=lambda: workers.kill_one(rng))
         workers.kill_one(rng)
         producer.join()
-        eventually(lambda: queue.count() == 0, SOON, interval_seconds=0.1)
+        eventually(lambda: queue.count() == 0, WAIT_SECONDS, interval_seconds=0.1)
     changes = history(etcd, "jobs.queue/")
     done = [e.key for e in changes if e.type is EventType.DELETE and b"/jobs/" in e.key]
     assert sorted(done) == [f"jobs.queue/jobs/{each}".encode() for each in ids], (
@@ -210,13 +210,13 @@ def test_transfers_keep_the_sum(cluster: LocalCluster, etcd: Client, seed: int) 
             tx.put(source, str(int(tx.get(source)) - 1))  # type: ignore[attr-defined]
             tx.put(target, str(int(tx.get(target)) + 1))  # type: ignore[attr-defined]
 
-        etcd.transact(move, timeout=SOON)
-        moved.append(etcd.counter("transfers").add(timeout=SOON))
+        etcd.transact(move, timeout=WAIT_SECONDS)
+        moved.append(etcd.counter("transfers").add(timeout=WAIT_SECONDS))
 
     with etcd.mirror("accounts/", int) as mirror, in_parallel(transfer, 4):
         faults(cluster, seed)
         assert sum(mirror.snapshot().values()) == 400, "at every revision"
-        eventually(lambda: len(moved) > 10, SOON, message="also after the last fault")
+        eventually(lambda: len(moved) > 10, WAIT_SECONDS, message="also after the last fault")
     assert sum(int(kv.text) for kv in etcd.get_prefix("accounts/")) == 400
     assert sorted(moved) == list(range(1, len(moved) + 1)), "each was counted once"
 
@@ -228,18 +228,21 @@ def test_a_mirror_tells_every_step_in_order(cluster: LocalCluster, etcd: Client,
 
     def write() -> None:
         with lock:
-            etcd.put("m/n", str(next(numbers)), retry="exactly_once", timeout=SOON)
+            etcd.put("m/n", str(next(numbers)), retry="exactly_once", timeout=WAIT_SECONDS)
 
     steps: list[tuple[int | None, int | None]] = []
-    with Client(cluster.endpoints, timeout=SOON) as reader, reader.mirror("m/", int) as mirror:
+    with (
+        Client(cluster.endpoints, timeout=WAIT_SECONDS) as reader,
+        reader.mirror("m/", int) as mirror,
+    ):
         mirror.add_callback(lambda change: steps.append((change.previous, change.value)))
         with in_parallel(write, 1):
             faults(cluster, seed)
-            eventually(lambda: len(steps) > 10, SOON, message="also after the last fault")
-        mirror.sync(timeout=SOON)
+            eventually(lambda: len(steps) > 10, WAIT_SECONDS, message="also after the last fault")
+        mirror.sync(timeout=WAIT_SECONDS)
         last = mirror["m/n"]
         assert last == int(etcd.get_prefix("m/")[0].text)
-        eventually(lambda: steps[-1][1] == last, SOON)
+        eventually(lambda: steps[-1][1] == last, WAIT_SECONDS)
     values = [after for _, after in steps]
     assert [before for before, _ in steps] == [None, *values[:-1]]
     assert values == sorted(values), "it never goes back"
@@ -250,11 +253,14 @@ def test_a_barrier_opens_once_for_all(cluster: LocalCluster, etcd: Client, seed:
     barrier, passed = etcd.barrier("b"), []
     barrier.hold()
     threads = [
-        threading.Thread(target=lambda: passed.append(barrier.wait(timeout=SOON))) for _ in range(5)
+        threading.Thread(target=lambda: passed.append(barrier.wait(timeout=WAIT_SECONDS)))
+        for _ in range(5)
     ]
     for thread in threads:
         thread.start()
-    eventually(lambda: count_watchers(cluster) >= 5, SOON, message="all have seen it closed")
+    eventually(
+        lambda: count_watchers(cluster) >= 5, WAIT_SECONDS, message="all have seen it closed"
+    )
     faults(cluster, seed, count=2)
     assert passed == [], "nobody has released it"
     barrier.release()
@@ -273,7 +279,7 @@ def test_views_are_never_empty(cluster: LocalCluster, etcd: Client, seed: int) -
         for address in addresses:
             stack.enter_context(etcd.register("web", address, ttl=3, drain=0))
         view = stack.enter_context(etcd.services("web"))
-        view.wait_for(lambda there: there.keys() == addresses, timeout=SOON)
+        view.wait_for(lambda there: there.keys() == addresses, timeout=WAIT_SECONDS)
         view.add_callback(lambda _: sizes.append(len(view)))
         faults(cluster, seed)
         for member in cluster:
@@ -283,7 +289,7 @@ def test_views_are_never_empty(cluster: LocalCluster, etcd: Client, seed: int) -
         cluster.start()
         view.wait_for(
             lambda there: there.keys() == addresses and not any(i.stale for i in there.values()),
-            timeout=SOON,
+            timeout=WAIT_SECONDS,
         )
     assert not sizes or min(sizes) > 0
 
@@ -296,5 +302,5 @@ def test_the_checks_can_fail() -> None:
         raise ZeroDivisionError
 
     with pytest.raises(AssertionError), in_parallel(fail, 1):
-        has_begun.wait(SOON)
+        has_begun.wait(WAIT_SECONDS)
     assert issubclass(EtcdError, Exception)

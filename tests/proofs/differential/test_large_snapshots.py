@@ -8,12 +8,14 @@ import pytest
 
 from etcd_pinwheel.protos import rpcs
 from tests.support.lockstep.pair import EVERYTHING
-from tests.support.lockstep.snapshots import CURRENT_ETCD, OURS, Make, Start, save
+from tests.support.lockstep.snapshots import BUNDLED, CURRENT_ETCD, Make, Start, save
 from tests.support.lockstep.snapshots import start as start
 
 
 @pytest.mark.parametrize(
-    ("source", "target"), [(OURS, CURRENT_ETCD), (CURRENT_ETCD, OURS)], ids=["to etcd", "from etcd"]
+    ("source", "target"),
+    [(BUNDLED, CURRENT_ETCD), (CURRENT_ETCD, BUNDLED)],
+    ids=["to etcd", "from etcd"],
 )
 @pytest.mark.timeout(900)
 def test_a_million_keys_move(start: Start, tmp_path: Path, source: Make, target: Make) -> None:

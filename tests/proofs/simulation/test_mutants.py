@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.simulation.mutant_seeds import Detection, detections
-from tests.support.simulation.mutants import MUTANTS, mutated
-from tests.support.simulation.run import run
+from tests.support.raft_simulator.mutant_seeds import Detection, detections
+from tests.support.raft_simulator.mutants import MUTANTS, mutated
+from tests.support.raft_simulator.run import run
 
 DETECTIONS = detections()
-FIND = "; to look for other seeds: python -m tests.support.simulation --find"
+FIND = "; to look for other seeds: python -m tests.support.raft_simulator --find"
 
 
 @pytest.mark.parametrize(("name", "detection"), DETECTIONS.items(), ids=DETECTIONS)

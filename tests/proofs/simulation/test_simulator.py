@@ -15,12 +15,12 @@ from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.raft.messages import Message
 from etcd_pinwheel.server_stub.storage.wal import Wal, WalFailed
 from tests.support.paths import ROOT
-from tests.support.simulation.clock import Clock
-from tests.support.simulation.disk import CrashingBackend, Disk
-from tests.support.simulation.nemesis import Nemesis
-from tests.support.simulation.network import Network
-from tests.support.simulation.profile import CHANGES, FAULTS
-from tests.support.simulation.run import run
+from tests.support.raft_simulator.clock import Clock
+from tests.support.raft_simulator.disk import CrashingBackend, Disk
+from tests.support.raft_simulator.nemesis import Nemesis
+from tests.support.raft_simulator.network import Network
+from tests.support.raft_simulator.profile import CHANGES, FAULTS
+from tests.support.raft_simulator.run import run
 
 SEED = 7
 
@@ -35,7 +35,7 @@ def test_a_seed_reproduces_its_run() -> None:
 
 @pytest.mark.parametrize("hash_seed", ["1", "31337"])
 def test_a_run_does_not_depend_on_the_hashes_of_strings(hash_seed: str) -> None:
-    script = f"from tests.support.simulation.run import run; print(run({SEED}).trace_hash)"
+    script = f"from tests.support.raft_simulator.run import run; print(run({SEED}).trace_hash)"
     printed = subprocess.run(
         [sys.executable, "-c", script],
         cwd=ROOT,

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from etcd_pinwheel import AsyncClient
-from tests.support.faults.staging import POLICIES
+from tests.support.faults.live_cluster import POLICIES
 
 
 @pytest.fixture

@@ -26,7 +26,7 @@ from etcd_pinwheel.balancers.api import (
 from etcd_pinwheel.client.balancing import BUILT_IN
 
 HEALTHY = Health(serving=True)
-SOON = 0.001
+TIMER_SLACK_SECONDS = 0.001
 """The delay with which timers fire, in seconds."""
 
 
@@ -87,7 +87,7 @@ class Driver:
 
     def sleep_until_woken(self) -> None:
         if self.wake_at is not None:
-            self.pass_time(max(0.0, self.wake_at - self.now) + SOON)
+            self.pass_time(max(0.0, self.wake_at - self.now) + TIMER_SLACK_SECONDS)
 
     # Calls
 

@@ -10,7 +10,7 @@ from contextlib import closing, contextmanager, suppress
 from tests.support.tcp_server import TcpServer
 from tests.support.waiting import eventually
 
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 @contextmanager
@@ -18,7 +18,7 @@ def running(command: list[str], port: int) -> Iterator[str]:
     endpoint = f"127.0.0.1:{port}"
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:
         try:
-            eventually(lambda: _accepts(port), SOON)
+            eventually(lambda: _accepts(port), WAIT_SECONDS)
             yield endpoint
         finally:
             process.kill()

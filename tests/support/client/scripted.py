@@ -13,7 +13,7 @@ from etcd_pinwheel.client.channel.checks.health import HEALTH_CHECK
 from etcd_pinwheel.client.runtime.flow import Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse, StatusResponse
 from etcd_pinwheel.protos.rpcs import KV_RANGE, MAINTENANCE_STATUS
-from tests.support.client.scene import StubRuntime
+from tests.support.client.harness import StubRuntime
 
 A, B = "http://a:2379", "http://b:2379"
 

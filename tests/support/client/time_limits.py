@@ -8,7 +8,7 @@ from typing import Any, NoReturn
 
 import pytest
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 def alarm() -> None:

@@ -21,9 +21,9 @@ def own_notes(tmp_path_factory):
 
 
 @pytest.fixture
-def make():
+def server_kind():
     """The server to test against: ``ours`` for the bundled server, or ``etcd``."""
-    return "ours"
+    return "bundled"
 
 
 @pytest.fixture(scope="module")
@@ -34,8 +34,8 @@ def shared():
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(new_cluster, make)
+def console_cluster(shared, server_kind):
+    return shared(new_cluster, server_kind)
 
 
 @pytest.fixture

@@ -12,10 +12,10 @@ from .served_console import new_cluster
 QUOTA_BYTES = 2 << 20
 
 
-def small_cluster(make, size, quota_bytes=QUOTA_BYTES):
+def small_cluster(server_kind, size, quota_bytes=QUOTA_BYTES):
     """Return a cluster with a small quota. Several members keep their leader through a stall."""
     steady = ("--heartbeat-interval=250", "--election-timeout=4000") if size > 1 else ()
-    return new_cluster(make, f"--quota-backend-bytes={quota_bytes}", *steady, size=size)
+    return new_cluster(server_kind, f"--quota-backend-bytes={quota_bytes}", *steady, size=size)
 
 
 def fill(etcd):

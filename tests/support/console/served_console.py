@@ -17,20 +17,20 @@ from etcd_pinwheel.server_stub.local import LocalCluster
 from tests.support.real_etcds import ETCD
 
 
-def new_cluster(make, *flags, **options):
+def new_cluster(server_kind, *flags, **options):
     """Return a cluster of bundled servers or etcds. ``options`` go to ``LocalCluster``."""
-    binary = ETCD if make == "etcd" else None
+    binary = ETCD if server_kind == "etcd" else None
     return LocalCluster("--unsafe-no-fsync", *flags, binary=binary, **options)
 
 
-def steady_cluster(make):
+def steady_cluster(server_kind):
     """Return a cluster that keeps its leader when a member is descheduled for a few seconds."""
-    return new_cluster(make, "--heartbeat-interval=250", "--election-timeout=4000")
+    return new_cluster(server_kind, "--heartbeat-interval=250", "--election-timeout=4000")
 
 
-def single_member(make):
+def single_member(server_kind):
     """Return a cluster of one member, which starts faster and cannot lose its leader."""
-    return new_cluster(make, size=1)
+    return new_cluster(server_kind, size=1)
 
 
 class ServedConsole:

@@ -12,7 +12,7 @@ from etcd_pinwheel.server_stub.faults import LEADER
 from etcd_pinwheel.server_stub.simulation.member_faults import SimulatedFaults
 from tests.support.effort import scaled
 from tests.support.faults.kinds import BLACK_HOLE, PARTITION, PAUSE
-from tests.support.faults.staging import serves_stream
+from tests.support.faults.live_cluster import serves_stream
 
 simulated = pytest.mark.etcd_simulation(seeds=scaled(1, 5), deadline_seconds=300)
 """The marker of every module. Call it to add flags or options."""

@@ -25,7 +25,7 @@ import psutil
 from tests.support.paths import ROOT
 from tests.support.waiting import eventually
 
-from .programs import SOON
+from .programs import WAIT_SECONDS
 
 TOOLS = ("unshare", "nsenter", "mount", "chroot", "ip")
 CLONE_NEWNET = 0x40000000
@@ -158,7 +158,7 @@ class Container:
     ) -> None:
         self.host = host
         self._parent, self._image, self._environ = parent, image, environ
-        eventually(lambda: bool(psutil.Process(parent.pid).children()), SOON)
+        eventually(lambda: bool(psutil.Process(parent.pid).children()), WAIT_SECONDS)
         (self.process,) = psutil.Process(parent.pid).children()
 
     def is_running(self) -> bool:
@@ -169,14 +169,14 @@ class Container:
         enter = ["nsenter", f"--target={self.process.pid}", "--net", "--mount", "--pid"]
         inside = self._image.entry(str(self._image.root), command, self._environ)
         return subprocess.run(
-            [*enter, *inside], capture_output=True, text=True, timeout=SOON, check=False
+            [*enter, *inside], capture_output=True, text=True, timeout=WAIT_SECONDS, check=False
         )
 
     def stop(self, number: int = signal.SIGTERM) -> int:
         """Send PID 1 a signal from outside, and return its exit code."""
         with suppress(psutil.NoSuchProcess):
             self.process.send_signal(number)
-        return self._parent.wait(SOON)
+        return self._parent.wait(WAIT_SECONDS)
 
     def assert_confined(self) -> None:
         """Assert that the command is PID 1, is not root, and has a read-only root file system."""
@@ -243,7 +243,7 @@ class Node:
         self._stack.callback(container.stop, signal.SIGKILL)
         subprocess.run(["ip", "link", "set", link, "master", "b0", "up"], check=True)
         # Until then, a health check would find the mounts incomplete
-        eventually(lambda: not container.is_running() or _has_entered(container), SOON)
+        eventually(lambda: not container.is_running() or _has_entered(container), WAIT_SECONDS)
         return container
 
 

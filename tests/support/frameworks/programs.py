@@ -18,11 +18,11 @@ from pathlib import Path
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
 from tests.support.waiting import eventually
 
-SOON = 60.0
+WAIT_SECONDS = 60.0
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def get(address: str, path: str = "/", timeout: float = SOON) -> tuple[int, str]:
+def get(address: str, path: str = "/", timeout: float = WAIT_SECONDS) -> tuple[int, str]:
     """Return the HTTP status and body. The status is 0 if the server does not respond."""
     try:
         with _DIRECT.open(f"http://{address}{path}", timeout=timeout) as answer:
@@ -63,7 +63,7 @@ class Shell:
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
-            timeout=SOON,
+            timeout=WAIT_SECONDS,
             check=False,
         )
         assert (ran.stderr, ran.returncode) == ("", 0)
@@ -98,7 +98,7 @@ class Shell:
         address = f"127.0.0.1:{ports.numbers[0]}"
         try:
             with self.start(command.replace("8000", str(ports.numbers[0]))) as process:
-                eventually(lambda: get(address, "/missing")[0] != 0, SOON)
+                eventually(lambda: get(address, "/missing")[0] != 0, WAIT_SECONDS)
                 yield process, address
         finally:
             ports.release()
@@ -111,12 +111,12 @@ class Shell:
 
         def save_and_check() -> bool:
             nonlocal saved_at
-            if time.monotonic() - saved_at > SOON / 20:  # each save restarts the reload
+            if time.monotonic() - saved_at > WAIT_SECONDS / 20:  # each save restarts the reload
                 file.write_text(changed)
                 saved_at = time.monotonic()
             return reloaded()
 
-        eventually(save_and_check, SOON, message=f"{name} was not reloaded")
+        eventually(save_and_check, WAIT_SECONDS, message=f"{name} was not reloaded")
 
     def assert_no_complaints(self) -> None:
         """Assert that no program has logged an exception or a Python warning."""
@@ -129,4 +129,4 @@ class Shell:
 def stop(process: subprocess.Popen[bytes], number: int = signal.SIGTERM) -> int:
     """Send a signal, and return the exit code."""
     process.send_signal(number)
-    return process.wait(SOON)
+    return process.wait(WAIT_SECONDS)

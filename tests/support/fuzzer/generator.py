@@ -67,9 +67,9 @@ class Generator:
         groups = [self._kv_types(), self._lease_types(), self._auth_types(), self._cluster_types()]
         favored = v.choice(groups[:3])
         weights = {
-            make: weight * (3 if group is favored else 1)
+            server_kind: weight * (3 if group is favored else 1)
             for group in groups
-            for make, weight in group.items()
+            for server_kind, weight in group.items()
         }
         self._rounds += 1
         fills = self._rounds % _ROUNDS_PER_FILL == 3 and "quota" not in v.without

@@ -80,12 +80,12 @@ class Programs(Ctl):
         one, other = self.pair.sides
         theirs = _comparable(one, run_one(one, *words(one), stdin=stdin), errors)
         command = words(other)
-        ours = _comparable(other, run_pinwheel(other, *command, stdin=stdin), errors)
-        if ours != theirs and "watch" in command and "--prev-kv" in command:
+        bundled = _comparable(other, run_pinwheel(other, *command, stdin=stdin), errors)
+        if bundled != theirs and "watch" in command and "--prev-kv" in command:
             # A busy etcd can omit prev_kv from a watch's first response, and etcdctl does not
             # notice. Only the expected output is read again; pinwheel's output stands.
             theirs = _comparable(one, run_one(one, *words(one), stdin=stdin), errors)
-        return _assert_same(command, theirs, ours)
+        return _assert_same(command, theirs, bundled)
 
     def on_one(self, *words: str, release: str = RELEASE, binary: str = BINARY) -> str:
         """Run a read-only command with both programs on one etcd, and return the output.
@@ -98,18 +98,18 @@ class Programs(Ctl):
             return _comparable(side, run_one(side, *words, binary=binary))
 
         theirs = run_etcdctl()
-        while (ours := _comparable(side, run_pinwheel(side, *words, release=release))) != theirs:
+        while (bundled := _comparable(side, run_pinwheel(side, *words, release=release))) != theirs:
             if (now := run_etcdctl()) == theirs:
-                return _assert_same(words, theirs, ours)
+                return _assert_same(words, theirs, bundled)
             theirs = now  # etcd has committed in between, which changes its sizes
-        return ours
+        return bundled
 
 
-def _assert_same(words: Sequence[str], theirs: str, ours: str) -> str:
-    if ours != theirs:
-        report = f"{' '.join(words)}\n--- etcdctl\n{theirs}\n--- pinwheel\n{ours}"
+def _assert_same(words: Sequence[str], theirs: str, bundled: str) -> str:
+    if bundled != theirs:
+        report = f"{' '.join(words)}\n--- etcdctl\n{theirs}\n--- pinwheel\n{bundled}"
         raise Disagreement(report.encode(errors="backslashreplace").decode(), [])
-    return ours
+    return bundled
 
 
 def _comparable(

@@ -38,10 +38,10 @@ class Delta:
 
     path: str
     etcd: str
-    ours: str
+    bundled: str
 
     def __str__(self) -> str:
-        return f"{self.path}: etcd {self.etcd}, ours {self.ours}"
+        return f"{self.path}: etcd {self.etcd}, bundled {self.bundled}"
 
 
 def plain(message: Message) -> dict[str, Any]:
@@ -66,11 +66,11 @@ def _values(message: Message, name: str) -> list[Any]:
     return sorted(values) if (message.DESCRIPTOR.name, name) in UNORDERED else values
 
 
-def deltas(etcd: Message, ours: Message) -> list[Delta]:
+def deltas(etcd: Message, bundled: Message) -> list[Delta]:
     """Return the differences of two replies."""
-    if type(etcd) is not type(ours):
-        return [Delta("type", type(etcd).__name__, type(ours).__name__)]
-    left, right = plain(etcd), plain(ours)
+    if type(etcd) is not type(bundled):
+        return [Delta("type", type(etcd).__name__, type(bundled).__name__)]
+    left, right = plain(etcd), plain(bundled)
     if isinstance(etcd, pb.LeaseTimeToLiveResponse):
         _ignore_elapsed_time(left, right)
     return list(between(left, right))
@@ -79,8 +79,8 @@ def deltas(etcd: Message, ours: Message) -> list[Delta]:
 def _ignore_elapsed_time(left: dict[str, Any], right: dict[str, Any]) -> None:
     """Allow a lease's remaining TTL to differ by the time between the two responses."""
     field = REMAINING[1]
-    ours, theirs = right.get(field, 0), left.get(field, 0)
-    if min(ours, theirs) >= 0 and abs(ours - theirs) <= REMAINING_TOLERANCE_SECONDS:
+    bundled, theirs = right.get(field, 0), left.get(field, 0)
+    if min(bundled, theirs) >= 0 and abs(bundled - theirs) <= REMAINING_TOLERANCE_SECONDS:
         right[field] = left[field] = theirs
 
 

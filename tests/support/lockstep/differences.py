@@ -24,18 +24,18 @@ class Row:
     """One known difference: where it is visible, how, and why.
 
     ``where`` is a list of RPCs, ``watch``, ``http``, ``etcdctl`` or ``behaviour``; ``path`` has
-    fields of the reply; ``etcd`` and ``ours`` are patterns of the two values.
+    fields of the reply; ``etcd`` and ``bundled`` are patterns of the two values.
     """
 
     id: str
     where: list[str]
     path: list[str]
     etcd: str
-    ours: str
+    bundled: str
     what: str
     reason: str
     etcd_does: str
-    ours_does: str
+    bundled_does: str
     until: str | None = None
     """The first etcd release that behaves like the bundled server."""
     request: dict[str, Any] = field(default_factory=dict)
@@ -52,7 +52,7 @@ class Row:
             and where in self.where
             and delta.path in self.path
             and fnmatchcase(delta.etcd, self.etcd)
-            and fnmatchcase(delta.ours, self.ours)
+            and fnmatchcase(delta.bundled, self.bundled)
             and all(request.get(name) == value for name, value in self.request.items())
         )
 

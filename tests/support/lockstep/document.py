@@ -46,7 +46,7 @@ def text() -> str:
     for row in rows():
         if row.until is not None:
             continue
-        cells = f"| {row.what} | {row.etcd_does} | {row.ours_does} |"
+        cells = f"| {row.what} | {row.etcd_does} | {row.bundled_does} |"
         if row.reason == CRASH_REASON:
             crashes += f"{cells}\n"
         else:

@@ -88,18 +88,18 @@ class Ctl:
 
     def each(self, words: Callable[[Remote], tuple[str, ...]], stdin: str = "") -> str:
         """Run a command whose arguments depend on the server, such as ids of leases."""
-        etcd, ours = self.pair.on_each(
+        etcd, bundled = self.pair.on_each(
             lambda side: masked_output(side, run_one(side, *words(side), stdin=stdin))
         )
-        if etcd != ours:
-            command = "etcdctl " + " ".join(words(self.pair.ours))
-            raise Disagreement(f"{command}\n--- etcd\n{etcd}\n--- ours\n{ours}", [])
+        if etcd != bundled:
+            command = "etcdctl " + " ".join(words(self.pair.bundled))
+            raise Disagreement(f"{command}\n--- etcd\n{etcd}\n--- bundled\n{bundled}", [])
         return str(etcd)
 
     def json(self, *words: str) -> Any:
         """Run a command with JSON output on both; return etcd's."""
-        etcd, ours = self.pair.on_each(lambda side: self._json_of(side, words))
-        left = unexplained_json(self.pair.excuses, etcd, ours)
+        etcd, bundled = self.pair.on_each(lambda side: self._json_of(side, words))
+        left = unexplained_json(self.pair.excuses, etcd, bundled)
         if left:
             raise Disagreement(f"etcdctl {' '.join(words)} -w json", left)
         return etcd
@@ -110,8 +110,8 @@ class Ctl:
         return _masked(json.loads(ended.stdout.replace(side.endpoint, "ENDPOINT")))
 
 
-def unexplained_json(excuses: Excuses, etcd: Any, ours: Any) -> list[Delta]:
-    return list(excuses.unexplained("etcdctl", between(etcd, ours)))
+def unexplained_json(excuses: Excuses, etcd: Any, bundled: Any) -> list[Delta]:
+    return list(excuses.unexplained("etcdctl", between(etcd, bundled)))
 
 
 def _masked(value: Any) -> Any:

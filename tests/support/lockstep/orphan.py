@@ -21,7 +21,7 @@ from .remote import OPTIONS
 from .servers import ETCD, SUBJECT
 
 REQUIRES_LEADER = (("hasleader", "true"),)
-PATIENCE_SECONDS = 30.0
+WAIT_SECONDS = 30.0
 SETTLED_SECONDS = 20.0
 UNUSED_URL = "http://127.0.0.1:9"
 
@@ -76,8 +76,8 @@ STREAMS = {
 def answers() -> dict[str, tuple[str, str]]:
     """Return both servers' responses to each call. They are computed once per run."""
     with ThreadPoolExecutor(2) as pool:
-        etcd, ours = pool.map(_answers_of, (ETCD, SUBJECT))
-    return {asked: (etcd[asked], ours[asked]) for asked in etcd}
+        etcd, bundled = pool.map(_answers_of, (ETCD, SUBJECT))
+    return {asked: (etcd[asked], bundled[asked]) for asked in etcd}
 
 
 def _answers_of(binary: Any) -> dict[str, str]:
@@ -91,7 +91,7 @@ def _answers_of(binary: Any) -> dict[str, str]:
                     name: pool.submit(_end_of, channel, rpc, REQUIRES_LEADER, fields, opened.wait)
                     for name, (rpc, fields) in STREAMS.items()
                 }
-                opened.wait(PATIENCE_SECONDS)
+                opened.wait(WAIT_SECONDS)
                 for member in cluster:
                     if member is not orphan:
                         member.kill()
@@ -120,7 +120,7 @@ def _end_of(
 ) -> str:
     """Make a call; return its status."""
     kinds = (rpc.path, rpc.request.SerializeToString, rpc.reply.FromString)
-    request, options = rpc.request(**fields), {"timeout": PATIENCE_SECONDS, "metadata": metadata}
+    request, options = rpc.request(**fields), {"timeout": WAIT_SECONDS, "metadata": metadata}
     try:
         if rpc.client_streaming:
             ended = threading.Event()

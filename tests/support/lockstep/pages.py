@@ -53,13 +53,13 @@ IMPLEMENTATION_SPECIFIC = (
 
 def differing_metrics(pair: Pair) -> list[Delta]:
     """Return the etcd metrics that the bundled server lacks or exports with another type."""
-    etcd, ours = both(pair, "/metrics")
-    assert (etcd.status, ours.status) == (200, 200)
-    assert etcd.content_type.split(";")[0] == ours.content_type.split(";")[0] == "text/plain"
-    theirs, our = _families(etcd.body), _families(ours.body)
+    etcd, bundled = both(pair, "/metrics")
+    assert (etcd.status, bundled.status) == (200, 200)
+    assert etcd.content_type.split(";")[0] == bundled.content_type.split(";")[0] == "text/plain"
+    theirs, our = _families(etcd.body), _families(bundled.body)
     expected = (name for name in theirs if not name.startswith(IMPLEMENTATION_SPECIFIC))
     found = [Delta(f"/metrics.{n}", theirs[n], our.get(n, ABSENT)) for n in expected]
-    return [delta for delta in found if delta.etcd != delta.ours]
+    return [delta for delta in found if delta.etcd != delta.bundled]
 
 
 def _families(page: str) -> dict[str, str]:

@@ -37,9 +37,9 @@ class Disagreement(AssertionError):
 class Pair:
     """Both servers in lockstep. Every request goes to both, so their revisions stay equal."""
 
-    def __init__(self, etcd: Remote, ours: Remote, excuses: Excuses | None = None) -> None:
+    def __init__(self, etcd: Remote, bundled: Remote, excuses: Excuses | None = None) -> None:
         self.etcd = etcd
-        self.ours = ours
+        self.bundled = bundled
         self.excuses = excuses or Excuses()
         self.settle_seconds = 15.0
         """How long a stream may take to deliver expected messages."""
@@ -53,7 +53,7 @@ class Pair:
 
     @property
     def sides(self) -> tuple[Remote, Remote]:
-        return self.etcd, self.ours
+        return self.etcd, self.bundled
 
     def call(
         self,
@@ -65,70 +65,70 @@ class Pair:
         """Call both; raise :class:`Disagreement` if they differ; return etcd's outcome."""
         asked = rpc.request(**fields) if request is None else request
         outcome = self.etcd.call(rpc, asked, metadata)
-        our = self.ours.call(rpc, asked, metadata)
+        our = self.bundled.call(rpc, asked, metadata)
         self.compare(rpc, asked, outcome, our, token=bool(TOKENS & dict(metadata).keys()))
         self._note_revisions(rpc, asked, outcome)
         return outcome
 
     def call_raw(self, where: str, path: str, payload: bytes, **options: Any) -> str:
         """Send raw bytes to a path of both; return etcd's status."""
-        etcd, ours = self.on_each(lambda side: side.call_raw(path, payload, **options).status)
-        found = [Delta("status", etcd, ours)] if etcd != ours else []
+        etcd, bundled = self.on_each(lambda side: side.call_raw(path, payload, **options).status)
+        found = [Delta("status", etcd, bundled)] if etcd != bundled else []
         left = list(self.excuses.unexplained(where, found))
         if left:
             raise Disagreement(f"{path} {payload[:100]!r}", left)
         return str(etcd)
 
     def compare(
-        self, rpc: Rpc[Any, Any], asked: Message, etcd: Outcome, ours: Outcome, *, token: bool
+        self, rpc: Rpc[Any, Any], asked: Message, etcd: Outcome, bundled: Outcome, *, token: bool
     ) -> None:
         """Compare two outcomes of one request, made with or without a ``token``."""
-        left = list(self._unexplained(rpc, asked, etcd, ours, token))
+        left = list(self._unexplained(rpc, asked, etcd, bundled, token))
         if left:
             text = " ".join(str(asked).split())[:2000]
             raise Disagreement(f"{rpc.path} {{{text}}}", left)
 
-    def compare_replies(self, where: str, asked: Message | None, etcd: Any, ours: Any) -> None:
+    def compare_replies(self, where: str, asked: Message | None, etcd: Any, bundled: Any) -> None:
         """Compare two replies, for example of a stream."""
-        left = list(self.excuses.unexplained(where, deltas(etcd, ours), asked))
+        left = list(self.excuses.unexplained(where, deltas(etcd, bundled), asked))
         if left:
             raise Disagreement(f"{where} {asked}", left)
 
     def _unexplained(
-        self, rpc: Rpc[Any, Any], asked: Message, etcd: Outcome, ours: Outcome, token: bool
+        self, rpc: Rpc[Any, Any], asked: Message, etcd: Outcome, bundled: Outcome, token: bool
     ) -> Iterator[Delta]:
         found: list[Delta] = []
-        if etcd.status != ours.status:
-            found.append(Delta("status", etcd.status, ours.status))
+        if etcd.status != bundled.status:
+            found.append(Delta("status", etcd.status, bundled.status))
         elif isinstance(asked, pb.TxnRequest) and etcd.status == "OK":
-            yield from self._unexplained_in_txn(asked, etcd.reply, ours.reply)
+            yield from self._unexplained_in_txn(asked, etcd.reply, bundled.reply)
             return
-        if len(etcd.replies) != len(ours.replies) and not found:
-            counts = map(str, (len(etcd.replies), len(ours.replies)))
+        if len(etcd.replies) != len(bundled.replies) and not found:
+            counts = map(str, (len(etcd.replies), len(bundled.replies)))
             found.append(Delta("replies.length", *counts))
-        for theirs, our in zip(etcd.replies, ours.replies, strict=False):
+        for theirs, our in zip(etcd.replies, bundled.replies, strict=False):
             found += deltas(theirs, our)
         # Facts that a row of the table may require in addition to the fields of the request:
         at = getattr(asked, "revision", None)
         facts = {"token": token, "at_compacted_revision": at in self._compactions}
         yield from self.excuses.unexplained(rpc.name, found, asked, **facts)
 
-    def _unexplained_in_txn(self, asked: pb.TxnRequest, etcd: Any, ours: Any) -> Iterator[Delta]:
+    def _unexplained_in_txn(self, asked: pb.TxnRequest, etcd: Any, bundled: Any) -> Iterator[Delta]:
         """Compare each operation's response, given its request, and then the other fields."""
         branch = asked.success if etcd.succeeded else asked.failure
-        if len(branch) == len(etcd.responses) == len(ours.responses):
-            for op, theirs, our in zip(branch, etcd.responses, ours.responses, strict=True):
+        if len(branch) == len(etcd.responses) == len(bundled.responses):
+            for op, theirs, our in zip(branch, etcd.responses, bundled.responses, strict=True):
                 yield from self._unexplained_in_op(op, theirs, our)
-            etcd, ours = _without_responses(etcd), _without_responses(ours)
-        yield from self.excuses.unexplained("Txn", deltas(etcd, ours), asked)
+            etcd, bundled = _without_responses(etcd), _without_responses(bundled)
+        yield from self.excuses.unexplained("Txn", deltas(etcd, bundled), asked)
 
-    def _unexplained_in_op(self, op: pb.RequestOp, etcd: Any, ours: Any) -> Iterator[Delta]:
+    def _unexplained_in_op(self, op: pb.RequestOp, etcd: Any, bundled: Any) -> Iterator[Delta]:
         kind = op.WhichOneof("request") or ""
         answer = kind.replace("request_", "response_")
-        if not (etcd.WhichOneof("response") == ours.WhichOneof("response") == answer):
-            yield from deltas(etcd, ours)
+        if not (etcd.WhichOneof("response") == bundled.WhichOneof("response") == answer):
+            yield from deltas(etcd, bundled)
             return
-        asked, theirs, our = getattr(op, kind), getattr(etcd, answer), getattr(ours, answer)
+        asked, theirs, our = getattr(op, kind), getattr(etcd, answer), getattr(bundled, answer)
         if kind == "request_txn":
             yield from self._unexplained_in_txn(asked, theirs, our)
             return
@@ -167,11 +167,11 @@ class Pair:
 
     def close(self) -> None:
         self.etcd.close()
-        self.ours.close()
+        self.bundled.close()
 
     def on_each(self, do: Callable[[Remote], Any]) -> tuple[Any, Any]:
         """Call `do` with etcd and then with the bundled server, and return both results."""
-        return do(self.etcd), do(self.ours)
+        return do(self.etcd), do(self.bundled)
 
 
 def _without_responses(reply: Any) -> Any:

@@ -149,8 +149,8 @@ def keep_alive(pair: Pair, lease: int) -> Any:
         for stream in streams:
             if not stream.wait_for(lambda s: bool(s.replies), pair.settle_seconds):
                 raise Disagreement(f"keep-alive of {lease} got no answer: {stream.ended}", [])
-        etcd, ours = (stream.replies[0] for stream in streams)
-        pair.compare_replies("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=lease), etcd, ours)
+        etcd, bundled = (stream.replies[0] for stream in streams)
+        pair.compare_replies("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=lease), etcd, bundled)
         return etcd
     finally:
         for stream in streams:

@@ -21,7 +21,7 @@ BINARIES = CURRENT.folder
 ETCD = BINARIES / "etcd"
 
 SUBJECT = ETCD if os.environ.get("DIFFERENTIAL_SUBJECT") == "etcd" else None
-"""The server under test: ours. With DIFFERENTIAL_SUBJECT=etcd it is a second etcd. Then every
+"""The bundled server is tested. With DIFFERENTIAL_SUBJECT=etcd it is a second etcd. Then every
 difference is a bug of the harness, except that the tests of known differences fail."""
 
 ADVERTISED = (
@@ -70,25 +70,27 @@ class Servers:
         if subject is not None:
             our_flags = etcd_flags
         self.etcd = LocalMember(*ADVERTISED, *flags, *etcd_flags, binary=ETCD, name="twin")
-        self.ours = LocalMember(*ADVERTISED, *flags, *our_flags, binary=subject, name="twin")
+        self.bundled = LocalMember(*ADVERTISED, *flags, *our_flags, binary=subject, name="twin")
         try:
             self.etcd.start()
-            self.ours.start()
-            for member in (self.etcd, self.ours):
+            self.bundled.start()
+            for member in (self.etcd, self.bundled):
                 wait_for_storage_version(member)
         except BaseException:
             self.etcd.close()
-            self.ours.close()
+            self.bundled.close()
             raise
-        self.pair = Pair(Remote("etcd", self.etcd.endpoint), Remote("ours", self.ours.endpoint))
+        self.pair = Pair(
+            Remote("etcd", self.etcd.endpoint), Remote("bundled", self.bundled.endpoint)
+        )
 
     @property
     def alive(self) -> bool:
-        return self.etcd.is_alive and self.ours.is_alive
+        return self.etcd.is_alive and self.bundled.is_alive
 
     def kill_and_restart(self) -> None:
         """Kill both at once, and start them again."""
-        members = (self.etcd, self.ours)
+        members = (self.etcd, self.bundled)
         for member in members:
             member.kill()
         for member in members:
@@ -99,4 +101,4 @@ class Servers:
     def close(self) -> None:
         self.pair.close()
         self.etcd.close()
-        self.ours.close()
+        self.bundled.close()

@@ -36,7 +36,7 @@ class Make:
     restore: tuple[object, ...]
 
 
-OURS = Make(None, (sys.executable, "-m", "etcd_pinwheel.server_stub", "restore"))
+BUNDLED = Make(None, (sys.executable, "-m", "etcd_pinwheel.server_stub", "restore"))
 CURRENT_ETCD = Make(ETCD, (BINARIES / "etcdutl", "snapshot", "restore"))
 
 

@@ -83,13 +83,13 @@ class WatchPair:
     progresses: int = 0
 
     def __post_init__(self) -> None:
-        self.etcd, self.ours = self.pair.on_each(lambda side: side.stream(rpcs.WATCH_WATCH))
+        self.etcd, self.bundled = self.pair.on_each(lambda side: side.stream(rpcs.WATCH_WATCH))
 
     def send(self, request: pb.WatchRequest) -> None:
         """Send a request to both servers, and wait for both responses."""
         current, compacted = self.pair.revision, self.pair.compacted_revision
         before = self._events_by_id(self.etcd)
-        for stream in (self.etcd, self.ours):
+        for stream in (self.etcd, self.bundled):
             stream.send(request)
         kind = request.WhichOneof("request_union")
         if kind == "create_request":
@@ -104,7 +104,7 @@ class WatchPair:
         self, asked: pb.WatchCreateRequest, current: int, compacted: int, before: Counter[int]
     ) -> None:
         self.creates += 1
-        for stream in (self.etcd, self.ours):
+        for stream in (self.etcd, self.bundled):
             stream.wait_for(self._all_created, self.pair.settle_seconds)
         answers = [reply for reply in self.etcd.replies if reply.created]
         if len(answers) != self.creates or answers[-1].canceled:
@@ -143,7 +143,7 @@ class WatchPair:
     def settle(self) -> None:
         """Wait until each watcher has received its events, and compare them."""
         self._wait_for_events()
-        _compare("the watch stream", self.etcd.replies, self.ours.replies, self.pair)
+        _compare("the watch stream", self.etcd.replies, self.bundled.replies, self.pair)
         if not self._has_all(self.etcd):
             raise Disagreement("etcd itself did not send what was expected of it", [])
 
@@ -152,7 +152,7 @@ class WatchPair:
         for watcher in self.watchers.values():
             if not watcher.canceled:
                 watcher.due = watcher.before + sum(map(watcher.sees, self.history.events))
-        for stream in (self.etcd, self.ours):
+        for stream in (self.etcd, self.bundled):
             stream.wait_for(self._has_all, self.pair.settle_seconds)
 
     def _all_created(self, stream: Stream) -> bool:
@@ -187,7 +187,7 @@ class WatchPair:
 
     def close(self) -> None:
         self.etcd.close()
-        self.ours.close()
+        self.bundled.close()
 
 
 def _open(side: Remote, create: pb.WatchRequest) -> Stream:
@@ -211,8 +211,8 @@ def by_watcher(replies: list[Any]) -> dict[int, list[Any]]:
     return dict(found)
 
 
-def _compare(what: str, etcd: list[Any], ours: list[Any], pair: Pair) -> None:
-    theirs, our = by_watcher(etcd), by_watcher(ours)
+def _compare(what: str, etcd: list[Any], bundled: list[Any], pair: Pair) -> None:
+    theirs, our = by_watcher(etcd), by_watcher(bundled)
     for watch_id in sorted(theirs.keys() | our.keys()):
         left, right = theirs.get(watch_id, []), our.get(watch_id, [])
         found = []

@@ -56,8 +56,8 @@ def loop_threads() -> Iterator[Callable[[str], LoopThread]]:
 def loop_thread(
     loop_threads: Callable[[str], LoopThread], request: pytest.FixtureRequest
 ) -> LoopThread:
-    """Return the loop that the test's ``face`` selects."""
-    is_on_uvloop = request.node.callspec.params["face"] == "uvloop"
+    """Return the loop that the test's ``api`` selects."""
+    is_on_uvloop = request.node.callspec.params["api"] == "uvloop"
     return loop_threads("uvloop" if is_on_uvloop else "asyncio")
 
 
@@ -73,11 +73,11 @@ def transport(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -
 
 @pytest.fixture
 def connect(
-    face: str, transport: str, request: pytest.FixtureRequest
+    api: str, transport: str, request: pytest.FixtureRequest
 ) -> Iterator[Callable[..., Any]]:
     """Provide a factory for blocking or blocking-wrapped clients, which close with the test."""
     with ExitStack() as stack:
-        if face == "sync":
+        if api == "sync":
 
             def connect_one(*args: Any, **settings: Any) -> Any:
                 client = Client(*args, **settings)
@@ -124,15 +124,15 @@ def new_loop(request: pytest.FixtureRequest) -> NewLoop:
 
 
 @pytest.fixture(params=["sync", "async", "uvloop"])
-def face(request: pytest.FixtureRequest) -> str:
+def api(request: pytest.FixtureRequest) -> str:
     """The client API under test. ``uvloop`` is the async client on that loop."""
     return "sync" if request.param == "sync" else "async"
 
 
 @pytest.fixture
-def work(face: str, request: pytest.FixtureRequest) -> Callable[[Any], Any]:
+def work(api: str, request: pytest.FixtureRequest) -> Callable[[Any], Any]:
     """Adapt a blocking callback to the client API under test, as a coroutine for asyncio."""
-    if face == "sync":
+    if api == "sync":
         return lambda function: function
     thread: LoopThread = request.getfixturevalue("loop_thread")
 

@@ -16,8 +16,8 @@ import pytest
 AXES = {
     "_asyncio_loop_factory",
     "clusters",
-    "face",
-    "make",
+    "api",
+    "server_kind",
     "member_kind",
     "new_loop",
     "policy",
@@ -70,9 +70,9 @@ def choose(cases, config):
         return cover(sorted(cases, key=lambda case: -matches(case, variant)), own_columns)
     if config.getoption("one_variant"):
         return cover(sorted(cases, key=fixed_rank), own_columns)
-    if ("face",) in columns and any(case.get_closest_marker("per_release") for case in cases):
+    if ("api",) in columns and any(case.get_closest_marker("per_release") for case in cases):
         # `make prove-releases` runs this test on uvloop, which would take a third case here
-        cases = [case for case in cases if case.callspec.params["face"] != "uvloop"] or cases
+        cases = [case for case in cases if case.callspec.params["api"] != "uvloop"] or cases
     return cover(cases, columns)
 
 

@@ -12,7 +12,7 @@ from etcd_pinwheel import Client, LeaseNotFound
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.real_etcds import ETCD
 
-BINARIES = {"etcd": ETCD, "ours": None}
+BINARIES = {"etcd": ETCD, "bundled": None}
 QUICK = "--unsafe-no-fsync"
 
 
@@ -39,10 +39,10 @@ def _shared_members() -> Iterator[dict[str, LocalMember]]:
 def members(_shared_members: dict[str, LocalMember]) -> Callable[[str], LocalMember]:
     """Provide a function that returns the shared member of each kind, restarting a dead one."""
 
-    def running(make: str) -> LocalMember:
-        if make not in _shared_members:
-            _shared_members[make] = LocalMember(QUICK, binary=BINARIES[make])
-        member = _shared_members[make]
+    def running(server_kind: str) -> LocalMember:
+        if server_kind not in _shared_members:
+            _shared_members[server_kind] = LocalMember(QUICK, binary=BINARIES[server_kind])
+        member = _shared_members[server_kind]
         member.resume()
         return member if member.is_alive else member.start()
 
@@ -61,7 +61,7 @@ def _pause_unused_members(
 
 
 @pytest.fixture(params=list(BINARIES))
-def make(request: pytest.FixtureRequest) -> str:
+def server_kind(request: pytest.FixtureRequest) -> str:
     """The kind of server under test."""
     return str(request.param)
 
@@ -85,12 +85,12 @@ def sweepers() -> Iterator[Callable[[LocalMember], Client]]:
 
 @pytest.fixture
 def server(
-    make: str,
+    server_kind: str,
     members: Callable[[str], LocalMember],
     sweepers: Callable[[LocalMember], Client],
 ) -> LocalMember:
     """A shared member that has a history, but no keys and no leases."""
-    member = members(make)
+    member = members(server_kind)
     sweeper = sweepers(member)
     for lease_id in sweeper.leases.list():
         with suppress(LeaseNotFound):
@@ -100,9 +100,9 @@ def server(
 
 
 @pytest.fixture
-def own_server(make: str) -> Iterator[LocalMember]:
+def own_server(server_kind: str) -> Iterator[LocalMember]:
     """A dedicated member that the test may kill, stop or fill."""
-    with LocalMember(QUICK, binary=BINARIES[make]) as member:
+    with LocalMember(QUICK, binary=BINARIES[server_kind]) as member:
         yield member
 
 

@@ -19,7 +19,7 @@ _LIFETIME_SECONDS = (1e-4, 10)
 _STARTUPS, _STARTUP_SECONDS = 30, (0.001, 0.02)
 _NEAR_SECONDS = (1e-5, 0.03)
 """The distance from ``close()`` of the operations that race with it."""
-_PATIENCE_SECONDS = 10
+_WAIT_SECONDS = 10
 """The wait for an operation after ``close()``. It is longer than every timeout."""
 _OPERATIONS_PER_CLIENT = 5
 _CLOSING_ERRORS = (ClientClosed, LeaseNotFound, ClaimLost)
@@ -137,7 +137,7 @@ async def _use_and_close(world, app, client, session, random):
         session.closing_at = world.now
         await client.close()
         session.closed_at = world.now
-        await asyncio.wait(tasks, timeout=_PATIENCE_SECONDS)
+        await asyncio.wait(tasks, timeout=_WAIT_SECONDS)
         for task in tasks:
             task.cancel()
 

@@ -14,7 +14,7 @@ from etcd_pinwheel.testing import LocalMemberError
 
 from .record import Span
 
-PATIENCE_SECONDS = 150
+WAIT_SECONDS = 150
 """The timeout of an operator's change, which may have to outlast the other faults."""
 REPEAT_SECONDS = 4
 BUMP_REVISIONS = 1_000_000
@@ -218,12 +218,12 @@ async def add_member(world, fault, _):
     """Add a learner, optionally promote it, and remove it again."""
     cluster = world.cluster
     async with world.locks["membership"]:
-        member = await cluster.add_learner(start=False, timeout_seconds=PATIENCE_SECONDS)
+        member = await cluster.add_learner(start=False, timeout_seconds=WAIT_SECONDS)
         await world.ensure_serving(member)
         if fault.variant == "voter":
-            await cluster.promote(member, PATIENCE_SECONDS)
+            await cluster.promote(member, WAIT_SECONDS)
         await asyncio.sleep(fault.seconds)
-        await cluster.remove(member, PATIENCE_SECONDS)
+        await cluster.remove(member, WAIT_SECONDS)
 
 
 @kind()
@@ -231,7 +231,7 @@ async def remove_member(world, fault, members):
     """Remove one member, and replace it later."""
     if world.plan.size > 1:
         async with world.locks["membership"], _launched_afterward(world, members[:1]):
-            await world.cluster.remove(members[0], PATIENCE_SECONDS)
+            await world.cluster.remove(members[0], WAIT_SECONDS)
             await asyncio.sleep(fault.seconds)
             await _replace(world, members[0])
 
@@ -253,7 +253,7 @@ async def restore(world, fault, members):
     """Restore a snapshot that is ``amount`` seconds old to the targets, and add the rest later."""
     cluster, bump = world.cluster, BUMP_REVISIONS if fault.variant == "bump" else 0
     async with world.locks["membership"], _launched_afterward(world, world.members):
-        snapshot = await cluster.snapshot(PATIENCE_SECONDS)
+        snapshot = await cluster.snapshot(WAIT_SECONDS)
         await asyncio.sleep(fault.amount)
         world.record.ledger.begin_epoch(world.now, bump)
         world.record.oracle.interrupt(world.now)  # a lone member is back within milliseconds
@@ -314,5 +314,5 @@ async def _set_password(world, password):
 
 async def _replace(world, member):
     with suppress(LocalMemberError):  # another fault may delay the start
-        await world.cluster.replace(member, PATIENCE_SECONDS)
+        await world.cluster.replace(member, WAIT_SECONDS)
     await world.ensure_serving(member)

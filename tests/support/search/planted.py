@@ -27,7 +27,7 @@ from .ledger import KEYS
 from .plan import FIRST_FEATURE_SEED, draw
 from .properties import violations_of
 from .runner import run
-from .world import World
+from .world import SearchCluster
 
 SEEDS = range(FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 200)
 _draw = cache(draw)
@@ -102,12 +102,12 @@ def forcing(name, **forced):
 
 def configuring(**forced):
     """Override the settings of the ``health_aware`` clients under test."""
-    original = World.settings
+    original = SearchCluster.settings
 
     def settings(world, app):
         return original(world, app) | (forced if world.plan.policy == "health_aware" else {})
 
-    return lambda: mock.patch.object(World, "settings", settings)
+    return lambda: mock.patch.object(SearchCluster, "settings", settings)
 
 
 def tuning(**options):

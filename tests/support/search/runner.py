@@ -28,7 +28,7 @@ from .plan import App
 from .proxies import PROXIES
 from .record import Call, Record
 from .workload import LARGE_KEY, make_call, run_app
-from .world import World
+from .world import SearchCluster
 
 OPERATOR = App("operator")
 COMMAND = "python -m tests.support.search"
@@ -44,7 +44,7 @@ def run(plan, *, faults_only=False, original=None):
 
     async def scenario(cluster):
         record.timeline = cluster.timeline
-        world = World(cluster, record)
+        world = SearchCluster(cluster, record)
         with cleanup.enter_context(ExitStack()) as patches:  # a hung scenario never unwinds
             patches.enter_context(_recording_commits(world))
             patches.enter_context(_recording_addresses(world))

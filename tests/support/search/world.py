@@ -44,7 +44,7 @@ class Breaker(Interceptor):
     on_stream = before
 
 
-class World:
+class SearchCluster:
     """A running cluster with a host for each application."""
 
     def __init__(self, cluster, record):

@@ -95,10 +95,10 @@ def _authenticates(endpoint: str) -> int:
 
 @contextmanager
 def secured(
-    *flags: str, size: int = 1, partitions: bool = False, make: str = "etcd"
+    *flags: str, size: int = 1, partitions: bool = False, server_kind: str = "etcd"
 ) -> Iterator[Secured]:
-    """Run a cluster with authentication, of etcd or of the bundled server ("ours")."""
-    binary = BINARIES / "etcd" if make == "etcd" else None
+    """Run a cluster with authentication, of etcd or of the bundled server ("bundled")."""
+    binary = BINARIES / "etcd" if server_kind == "etcd" else None
     with LocalCluster(
         *FLAGS, *flags, size=size, binary=binary, processes=True, partitions=partitions
     ) as cluster:

@@ -11,8 +11,8 @@ PASSWORD = "secret"
 
 
 @contextmanager
-def secured_cluster(make, *flags, **options):
-    binary = ETCD if make == "etcd" else None
+def secured_cluster(server_kind, *flags, **options):
+    binary = ETCD if server_kind == "etcd" else None
     flags = ("--bcrypt-cost=4", "--unsafe-no-fsync", *flags)
     with LocalCluster(*flags, binary=binary, tls=True, **options) as cluster:
         with Client(cluster.endpoints, timeout=30, **cluster.client_settings) as etcd:

@@ -27,7 +27,7 @@ from tests.support.waiting import eventually_async
 
 CLUSTER = 0xC1
 A, B, C = 0xA, 0xB, 0xC
-PATIENCE_SECONDS = 30
+WAIT_SECONDS = 30
 
 
 class Until:
@@ -40,7 +40,7 @@ class Until:
         self._changed.set()
 
     async def until(self, condition: Callable[[], Any]) -> None:
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             while not condition():
                 self._changed.clear()
                 await self._changed.wait()
@@ -167,12 +167,12 @@ class Member:
 
     async def connected(self, other: int) -> None:
         """Wait until the stream to another member is connected."""
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             await self.peers.until_connected([other], 1)
 
     async def disconnected(self, other: int) -> None:
         """Wait until the stream to another member is disconnected."""
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             await self.peers.until_disconnected(other)
 
 
@@ -210,16 +210,16 @@ def open_sockets() -> set[Any]:
     return found
 
 
-Make = Callable[..., Any]
+NewMember = Callable[..., Any]
 
 
 @pytest.fixture
-async def make(tmp_path: Path) -> AsyncIterator[Make]:
+async def new_member(tmp_path: Path) -> AsyncIterator[NewMember]:
     """Provide a member factory, and fail on a leaked task, socket, thread or file."""
     before, threads = open_sockets(), set(threading.enumerate())
     members: list[Member] = []
 
-    async def make(own_id: int, *, scheme: str = "http", **options: Any) -> Member:
+    async def new_member(own_id: int, *, scheme: str = "http", **options: Any) -> Member:
         member = Member(own_id, tmp_path / f"{own_id:x}", **options)
         members.append(member)
         await member.listen(scheme)
@@ -231,7 +231,7 @@ async def make(tmp_path: Path) -> AsyncIterator[Make]:
             await asyncio.gather(*(each.close() for each in members))
 
         stack.push_async_callback(close)
-        yield make
+        yield new_member
     tasks = asyncio.all_tasks() - {asyncio.current_task()}
     assert not {task for task in tasks if "peers" in repr(task.get_coro())}, "tasks are left"
     gc.collect()
@@ -241,9 +241,9 @@ async def make(tmp_path: Path) -> AsyncIterator[Make]:
 
 
 @pytest.fixture
-async def pair(make: Make) -> tuple[Member, Member]:
+async def pair(new_member: NewMember) -> tuple[Member, Member]:
     """Two members that are connected both ways."""
-    return await joined(await make(A), await make(B))
+    return await joined(await new_member(A), await new_member(B))
 
 
 async def joined(a: Member, b: Member) -> tuple[Member, Member]:
@@ -290,7 +290,7 @@ def request(line: str, headers: dict[str, str] | None = None, body: bytes = b"")
 async def calling(member: Member) -> AsyncIterator[tuple[asyncio.StreamReader, Any]]:
     reader, writer = await asyncio.open_connection(member.host, member.port)
     try:
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             yield reader, writer
     finally:
         writer.transport.abort()

@@ -29,7 +29,7 @@ QUICK = HealthAwareOptions(slow_start=0.001, probe_interval=5.0)
 """Almost no slow start, which has its own tests, and frequent probes."""
 
 
-class Stage:
+class ScriptedDriver:
     """A driver whose clock and probe results the test sets."""
 
     def __init__(
@@ -123,14 +123,14 @@ class Stage:
 
 
 @pytest.fixture
-def make_stage() -> Callable[..., Stage]:
+def make_harness() -> Callable[..., ScriptedDriver]:
     """Return the class, for other endpoints or options."""
-    return Stage
+    return ScriptedDriver
 
 
 @pytest.fixture
-def stage() -> Stage:
+def harness() -> ScriptedDriver:
     """Three members, all connected and healthy."""
-    made = Stage(A, B, C)
+    made = ScriptedDriver(A, B, C)
     made.run(0.0)
     return made

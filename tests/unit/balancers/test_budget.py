@@ -39,65 +39,65 @@ def test_a_budget_stays_within_its_bounds() -> None:
     assert budget.spent == MAX_TOKENS
 
 
-def overload(stage: Any, seconds: float) -> int:
+def overload(harness: Any, seconds: float) -> int:
     """Let every call and probe time out, with a call every 2 s; return the number of probes."""
-    stage.health |= dict.fromkeys(stage.health, NO_RESPONSE)
-    asked, ends = 0, stage.now + seconds
-    while stage.now < ends:
-        picked = stage.balancer.pick(Consistency.QUORUM, stage.now)
-        stage.now += 2.0
-        stage.execute(stage.balancer.done(picked, Failure.TIMED_OUT, 2.0, stage.now))
-        if stage.wake_at is not None and stage.wake_at <= stage.now:
-            stage.wake_at = None
-            stage.send(TimerFired())
-        for probe in stage.probes():
+    harness.health |= dict.fromkeys(harness.health, NO_RESPONSE)
+    asked, ends = 0, harness.now + seconds
+    while harness.now < ends:
+        picked = harness.balancer.pick(Consistency.QUORUM, harness.now)
+        harness.now += 2.0
+        harness.execute(harness.balancer.done(picked, Failure.TIMED_OUT, 2.0, harness.now))
+        if harness.wake_at is not None and harness.wake_at <= harness.now:
+            harness.wake_at = None
+            harness.send(TimerFired())
+        for probe in harness.probes():
             asked += 1
-            stage.send(Probed(probe.endpoint, NO_RESPONSE))
+            harness.send(Probed(probe.endpoint, NO_RESPONSE))
     return asked
 
 
-def test_if_no_member_answers_almost_no_probes_are_sent(make_stage: Callable[..., Any]) -> None:
+def test_if_no_member_answers_almost_no_probes_are_sent(make_harness: Callable[..., Any]) -> None:
     """When each late call caused a probe, 20,000 clients kept five members down forever."""
     for seed in range(5):
-        stage = make_stage(*FIVE, options=HealthAwareOptions(), seed=seed)
-        overload(stage, 10.0)
-        assert overload(stage, 200.0) <= 2 * 200 / 20, "about one every 20 s"
+        harness = make_harness(*FIVE, options=HealthAwareOptions(), seed=seed)
+        overload(harness, 10.0)
+        assert overload(harness, 200.0) <= 2 * 200 / 20, "about one every 20 s"
 
 
-def test_members_recover_without_a_budget(make_stage: Callable[..., Any]) -> None:
+def test_members_recover_without_a_budget(make_harness: Callable[..., Any]) -> None:
     """Each is probed in turn, even without calls, and so recovers."""
     for seed in range(5):
-        stage = make_stage(*FIVE, options=HealthAwareOptions(), seed=seed)
-        overload(stage, 200.0)
-        assert all(stage.reason(each) for each in FIVE)
-        stage.health = dict.fromkeys(FIVE, Health(serving=True))
-        stage.run(150.0)
-        assert not any(stage.reason(each) for each in FIVE), f"seed {seed}"
+        harness = make_harness(*FIVE, options=HealthAwareOptions(), seed=seed)
+        overload(harness, 200.0)
+        assert all(harness.reason(each) for each in FIVE)
+        harness.health = dict.fromkeys(FIVE, Health(serving=True))
+        harness.run(150.0)
+        assert not any(harness.reason(each) for each in FIVE), f"seed {seed}"
 
 
 @pytest.mark.parametrize(("latest", "found"), [(0.002, True), (0.8, False)])
 def test_a_late_member_is_not_suspected_if_others_are_late_too(
-    stage: Any, latest: float, found: bool
+    harness: Any, latest: float, found: bool
 ) -> None:
-    a, b, _ = stage.health
-    stage.hang(a)
-    stage.hang(b)
-    stage.now += 0.9
-    stage.execute(stage.balancer.done(b, None, latest, stage.now))
-    assert stage.reason(a).startswith("silent") is found
+    a, b, _ = harness.health
+    harness.hang(a)
+    harness.hang(b)
+    harness.now += 0.9
+    harness.execute(harness.balancer.done(b, None, latest, harness.now))
+    assert harness.reason(a).startswith("silent") is found
 
 
 def test_a_routine_probe_is_postponed_once_while_answers_are_slow(
-    make_stage: Callable[..., Any],
+    make_harness: Callable[..., Any],
 ) -> None:
     first_asked = []
     for latest in (0.002, 0.8):
-        stage = make_stage(*FIVE[:3], options=HealthAwareOptions())
-        stage.now = stage.wake_at - latest
-        stage.call(seconds=latest, need=Consistency.ANY_MEMBER)
-        began = stage.now
-        while not stage.probes():
-            stage.now = stage.wake_at
-            stage.send(TimerFired())
-        first_asked.append(stage.now - began)
+        harness = make_harness(*FIVE[:3], options=HealthAwareOptions())
+        harness.now = harness.wake_at - latest
+        harness.call(seconds=latest, need=Consistency.ANY_MEMBER)
+        began = harness.now
+        while not harness.probes():
+            harness.now = harness.wake_at
+            harness.send(TimerFired())
+        first_asked.append(harness.now - began)
     assert first_asked[0] < first_asked[1] <= 28.0 + 28.0

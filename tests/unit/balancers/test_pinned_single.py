@@ -43,7 +43,7 @@ def close(endpoint: str) -> Disconnect:
     return Disconnect(endpoint, graceful=True)
 
 
-class Stage:
+class PolicyHarness:
     """A policy and its clock; SetBalancerTimer is kept apart from the other actions."""
 
     def __init__(self, *endpoints: str, dial_timeout_seconds: float = 0.0) -> None:
@@ -80,144 +80,144 @@ class Stage:
         return {each for each, status in standings.items() if status.ejected_until is not None}
 
 
-def pinned(*endpoints: str, **options: float) -> Stage:
+def pinned(*endpoints: str, **options: float) -> PolicyHarness:
     """Return a policy that has pinned the first endpoint."""
-    stage = Stage(*endpoints, **options)
-    stage.up(endpoints[0])
-    assert stage.pin == endpoints[0]
-    return stage
+    harness = PolicyHarness(*endpoints, **options)
+    harness.up(endpoints[0])
+    assert harness.pin == endpoints[0]
+    return harness
 
 
 # The pin cycle
 
 
 def test_without_a_pin_all_live_endpoints_are_dialed() -> None:
-    stage = Stage(A, B, C)
-    assert stage.dialed == [Connect(A), Connect(B), Connect(C)]
-    assert stage.pin is None
+    harness = PolicyHarness(A, B, C)
+    assert harness.dialed == [Connect(A), Connect(B), Connect(C)]
+    assert harness.pin is None
 
 
 def test_the_first_to_connect_is_pinned_and_the_others_are_closed() -> None:
-    stage = Stage(A, B, C)
-    assert stage.up(B) == [close(A), close(C)]
-    assert stage.pin == B
-    status = stage.balancer.standings(stage.now)[B]
+    harness = PolicyHarness(A, B, C)
+    assert harness.up(B) == [close(A), close(C)]
+    assert harness.pin == B
+    status = harness.balancer.standings(harness.now)[B]
     assert status.pinned
     assert status.connected
     assert status.eligible
 
 
 def test_others_that_connect_later_are_ignored() -> None:
-    stage = pinned(A, B, C)
-    assert stage.up(C) == []
-    assert stage.pin == A
-    assert not stage.balancer.standings(stage.now)[C].connected
+    harness = pinned(A, B, C)
+    assert harness.up(C) == []
+    assert harness.pin == A
+    assert not harness.balancer.standings(harness.now)[C].connected
 
 
 def test_every_call_goes_to_the_pin() -> None:
-    stage = pinned(A, B, C)
+    harness = pinned(A, B, C)
     for need in Consistency:
-        assert stage.balancer.pick(need, stage.now, [A, A]) == A
+        assert harness.balancer.pick(need, harness.now, [A, A]) == A
 
 
 def test_a_disconnected_pin_is_unhealthy_and_the_live_endpoints_are_dialed() -> None:
-    stage = pinned(A, B, C)
-    assert stage.send(Disconnected(A, "ping timeout")) == [Connect(B), Connect(C), close(A)]
-    assert stage.pin is None
-    assert stage.unhealthy == {A}
-    assert stage.up(C) == [close(B)]
-    assert stage.pin == C
+    harness = pinned(A, B, C)
+    assert harness.send(Disconnected(A, "ping timeout")) == [Connect(B), Connect(C), close(A)]
+    assert harness.pin is None
+    assert harness.unhealthy == {A}
+    assert harness.up(C) == [close(B)]
+    assert harness.pin == C
 
 
 def test_another_unreachable_endpoint_changes_nothing() -> None:
-    stage = Stage(A, B)
-    assert stage.send(Disconnected(A, "refused")) == []
-    assert stage.unhealthy == set()
-    stage.up(B)
-    assert stage.send(Disconnected(A, "closed on request")) == []
-    assert stage.pin == B
+    harness = PolicyHarness(A, B)
+    assert harness.send(Disconnected(A, "refused")) == []
+    assert harness.unhealthy == set()
+    harness.up(B)
+    assert harness.send(Disconnected(A, "closed on request")) == []
+    assert harness.pin == B
 
 
 def test_a_failover_closes_everything_and_dials_the_live_endpoints() -> None:
-    stage = pinned(A, B, C)
-    actions = stage.send(FailedOver(A, Failure.TIMED_OUT))
+    harness = pinned(A, B, C)
+    actions = harness.send(FailedOver(A, Failure.TIMED_OUT))
     assert actions == [Connect(B), Connect(C), close(A)]
-    assert stage.pin is None
-    assert stage.unhealthy == {A}
+    assert harness.pin is None
+    assert harness.unhealthy == {A}
 
 
 @pytest.mark.parametrize("reason", ["reset", "GOAWAY", "keepalive ping timeout"])
 def test_any_end_of_the_pins_connection_makes_it_unhealthy(reason: str) -> None:
-    stage = pinned(A, B)
-    stage.send(Disconnected(A, reason))
-    assert stage.unhealthy == {A}
-    assert stage.pin is None
+    harness = pinned(A, B)
+    harness.send(Disconnected(A, reason))
+    assert harness.unhealthy == {A}
+    assert harness.pin is None
 
 
 def test_the_old_pin_gets_no_calls_while_it_is_closed() -> None:
-    stage = pinned(A, B)
-    stage.send(FailedOver(A, Failure.TIMED_OUT))
-    assert stage.pin is None
-    stage.send(Disconnected(A, "closed on request"))
-    assert stage.pin is None
-    stage.up(B)
-    assert stage.pin == B
+    harness = pinned(A, B)
+    harness.send(FailedOver(A, Failure.TIMED_OUT))
+    assert harness.pin is None
+    harness.send(Disconnected(A, "closed on request"))
+    assert harness.pin is None
+    harness.up(B)
+    assert harness.pin == B
 
 
 def test_the_requested_close_of_the_old_pin_changes_nothing() -> None:
-    stage = pinned(A, B)
-    stage.send(FailedOver(A, Failure.TIMED_OUT))
-    stage.up(B)
-    stage.now += 1
-    assert stage.send(Disconnected(A, "closed on request")) == []
-    assert stage.balancer.standings(stage.now)[A].ejected_until == 100.0 + HOLD
-    assert stage.balancer.standings(stage.now)[A].ejected_at == 100.0
+    harness = pinned(A, B)
+    harness.send(FailedOver(A, Failure.TIMED_OUT))
+    harness.up(B)
+    harness.now += 1
+    assert harness.send(Disconnected(A, "closed on request")) == []
+    assert harness.balancer.standings(harness.now)[A].ejected_until == 100.0 + HOLD
+    assert harness.balancer.standings(harness.now)[A].ejected_at == 100.0
 
 
 def test_only_the_first_of_many_failed_calls_switches() -> None:
-    stage = pinned(A, B, C)
-    stage.send(FailedOver(A, Failure.BROKEN))
-    stage.up(B)
+    harness = pinned(A, B, C)
+    harness.send(FailedOver(A, Failure.BROKEN))
+    harness.up(B)
     for _ in range(20):
-        assert stage.send(FailedOver(A, Failure.BROKEN)) == []
-    assert stage.pin == B
+        assert harness.send(FailedOver(A, Failure.BROKEN)) == []
+    assert harness.pin == B
 
 
 def test_a_call_that_only_failed_does_not_move_the_pin() -> None:
     """Only FailedOver switches the pin, not the outcome of a call."""
-    stage = pinned(A, B)
+    harness = pinned(A, B)
     for failure in Failure:
-        assert stage.balancer.done(A, failure, 1.0, stage.now) == ()
-    assert stage.pin == A
-    assert stage.unhealthy == set()
+        assert harness.balancer.done(A, failure, 1.0, harness.now) == ()
+    assert harness.pin == A
+    assert harness.unhealthy == set()
 
 
 # The live list
 
 
 def test_a_single_endpoint_is_live_even_if_unhealthy() -> None:
-    stage = pinned(A)
-    assert stage.send(FailedOver(A, Failure.TIMED_OUT)) == [close(A), Connect(A)]
-    assert stage.up(A) == []
-    assert stage.pin == A
-    assert stage.unhealthy == {A}
+    harness = pinned(A)
+    assert harness.send(FailedOver(A, Failure.TIMED_OUT)) == [close(A), Connect(A)]
+    assert harness.up(A) == []
+    assert harness.pin == A
+    assert harness.unhealthy == {A}
 
 
 def test_a_single_disconnected_endpoint_is_still_dialed() -> None:
-    stage = pinned(A)
-    assert stage.send(Disconnected(A, "reset")) == [Connect(A)]
-    stage.up(A)
-    assert stage.pin == A
+    harness = pinned(A)
+    assert harness.send(Disconnected(A, "reset")) == [Connect(A)]
+    harness.up(A)
+    assert harness.pin == A
 
 
 def test_if_all_are_unhealthy_all_are_live() -> None:
-    stage = pinned(A, B)
-    stage.send(FailedOver(A, Failure.BROKEN))
-    stage.up(B)
-    assert stage.send(FailedOver(B, Failure.BROKEN)) == [close(B), Connect(A), Connect(B)]
-    stage.up(A)
-    assert stage.pin == A
-    assert stage.unhealthy == {A, B}
+    harness = pinned(A, B)
+    harness.send(FailedOver(A, Failure.BROKEN))
+    harness.up(B)
+    assert harness.send(FailedOver(B, Failure.BROKEN)) == [close(B), Connect(A), Connect(B)]
+    harness.up(A)
+    assert harness.pin == A
+    assert harness.unhealthy == {A, B}
 
 
 # The unhealthy list
@@ -225,217 +225,217 @@ def test_if_all_are_unhealthy_all_are_live() -> None:
 
 @pytest.mark.parametrize(("dial_timeout", "hold"), [(0.0, 3.0), (2.0, 3.0), (5.0, 5.0), (30, 30.0)])
 def test_the_hold_time_is_the_dial_timeout_or_3_seconds(dial_timeout: float, hold: float) -> None:
-    stage = pinned(A, B, dial_timeout_seconds=dial_timeout)
-    stage.send(Disconnected(A, "reset"))
-    assert stage.balancer.hold_seconds == hold
-    assert stage.balancer.standings(stage.now)[A].ejected_until == stage.now + hold
-    assert stage.wake_at == stage.now + hold
+    harness = pinned(A, B, dial_timeout_seconds=dial_timeout)
+    harness.send(Disconnected(A, "reset"))
+    assert harness.balancer.hold_seconds == hold
+    assert harness.balancer.standings(harness.now)[A].ejected_until == harness.now + hold
+    assert harness.wake_at == harness.now + hold
 
 
 def test_entries_are_dropped_by_the_tick_once_they_are_old_enough() -> None:
     """So an entry stays for one to two hold times."""
-    stage = pinned(A, B, C)
-    stage.now += 1.0
-    stage.send(FailedOver(A, Failure.BROKEN))
-    stage.up(B)
-    assert stage.tick() == []
-    assert stage.now == 100.0 + HOLD
-    assert stage.unhealthy == {A}
-    assert stage.tick() == []
-    assert stage.now == 100.0 + 2 * HOLD
-    assert stage.unhealthy == set()
-    assert stage.pin == B
+    harness = pinned(A, B, C)
+    harness.now += 1.0
+    harness.send(FailedOver(A, Failure.BROKEN))
+    harness.up(B)
+    assert harness.tick() == []
+    assert harness.now == 100.0 + HOLD
+    assert harness.unhealthy == {A}
+    assert harness.tick() == []
+    assert harness.now == 100.0 + 2 * HOLD
+    assert harness.unhealthy == set()
+    assert harness.pin == B
 
 
 @pytest.mark.parametrize("hold", [3.1, 3.3, 4.7, 5.1])
 def test_rounding_does_not_change_the_interval_of_ticks(hold: float) -> None:
     """A tick must not request itself again for the same time: that would be a busy loop."""
-    stage = Stage(A, B, dial_timeout_seconds=hold)
-    times = [stage.now]
+    harness = PolicyHarness(A, B, dial_timeout_seconds=hold)
+    times = [harness.now]
     for _ in range(40):
-        stage.tick()  # no endpoint connects, so ticks continue
-        times.append(stage.now)
+        harness.tick()  # no endpoint connects, so ticks continue
+        times.append(harness.now)
     gaps = [after - before for before, after in pairwise(times)]
     assert gaps == pytest.approx([hold] * 40)
 
 
 def test_no_tick_is_requested_if_it_would_change_nothing() -> None:
-    stage = pinned(A, B)
-    assert stage.tick() == []
-    assert stage.wake_at is None
+    harness = pinned(A, B)
+    assert harness.tick() == []
+    assert harness.wake_at is None
 
 
 def test_a_tick_without_a_pin_dials_again() -> None:
-    stage = Stage(A, B)
-    assert stage.tick() == [close(A), close(B), Connect(A), Connect(B)]
-    assert stage.now == 100.0 + HOLD
+    harness = PolicyHarness(A, B)
+    assert harness.tick() == [close(A), close(B), Connect(A), Connect(B)]
+    assert harness.now == 100.0 + HOLD
 
 
 def test_a_tick_lets_an_endpoint_be_dialed_again() -> None:
-    stage = pinned(A, B)
-    stage.send(Disconnected(A, "reset"))
-    assert stage.tick() == [close(B), Connect(A), Connect(B)]
+    harness = pinned(A, B)
+    harness.send(Disconnected(A, "reset"))
+    assert harness.tick() == [close(B), Connect(A), Connect(B)]
 
 
 def test_a_tick_replaces_an_unhealthy_pin() -> None:
     """An unhealthy endpoint is pinned if there is no healthy one."""
-    stage = pinned(A, B)
-    stage.now += 1.0
-    stage.send(FailedOver(A, Failure.BROKEN))
-    stage.up(B)
-    stage.send(FailedOver(B, Failure.BROKEN))
-    stage.up(A)
-    assert stage.pin == A
-    assert stage.tick() == [close(A), Connect(A), Connect(B)]
-    assert stage.pin is None
-    stage.up(A)
-    assert stage.tick() == []  # their hold time is over
-    assert stage.unhealthy == set()
-    assert stage.pin == A
+    harness = pinned(A, B)
+    harness.now += 1.0
+    harness.send(FailedOver(A, Failure.BROKEN))
+    harness.up(B)
+    harness.send(FailedOver(B, Failure.BROKEN))
+    harness.up(A)
+    assert harness.pin == A
+    assert harness.tick() == [close(A), Connect(A), Connect(B)]
+    assert harness.pin is None
+    harness.up(A)
+    assert harness.tick() == []  # their hold time is over
+    assert harness.unhealthy == set()
+    assert harness.pin == A
 
 
 def test_a_restarted_member_is_not_used_for_the_hold_time() -> None:
     """A known weakness."""
-    stage = pinned(A, B, C)
-    stage.send(Disconnected(A, "restarted"))
-    stage.up(B)
-    assert stage.send(Disconnected(B, "restarted")) == [Connect(C), close(B)]
+    harness = pinned(A, B, C)
+    harness.send(Disconnected(A, "restarted"))
+    harness.up(B)
+    assert harness.send(Disconnected(B, "restarted")) == [Connect(C), close(B)]
     for _ in range(3):
-        assert stage.send(Disconnected(C, "refused")) == []  # A and B are healthy, but not dialed
-    assert stage.pin is None
-    assert Connect(A) in stage.tick()
+        assert harness.send(Disconnected(C, "refused")) == []  # A and B are healthy, but not dialed
+    assert harness.pin is None
+    assert Connect(A) in harness.tick()
 
 
 def test_an_error_of_a_removed_endpoint_is_ignored() -> None:
-    stage = pinned(A, B)
-    assert stage.send(FailedOver(C, Failure.BROKEN)) == []
-    assert stage.unhealthy == set()
-    assert stage.pin == A
+    harness = pinned(A, B)
+    assert harness.send(FailedOver(C, Failure.BROKEN)) == []
+    assert harness.unhealthy == set()
+    assert harness.pin == A
 
 
 def test_a_removed_endpoint_does_not_count_as_unhealthy() -> None:
-    stage = Stage(A, B)
-    stage.send(FailedOver(C, Failure.BROKEN))
-    stage.send(FailedOver(A, Failure.BROKEN))
-    stage.up(A)
-    assert stage.pin is None  # since B is healthy
+    harness = PolicyHarness(A, B)
+    harness.send(FailedOver(C, Failure.BROKEN))
+    harness.send(FailedOver(A, Failure.BROKEN))
+    harness.up(A)
+    assert harness.pin is None  # since B is healthy
 
 
 # mayPin
 
 
 def test_may_not_pin_a_removed_endpoint() -> None:
-    stage = Stage(A, B)
-    assert stage.up(C) == []
-    assert stage.pin is None
-    stage.send(EndpointsChanged((A,)))
-    assert stage.up(B) == []
-    assert stage.pin is None
+    harness = PolicyHarness(A, B)
+    assert harness.up(C) == []
+    assert harness.pin is None
+    harness.send(EndpointsChanged((A,)))
+    assert harness.up(B) == []
+    assert harness.pin is None
 
 
 @pytest.mark.parametrize("endpoints", [(A,), (A, B, C)])
 def test_may_pin_the_only_endpoint_or_if_none_is_unhealthy_without_a_check(
     endpoints: tuple[str, ...],
 ) -> None:
-    stage = Stage(*endpoints)
+    harness = PolicyHarness(*endpoints)
     if len(endpoints) == 1:
-        stage.send(FailedOver(A, Failure.BROKEN))
-        assert stage.unhealthy == {A}
-    assert stage.up(A) == [close(each) for each in endpoints if each != A]
-    assert stage.pin == A
+        harness.send(FailedOver(A, Failure.BROKEN))
+        assert harness.unhealthy == {A}
+    assert harness.up(A) == [close(each) for each in endpoints if each != A]
+    assert harness.pin == A
 
 
 def test_may_pin_a_healthy_endpoint_without_a_check() -> None:
-    stage = pinned(A, B, C)
-    stage.send(FailedOver(A, Failure.BROKEN))
-    assert stage.up(B) == [close(C)]
-    assert stage.pin == B
+    harness = pinned(A, B, C)
+    harness.send(FailedOver(A, Failure.BROKEN))
+    assert harness.up(B) == [close(C)]
+    assert harness.pin == B
 
 
 def test_the_health_check_uses_a_new_connection_and_at_most_a_second() -> None:
-    stage = refused(age=HOLD)
-    assert stage.up(C) == [Probe(C, 1.0, fresh_connection=True, linearizable=False)]
+    harness = refused(age=HOLD)
+    assert harness.up(C) == [Probe(C, 1.0, fresh_connection=True, linearizable=False)]
 
 
-def refused(*, age: float) -> Stage:
+def refused(*, age: float) -> PolicyHarness:
     """Return a policy without a pin, on which C has failed ``age`` seconds ago and can connect."""
-    stage = pinned(A, B, C)
-    stage.send(FailedOver(A, Failure.BROKEN))  # B and C are dialed
-    stage.send(FailedOver(C, Failure.BROKEN))
-    stage.now += age
-    return stage
+    harness = pinned(A, B, C)
+    harness.send(FailedOver(A, Failure.BROKEN))  # B and C are dialed
+    harness.send(FailedOver(C, Failure.BROKEN))
+    harness.now += age
+    return harness
 
 
 def test_may_not_pin_within_the_hold_time() -> None:
-    stage = refused(age=HOLD - 0.01)
-    assert stage.up(C) == []
-    assert stage.pin is None
-    assert stage.up(B) == [close(C)]
-    assert stage.pin == B
+    harness = refused(age=HOLD - 0.01)
+    assert harness.up(C) == []
+    assert harness.pin is None
+    assert harness.up(B) == [close(C)]
+    assert harness.pin == B
 
 
 def test_may_pin_later_only_if_healthy() -> None:
-    stage = refused(age=HOLD)
-    assert stage.up(C) == [Probe(C, CHECK_SECONDS, fresh_connection=True)]
-    assert stage.pin is None
-    assert stage.send(Probed(C, HEALTHY)) == [close(B)]
-    assert stage.pin == C
-    assert stage.unhealthy == {A}
+    harness = refused(age=HOLD)
+    assert harness.up(C) == [Probe(C, CHECK_SECONDS, fresh_connection=True)]
+    assert harness.pin is None
+    assert harness.send(Probed(C, HEALTHY)) == [close(B)]
+    assert harness.pin == C
+    assert harness.unhealthy == {A}
 
 
 def test_a_failed_health_check_restarts_the_hold_time() -> None:
-    stage = refused(age=HOLD)
-    stage.up(C)
-    assert stage.send(Probed(C, UNHEALTHY)) == []
-    assert stage.pin is None
-    assert stage.balancer.standings(stage.now)[C].ejected_until == stage.now + HOLD
+    harness = refused(age=HOLD)
+    harness.up(C)
+    assert harness.send(Probed(C, UNHEALTHY)) == []
+    assert harness.pin is None
+    assert harness.balancer.standings(harness.now)[C].ejected_until == harness.now + HOLD
 
 
 def test_may_pin_a_member_without_a_leader() -> None:
     """A known weakness: a partitioned member reports that it serves."""
-    stage = refused(age=HOLD)
-    stage.up(C)
-    stage.send(Probed(C, Health(serving=True, has_leader=False, reason="no leader")))
-    assert stage.pin == C
+    harness = refused(age=HOLD)
+    harness.up(C)
+    harness.send(Probed(C, Health(serving=True, has_leader=False, reason="no leader")))
+    assert harness.pin == C
 
 
 def test_a_health_check_that_ends_after_another_was_pinned() -> None:
-    stage = refused(age=HOLD)
-    stage.up(C)
-    stage.up(B)
-    assert stage.send(Probed(C, HEALTHY)) == []
-    assert stage.pin == B
-    assert stage.unhealthy == {A}
+    harness = refused(age=HOLD)
+    harness.up(C)
+    harness.up(B)
+    assert harness.send(Probed(C, HEALTHY)) == []
+    assert harness.pin == B
+    assert harness.unhealthy == {A}
 
 
 def test_a_health_check_that_ends_after_the_connection() -> None:
-    stage = refused(age=HOLD)
-    stage.up(C)
-    stage.send(Disconnected(C, "reset"))
-    assert stage.send(Probed(C, HEALTHY)) == []
-    assert stage.pin is None
+    harness = refused(age=HOLD)
+    harness.up(C)
+    harness.send(Disconnected(C, "reset"))
+    assert harness.send(Probed(C, HEALTHY)) == []
+    assert harness.pin is None
 
 
 def test_may_pin_any_endpoint_if_all_are_unhealthy() -> None:
-    stage = refused(age=0.0)
-    stage.send(FailedOver(B, Failure.BROKEN))
-    assert stage.up(C) == [close(B)]
-    assert stage.pin == C
+    harness = refused(age=0.0)
+    harness.send(FailedOver(B, Failure.BROKEN))
+    assert harness.up(C) == [close(B)]
+    assert harness.pin == C
 
 
 def test_an_endpoint_counts_as_closed_once_the_close_is_requested() -> None:
     """Before the driver reports it."""
 
     def connected() -> set[str]:
-        standings = stage.balancer.standings(stage.now)
+        standings = harness.balancer.standings(harness.now)
         return {each for each, status in standings.items() if status.connected}
 
-    stage = refused(age=0.0)
-    stage.up(C)
+    harness = refused(age=0.0)
+    harness.up(C)
     assert connected() == {C}
-    stage.up(B)
+    harness.up(B)
     assert connected() == {B}
-    stage.send(FailedOver(B, Failure.BROKEN))
+    harness.send(FailedOver(B, Failure.BROKEN))
     assert connected() == set()
 
 
@@ -443,34 +443,34 @@ def test_an_endpoint_counts_as_closed_once_the_close_is_requested() -> None:
 
 
 def test_the_same_endpoints_again_change_nothing() -> None:
-    stage = pinned(A, B)
-    stage.send(FailedOver(A, Failure.BROKEN))
-    stage.up(B)
-    assert stage.send(EndpointsChanged((B, A))) == []
-    assert stage.unhealthy == {A}
+    harness = pinned(A, B)
+    harness.send(FailedOver(A, Failure.BROKEN))
+    harness.up(B)
+    assert harness.send(EndpointsChanged((B, A))) == []
+    assert harness.unhealthy == {A}
 
 
 def test_new_endpoints_clear_the_list_and_keep_the_pin_if_it_is_among_them() -> None:
-    stage = pinned(A, B)
-    stage.send(FailedOver(A, Failure.BROKEN))
-    stage.up(B)
-    assert stage.send(EndpointsChanged((A, B, C))) == []
-    assert stage.unhealthy == set()
-    assert stage.pin == B
+    harness = pinned(A, B)
+    harness.send(FailedOver(A, Failure.BROKEN))
+    harness.up(B)
+    assert harness.send(EndpointsChanged((A, B, C))) == []
+    assert harness.unhealthy == set()
+    assert harness.pin == B
 
 
 def test_a_pin_that_is_not_among_them_is_closed() -> None:
-    stage = pinned(A, B)
-    assert stage.send(EndpointsChanged((B, C))) == [Connect(B), Connect(C), close(A)]
-    assert stage.pin is None
+    harness = pinned(A, B)
+    assert harness.send(EndpointsChanged((B, C))) == [Connect(B), Connect(C), close(A)]
+    assert harness.pin is None
 
 
 def test_an_earlier_health_check_does_not_count() -> None:
-    stage = refused(age=HOLD)
-    stage.up(C)
-    stage.send(EndpointsChanged((B, C)))
-    assert stage.send(Probed(C, UNHEALTHY)) == []
-    assert stage.unhealthy == set()
+    harness = refused(age=HOLD)
+    harness.up(C)
+    harness.send(EndpointsChanged((B, C)))
+    assert harness.send(Probed(C, UNHEALTHY)) == []
+    assert harness.unhealthy == set()
 
 
 @pytest.mark.parametrize(

@@ -115,21 +115,21 @@ def test_a_config_object_is_complete(monkeypatch: pytest.MonkeyPatch) -> None:
     assert resolve_config({}).timeout == 9
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
+@pytest.mark.parametrize("api", [Client, AsyncClient])
 def test_clients_take_all_of_them(
-    face: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    api: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "etcd.toml"
     path.write_text("timeout = 2")
     monkeypatch.setenv("ETCD_PINWHEEL_CONNECT_TIMEOUT", "4")
-    from_file = face.from_toml(path, endpoints=["a:1"]).config
+    from_file = api.from_toml(path, endpoints=["a:1"]).config
     assert (from_file.timeout, from_file.connect_timeout) == (2, 4)
     assert from_file.endpoints[0].url == "http://a:1"
-    assert face(config={"timeout": 3}).config.timeout == 3
-    assert face(config=Config(timeout=3)).config.timeout == 3
-    assert face("a:1,b:2").config.endpoints[1].url == "http://b:2"
-    assert face([Endpoint("https://a", Tls(server_name="x"))]).config.endpoints[0].tls
-    assert "health_aware over http://a:1" in repr(face("a:1"))
+    assert api(config={"timeout": 3}).config.timeout == 3
+    assert api(config=Config(timeout=3)).config.timeout == 3
+    assert api("a:1,b:2").config.endpoints[1].url == "http://b:2"
+    assert api([Endpoint("https://a", Tls(server_name="x"))]).config.endpoints[0].tls
+    assert "health_aware over http://a:1" in repr(api("a:1"))
 
 
 def test_a_client_that_was_never_used_needs_no_closing() -> None:
@@ -231,42 +231,42 @@ def test_a_ready_token_from_anywhere(tmp_path: Path) -> None:
         assert (replaced.username, replaced.password, replaced.token) == (None, None, "d.e.f")
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_nothing_tells_the_ready_token(face: Any) -> None:
-    client = face(token="se.cr.et")
+@pytest.mark.parametrize("api", [Client, AsyncClient])
+def test_nothing_tells_the_ready_token(api: Any) -> None:
+    client = api(token="se.cr.et")
     for thing in (client, client.config, client._caller.credentials, vars(client._caller)):
         assert "se.cr.et" not in repr(thing)
     with pytest.raises(ConfigError) as caught:
-        face(token="Bearer se.cr.et")
+        api(token="Bearer se.cr.et")
     assert "se.cr.et" not in str(caught.value)
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_objects_of_grpcs_own_are_channel_arguments(face: Any) -> None:
+@pytest.mark.parametrize("api", [Client, AsyncClient])
+def test_objects_of_grpcs_own_are_channel_arguments(api: Any) -> None:
     options = {"grpc.ssl_session_cache": ssl_session_cache_lru(4), "grpc.enable_retries": True}
-    client = face("https://127.0.0.1:1", grpc_options=options)
+    client = api("https://127.0.0.1:1", grpc_options=options)
     arguments = client._runtime.endpoint_set.setup(client.config.endpoints[0]).options
     assert set(options.items()) <= set(arguments)
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_nothing_tells_the_password(face: Any) -> None:
-    client = face(username="alice", password="secret")
+@pytest.mark.parametrize("api", [Client, AsyncClient])
+def test_nothing_tells_the_password(api: Any) -> None:
+    client = api(username="alice", password="secret")
     assert "alice" in repr(client.config)
     for thing in (client, client.config, client._caller.credentials, vars(client._caller)):
         assert "secret" not in repr(thing)
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_nothing_tells_the_private_key(face: Any, tmp_path: Path) -> None:
+@pytest.mark.parametrize("api", [Client, AsyncClient])
+def test_nothing_tells_the_private_key(api: Any, tmp_path: Path) -> None:
     key, cert = sign(tmp_path, "alice").pems
     endpoint = Endpoint("https://a", Tls(cert=cert, key=key))
-    client = face([endpoint, "https://b"], cert=cert, key=key)
+    client = api([endpoint, "https://b"], cert=cert, key=key)
     line = key.decode().splitlines()[1]
     for thing in (client, client.config, endpoint, endpoint.tls, client.config.endpoints):
         assert line not in repr(thing)
     with pytest.raises(ConfigError, match="PEM data must be passed as bytes") as caught:
-        face(["https://b"], cert=cert, key=key.decode())
+        api(["https://b"], cert=cert, key=key.decode())
     assert caught.value.field == "key"
     assert line not in str(caught.value)
     assert caught.value.__context__ is None
@@ -297,10 +297,10 @@ def test_nor_does_the_error_about_a_bad_one(password: Any) -> None:
         ({"colour": "blue"}, "valid settings: endpoints, "),
     ],
 )
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_what_other_clients_call_it(face: Any, given: dict[str, Any], instead: str) -> None:
+@pytest.mark.parametrize("api", [Client, AsyncClient])
+def test_what_other_clients_call_it(api: Any, given: dict[str, Any], instead: str) -> None:
     with pytest.raises(ConfigError) as caught:
-        face(**given)
+        api(**given)
     assert caught.value.field == next(iter(given))
     assert instead in str(caught.value)
     assert "secret" not in str(caught.value)
@@ -447,7 +447,7 @@ def test_files_that_are_not_there_or_not_toml(tmp_path: Path) -> None:
         Config.from_toml(typo)
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_a_missing_certificate_is_found_at_once(face: Any, tmp_path: Path) -> None:
+@pytest.mark.parametrize("api", [Client, AsyncClient])
+def test_a_missing_certificate_is_found_at_once(api: Any, tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"ca: cannot read .*nowhere\.pem"):
-        face("https://a:1", ca=tmp_path / "nowhere.pem")
+        api("https://a:1", ca=tmp_path / "nowhere.pem")

@@ -113,13 +113,13 @@ VALUES: list[Any] = [
     *public.WatchFilter,
 ]
 
-ONE_FACE = {
+ONE_API = {
     *("Barrier", "Client", "DoubleBarrier", "Election", "Job", "JobQueue", "LeaderWatch"),
     *("Leadership", "Lease", "LiveSettings", "Lock", "Mirror", "MirrorMaker", "Namespace"),
     *("Party", "Registration", "Releases", "ServiceChannel", "Services", "SharedCounter"),
     *("Transaction", "Watch"),
 }
-LIVE = ONE_FACE | {f"Async{name}" for name in ONE_FACE} | {"Call"}
+LIVE = ONE_API | {f"Async{name}" for name in ONE_API} | {"Call"}
 """What has connections cannot be had in another process."""
 NO_OBJECTS = {"Interceptor", "Isolation", "Layout", "Retry"}
 """Types that are only written down."""
@@ -147,9 +147,11 @@ def test_a_value_equals_its_copy(value: Any, way: Callable[[Any], Any]) -> None:
     assert repr(found) == repr(value)
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_a_transaction_leaves_its_client_behind(face: Callable[[], Client | AsyncClient]) -> None:
-    written = face().txn().when(version("k") == 0).then(put("k", "v"))
+@pytest.mark.parametrize("client_class", [Client, AsyncClient])
+def test_a_transaction_leaves_its_client_behind(
+    client_class: Callable[[], Client | AsyncClient],
+) -> None:
+    written = client_class().txn().when(version("k") == 0).then(put("k", "v"))
     assert copy.deepcopy(written) is written, "it is never changed"
     arrived = pickle.loads(pickle.dumps(written))
     assert type(arrived) is Txn

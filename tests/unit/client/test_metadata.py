@@ -5,8 +5,8 @@ import pytest
 from etcd_pinwheel import Client, ConfigError, InvalidArgument
 from etcd_pinwheel.client.metadata import MAX_METADATA_BYTES, merge_metadata
 from etcd_pinwheel.client.operations import kv
+from tests.support.client.harness import A, ClientHarness
 from tests.support.client.interceptors import interceptor
-from tests.support.client.scene import A, Scene
 
 INVALID = [
     *({name: "secret"} for name in ("", "a b", "a:b", "a\n", "a\r\nb", "é", "\u212a", 1, b"a")),
@@ -43,12 +43,12 @@ def test_a_view_is_validated(metadata):
     ids=["update", "replace"],
 )
 def test_an_interceptor_is_validated(metadata, change):
-    scene = Scene(
+    harness = ClientHarness(
         "round_robin", A, interceptors=[interceptor(before=lambda c: change(c, metadata))]
     )
     with pytest.raises(InvalidArgument, match="metadata"):
-        scene.script(kv.put(scene.call, "k"))
-    assert scene.sent == []
+        harness.script(kv.put(harness.call, "k"))
+    assert harness.sent == []
 
 
 def test_later_entries_replace_earlier_ones_in_any_case():

@@ -49,10 +49,10 @@ def test_misuse_names_the_argument(
         misuse(connect(NOWHERE, timeout=0.1))
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
+@pytest.mark.parametrize("api", [Client, AsyncClient])
 @pytest.mark.parametrize("duplicate", [copy.copy, copy.deepcopy, pickle.dumps])
 def test_a_client_is_not_copied(
-    face: type[Client | AsyncClient], duplicate: Callable[[Any], Any]
+    api: type[Client | AsyncClient], duplicate: Callable[[Any], Any]
 ) -> None:
     with pytest.raises(TypeError, match=r"config=client\.config"):
-        duplicate(face(NOWHERE))
+        duplicate(api(NOWHERE))

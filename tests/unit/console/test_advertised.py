@@ -14,7 +14,7 @@ from etcd_pinwheel.console.advertised import advertised_endpoints, conclusive_re
 from etcd_pinwheel.console.member_state import StatusReport, member_states
 from etcd_pinwheel.console.screens.overview.findings import updated
 from etcd_pinwheel.console.screens.overview.headline import headline
-from tests.support.console.member_answers import member, refused, report
+from tests.support.console.member_statuses import member, refused, report
 
 MEMBERS = ALDER, BIRCH, CEDAR = member(1, "alder"), member(2, "birch"), member(3, "cedar")
 PROXY = "http://proxy:2379"

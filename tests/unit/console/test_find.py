@@ -34,8 +34,8 @@ class Billing(BaseModel):
 
 
 @pytest.fixture
-def console_cluster(shared, make):
-    return shared(single_member, make)
+def console_cluster(shared, server_kind):
+    return shared(single_member, server_kind)
 
 
 @pytest.fixture

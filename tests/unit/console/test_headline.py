@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType
 from etcd_pinwheel.console.member_state import MemberState
 from etcd_pinwheel.console.screens.overview.headline import headline, past_headline
-from tests.support.console.member_answers import cluster
+from tests.support.console.member_statuses import cluster
 
 NOSPACE, CORRUPT = Alarm(3, AlarmType.NOSPACE), Alarm(2, AlarmType.CORRUPT)
 

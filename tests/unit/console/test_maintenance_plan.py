@@ -8,7 +8,7 @@ import pytest
 
 from etcd_pinwheel.client.operations.maintenance import Alarm, AlarmType
 from etcd_pinwheel.console.screens.overview.maintenance_plan import Failure, Progress, Step, plan
-from tests.support.console.member_answers import NAMES, cluster
+from tests.support.console.member_statuses import NAMES, cluster
 
 NOSPACE = [Alarm(1, AlarmType.NOSPACE)]
 

@@ -13,7 +13,7 @@ from etcd_pinwheel.console.screens.overview.table import (
     member_rows,
     quorum_of,
 )
-from tests.support.console.member_answers import cluster, member, report, status
+from tests.support.console.member_statuses import cluster, member, report, status
 
 
 def conditions(rows):

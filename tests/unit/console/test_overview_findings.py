@@ -10,7 +10,7 @@ from etcd_pinwheel.console.member_state import member_states
 from etcd_pinwheel.console.screens.overview.alarms import alarms_of
 from etcd_pinwheel.console.screens.overview.failure_simulation import without
 from etcd_pinwheel.console.screens.overview.findings import findings_json, updated
-from tests.support.console.member_answers import member, refused, report, status
+from tests.support.console.member_statuses import member, refused, report, status
 
 MEMBERS = tuple(member(n, name) for n, name in enumerate(("alder", "birch", "cedar"), 1))
 ALDER, BIRCH, CEDAR = MEMBERS

@@ -6,7 +6,7 @@ import pytest
 
 from etcd_pinwheel.console.member_state import StatusReport, member_states, member_states_at
 from etcd_pinwheel.console.notes import Notes
-from tests.support.console.member_answers import member, refused, report
+from tests.support.console.member_statuses import member, refused, report
 
 ALDER, BIRCH, CEDAR = (member(n, name) for n, name in enumerate(("alder", "birch", "cedar"), 1))
 VOTERS = (CEDAR, ALDER, BIRCH)

@@ -6,7 +6,7 @@ import pytest
 
 from etcd_pinwheel.console.screens.overview.diagram import diagram_of
 from etcd_pinwheel.console.screens.overview.failure_simulation import consequence, without
-from tests.support.console.member_answers import cluster
+from tests.support.console.member_statuses import cluster
 
 
 @pytest.mark.parametrize(

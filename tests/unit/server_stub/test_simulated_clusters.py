@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.effort import scaled
-from tests.support.simulation.run import run
+from tests.support.raft_simulator.run import run
 
 
 @pytest.mark.parametrize("seed", range(scaled(4, 12)))

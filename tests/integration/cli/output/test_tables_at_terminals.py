@@ -24,18 +24,18 @@ def etcd():
 
 def at_a_terminal(columns, *command):
     """Run a command at a terminal with so many columns, 0: without a size; return its lines."""
-    ours, theirs = os.openpty()
+    bundled, theirs = os.openpty()
     termios.tcsetwinsize(theirs, (24 if columns else 0, columns))
     environment = {name: each for name, each in os.environ.items() if name != "COLUMNS"}
     subprocess.run(command, stdin=theirs, stdout=theirs, env=environment, check=True)
     os.close(theirs)
     shown = b""
     try:
-        while part := os.read(ours, 65536):
+        while part := os.read(bundled, 65536):
             shown += part
     except OSError:  # Linux says so at the end
         pass
-    os.close(ours)
+    os.close(bundled)
     return shown.decode().splitlines()
 
 
@@ -48,11 +48,11 @@ def test_a_wide_table(etcd, columns, version, is_turned):
     theirs = partial(
         subprocess.check_output, [release(version).etcdctl, server, *STATUS], text=True
     )
-    ours = (sys.executable, "-m", "etcd_pinwheel.cli", f"--output-version={version}")
+    bundled = (sys.executable, "-m", "etcd_pinwheel.cli", f"--output-version={version}")
     # A new etcd's database size changes with its first commits, so compare between two of them
     before, expected = None, theirs()
     while before != expected:
-        shown = at_a_terminal(columns, *ours, server, *STATUS)
+        shown = at_a_terminal(columns, *bundled, server, *STATUS)
         before, expected = expected, theirs()
     assert (shown != expected.splitlines()) is is_turned
     assert max(map(len, shown)) <= 80 or not is_turned

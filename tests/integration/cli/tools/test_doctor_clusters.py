@@ -13,12 +13,12 @@ from tests.support.certificates import sign
 from tests.support.real_etcds import ETCD
 from tests.support.secured.newer_status import guarded_status
 
-BINARIES = {"ours": None, "etcd": ETCD}
+BINARIES = {"bundled": None, "etcd": ETCD}
 STABLE_LEADER = "--election-timeout=4000"
 LONG_TIMEOUTS = ("--command-timeout=30s", "--dial-timeout=15s")
 """The doctor warns if a timeout is short compared with the latency that it measures."""
 
-pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", BINARIES)]
+pytestmark = [pytest.mark.process, pytest.mark.parametrize("server_kind", BINARIES)]
 
 
 @pytest.fixture
@@ -33,8 +33,8 @@ def doctor(capfd, monkeypatch):
     return run_doctor
 
 
-def test_a_cluster_that_loses_a_member(doctor, make):
-    with LocalCluster(STABLE_LEADER, binary=BINARIES[make], processes=True) as cluster:
+def test_a_cluster_that_loses_a_member(doctor, server_kind):
+    with LocalCluster(STABLE_LEADER, binary=BINARIES[server_kind], processes=True) as cluster:
         leader = cluster.wait_for_leader()
         given = ("--endpoints", ",".join(cluster.endpoints))
         code, text = doctor(*given, *LONG_TIMEOUTS)
@@ -49,8 +49,8 @@ def test_a_cluster_that_loses_a_member(doctor, make):
 
 @pytest.mark.timing
 @pytest.mark.parametrize("connect_timeout", [0.2, 30], ids=["connect first", "call first"])
-def test_a_hung_member_gets_one_explanation_whichever_timeout_expires(make, connect_timeout):
-    with LocalMember(binary=BINARIES[make]) as member:
+def test_a_hung_member_gets_one_explanation_whichever_timeout_expires(server_kind, connect_timeout):
+    with LocalMember(binary=BINARIES[server_kind]) as member:
         member.pause()
         with Client(member.endpoint, timeout=1.5, connect_timeout=connect_timeout) as etcd:
             (finding,) = [each for each in examine(etcd).findings if "reached" in each.what]
@@ -58,8 +58,8 @@ def test_a_hung_member_gets_one_explanation_whichever_timeout_expires(make, conn
     assert finding.advice.startswith("The member is hung")
 
 
-def test_a_peer_port_and_a_wrong_scheme(doctor, make):
-    with LocalMember(binary=BINARIES[make]) as member:
+def test_a_peer_port_and_a_wrong_scheme(doctor, server_kind):
+    with LocalMember(binary=BINARIES[server_kind]) as member:
         peers = f"127.0.0.1:{member.peer_port}"
         _, text = doctor("--endpoints", f"{member.endpoint},{peers}")
         assert f"{peers} is a peer address" in text
@@ -67,11 +67,11 @@ def test_a_peer_port_and_a_wrong_scheme(doctor, make):
         assert f"Use http://{member.endpoint}." in text
 
 
-def test_certificates_and_users(doctor, make, tmp_path):
+def test_certificates_and_users(doctor, server_kind, tmp_path):
     authority = sign(tmp_path, "authority")
     server = sign(tmp_path, "server", authority)
     tls = (f"--cert-file={server.certificate_file}", f"--key-file={server.key_file}")
-    with LocalMember(*tls, binary=BINARIES[make], client_scheme="https") as member:
+    with LocalMember(*tls, binary=BINARIES[server_kind], client_scheme="https") as member:
         _, text = doctor("--endpoints", f"http://{member.endpoint}")
         assert f"Use https://{member.endpoint}." in text
         _, text = doctor("--endpoints", member.client_url)
@@ -90,9 +90,11 @@ def test_certificates_and_users(doctor, make, tmp_path):
         assert "rejected" not in doctor(*given, "--user", "root:secret")[1]
 
 
-def test_a_user_without_the_root_role(doctor, make):
+def test_a_user_without_the_root_role(doctor, server_kind):
     """Proxies imitate the releases that report their status only to root, unlike 3.7.4."""
-    with LocalCluster("--bcrypt-cost=4", STABLE_LEADER, binary=BINARIES[make], size=3) as cluster:
+    with LocalCluster(
+        "--bcrypt-cost=4", STABLE_LEADER, binary=BINARIES[server_kind], size=3
+    ) as cluster:
         cluster.wait_for_leader()
         with Client(cluster.endpoints) as etcd:
             for name in ("root", "ann"):
@@ -114,8 +116,8 @@ def test_a_user_without_the_root_role(doctor, make):
         assert "Only root can read the status of members." in text
 
 
-def test_advertised_addresses(doctor, make):
-    with LocalMember(binary=BINARIES[make]) as other:
+def test_advertised_addresses(doctor, server_kind):
+    with LocalMember(binary=BINARIES[server_kind]) as other:
         ports = ReservedPorts(2)
         for advertised, expected in (
             (f"http://0.0.0.0:{ports.numbers[0]}", "a wildcard address"),
@@ -123,7 +125,9 @@ def test_advertised_addresses(doctor, make):
             (f"https://127.0.0.1:{ports.numbers[0]}", "The server uses http://"),
         ):
             flag = f"--advertise-client-urls={advertised}"
-            with LocalMember(flag, binary=BINARIES[make], ports=tuple(ports.numbers)) as member:
+            with LocalMember(
+                flag, binary=BINARIES[server_kind], ports=tuple(ports.numbers)
+            ) as member:
                 code, text = doctor("--endpoints", member.endpoint)
                 assert code == 1
                 assert f"advertises {advertised}" in text

@@ -22,9 +22,9 @@ os.execv(sys.argv[1], sys.argv[1:])
 pytestmark = pytest.mark.process
 
 
-@pytest.mark.parametrize("make", ["ours", "etcd"])
-def test_a_script_injects_faults(make):
-    command = [*COMMAND, *(["--etcd", str(ETCD)] if make == "etcd" else [])]
+@pytest.mark.parametrize("server_kind", ["bundled", "etcd"])
+def test_a_script_injects_faults(server_kind):
+    command = [*COMMAND, *(["--etcd", str(ETCD)] if server_kind == "etcd" else [])]
     lines = "pinwheel put k v\nkill leader\nstart\ncut leader\nheal\nget k\n"
     script = lines.replace("\n", "\r\n").encode("utf-16")  # as PowerShell writes it
     ended = subprocess.run(command, input=script, capture_output=True, timeout=100)

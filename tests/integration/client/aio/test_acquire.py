@@ -22,7 +22,7 @@ from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 TTL = 60
 
 
@@ -58,8 +58,8 @@ def test_without_a_limit_it_waits_longer_than_the_locks_timeout(etcd: Any, direc
     with ThreadPoolExecutor(1) as pool:
         with direct.lock("door", ttl=TTL), direct.watch("door/", prefix=True) as queue:
             acquired = pool.submit(lock.acquire, timeout=-1)
-            assert queue.next_event(SOON).is_create
-        assert acquired.result(SOON) is True
+            assert queue.next_event(WAIT_SECONDS).is_create
+        assert acquired.result(WAIT_SECONDS) is True
 
 
 @pytest.mark.parametrize(
@@ -84,8 +84,8 @@ def test_an_outage_is_an_error_and_the_lock_stays_usable(
     with pytest.raises(NotSent):
         lock.acquire(blocking=False)
     proxy.heal()
-    set_timeout(etcd, SOON)
-    etcd.get("door", timeout=SOON)
+    set_timeout(etcd, WAIT_SECONDS)
+    etcd.get("door", timeout=WAIT_SECONDS)
     assert lock.acquire(blocking=False)
 
 
@@ -105,7 +105,7 @@ def test_a_lost_lock_is_taken_again_only_after_its_release(direct: Client) -> No
     """In a pool, the same thread may be running another job by then."""
     lock = direct.lock("door", ttl=TTL).open()
     direct.delete(lock.key)
-    assert lock.lost.wait(SOON)
+    assert lock.lost.wait(WAIT_SECONDS)
     assert not lock.acquire(blocking=False)
     with pytest.raises(InvalidArgument, match="release it first"):
         lock.open()
@@ -130,7 +130,7 @@ async def test_closing_the_client_ends_the_wait_for_a_shared_object(server: Loca
         await etcd.get("door")
     for attempt in (waiting, lock.acquire(blocking=False)):
         with pytest.raises(ClientClosed):
-            await asyncio.wait_for(attempt, SOON)
+            await asyncio.wait_for(attempt, WAIT_SECONDS)
 
 
 @pytest.mark.parametrize("ends_by", ["loss", "release"])
@@ -139,10 +139,10 @@ def test_no_other_thread_gets_the_object_within_a_block(direct: Client, ends_by:
     with ThreadPoolExecutor(1) as pool:
         with direct.lock("door", ttl=TTL, timeout=0) as lock:
             lock.release() if ends_by == "release" else direct.delete(lock.key)
-            assert lock.lost.wait(SOON)
-            assert isinstance(pool.submit(lock.open).exception(SOON), WaitTimedOut)
+            assert lock.lost.wait(WAIT_SECONDS)
+            assert isinstance(pool.submit(lock.open).exception(WAIT_SECONDS), WaitTimedOut)
             assert not direct.txn().when(lock.condition).then(put("inside")).commit()
-        assert pool.submit(lock.acquire).result(SOON)
+        assert pool.submit(lock.acquire).result(WAIT_SECONDS)
 
 
 @pytest.mark.parametrize("on", ["ttl", "lease"])

@@ -19,7 +19,7 @@ from tests.support.real_etcds import ETCDCTL
 pytestmark = pytest.mark.process
 
 ENVIRONMENT = {k: v for k, v in os.environ.items() if not k.startswith(("ETCD_", "ETCDCTL_"))}
-SOON = 30.0
+WAIT_SECONDS = 30.0
 TTL = 60
 TIMEOUTS = ("--dial-timeout=30s", "--command-timeout=30s")
 
@@ -35,7 +35,9 @@ class Ctl:
             text=True,
             env=ENVIRONMENT,
         )
-        self._timer = threading.Timer(SOON, self._process.kill)  # or lines() might never return
+        self._timer = threading.Timer(
+            WAIT_SECONDS, self._process.kill
+        )  # or lines() might never return
         self._timer.start()
 
     def lines(self, count: int) -> list[str]:
@@ -46,13 +48,13 @@ class Ctl:
     def interrupt(self) -> None:
         """Stop it, as Ctrl-C does."""
         self._process.send_signal(signal.SIGINT)
-        self._process.wait(SOON)
+        self._process.wait(WAIT_SECONDS)
 
     def close(self) -> None:
         self._timer.cancel()
         self._process.kill()
         with self._process:
-            self._process.wait(SOON)
+            self._process.wait(WAIT_SECONDS)
 
 
 Start = Callable[..., Ctl]
@@ -82,23 +84,23 @@ def in_thread() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
 def await_entries(client: Client, prefix: str, count: int) -> None:
     with client.watch(prefix, prefix=True) as watch:
         while client.count(prefix, prefix=True) != count:
-            watch.next_event(SOON)
+            watch.next_event(WAIT_SECONDS)
 
 
 def test_etcdctl_waits_for_our_leader(etcd: Any, direct: Client, ctl: Start) -> None:
     with etcd.election("job").observe() as leaders:
-        assert leaders.next_leader(SOON) is None
+        assert leaders.next_leader(WAIT_SECONDS) is None
         with etcd.election("job").campaign("ours", ttl=TTL) as leadership:
             theirs = ctl("elect", "job", "theirs")
             await_entries(direct, "job/", 2)
-            assert leaders.next_leader(SOON).key == leadership.key
+            assert leaders.next_leader(WAIT_SECONDS).key == leadership.key
         key, value = theirs.lines(2)
         assert value == "theirs"
-        leader = leaders.next_leader(SOON)
+        leader = leaders.next_leader(WAIT_SECONDS)
         assert (leader.key, leader.value) == (key.encode(), b"theirs"), "no time without a leader"
         assert etcd.election("job").leader() == leader
         theirs.interrupt()
-        assert leaders.next_leader(SOON) is None
+        assert leaders.next_leader(WAIT_SECONDS) is None
 
 
 def test_our_candidate_waits_for_etcdctls_leader(
@@ -115,7 +117,7 @@ def test_our_candidate_waits_for_etcdctls_leader(
     await_entries(direct, "job/", 2)
     assert not waiting.done()
     theirs.interrupt()
-    waiting.result(SOON)
+    waiting.result(WAIT_SECONDS)
     assert etcd.election("job").leader().key == ours.key
     ours.resign()
 
@@ -153,5 +155,5 @@ def test_our_lock_waits_for_etcdctls_lock(
     waiting = in_thread(ours.open)
     await_entries(direct, "door/", 2)
     theirs.interrupt()
-    waiting.result(SOON)
+    waiting.result(WAIT_SECONDS)
     ours.release()

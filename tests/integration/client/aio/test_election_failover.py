@@ -18,7 +18,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 40.0
+WAIT_SECONDS = 40.0
 TTL = 20
 
 
@@ -65,21 +65,21 @@ def test_the_queue_stays_the_same_when_a_member_dies(
     cluster: LocalCluster, connect: Connect, election: str
 ) -> None:
     """The leader still leads, the next candidate still waits, the observer misses nothing."""
-    settings = {"timeout": SOON, "reconnect_backoff_max": 0.5}
+    settings = {"timeout": WAIT_SECONDS, "reconnect_backoff_max": 0.5}
     one, other, third = (connect(cluster.endpoints, **settings) for _ in range(3))
     with third.election(election).observe() as leaders, ThreadPoolExecutor(1) as pool:
-        assert leaders.next_leader(SOON) is None
+        assert leaders.next_leader(WAIT_SECONDS) is None
         with one.election(election).campaign("first", ttl=TTL) as first:
-            assert leaders.next_leader(SOON).value == b"first"
+            assert leaders.next_leader(WAIT_SECONDS).value == b"first"
             waiting = pool.submit(other.election(election).campaign("second", ttl=TTL).open)
             with third.watch(f"{election}/", prefix=True) as watch:
                 while third.count(f"{election}/", prefix=True) != 2:
-                    watch.next_event(SOON)
+                    watch.next_event(WAIT_SECONDS)
             killed = carrier(cluster, third)
             killed.kill()
             cluster.wait_for_leader()
             first.proclaim("still the first")
-            assert leaders.next_leader(SOON).value == b"still the first"
+            assert leaders.next_leader(WAIT_SECONDS).value == b"still the first"
             cluster.start()
             cluster.wait_for_leader()
             carrier(cluster, other).kill()
@@ -87,12 +87,12 @@ def test_the_queue_stays_the_same_when_a_member_dies(
             assert not first.lost.is_set()
             assert not waiting.done()
             first.proclaim("the first to the end")
-        second = waiting.result(SOON)
+        second = waiting.result(WAIT_SECONDS)
         assert second.fence > first.fence
-        seen = [leaders.next_leader(SOON).value for _ in range(2)]
+        seen = [leaders.next_leader(WAIT_SECONDS).value for _ in range(2)]
         assert seen == [b"the first to the end", b"second"]
         second.resign()
-        assert leaders.next_leader(SOON) is None
+        assert leaders.next_leader(WAIT_SECONDS) is None
     assert one.count(f"{election}/", prefix=True) == 0
 
 

@@ -39,7 +39,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 30.0
+WAIT_SECONDS = 30.0
 SHORT = 0.3
 TTL = 60
 
@@ -55,7 +55,7 @@ def candidates(client: Any, count: int, name: str = "job") -> None:
     """Wait until there are this many candidates."""
     with client.watch(f"{name}/", prefix=True) as watch:
         while client.count(f"{name}/", prefix=True) != count:
-            watch.next_event(SOON)
+            watch.next_event(WAIT_SECONDS)
 
 
 # Elections
@@ -94,12 +94,12 @@ def test_candidates_lead_in_order_of_arrival(etcd: Any, direct: Client, in_threa
     candidates(direct, 3)
     first.resign()
     first.resign()
-    waiting.result(SOON)
+    waiting.result(WAIT_SECONDS)
     assert etcd.election("job").leader().value == b"second"
     assert second.fence > first.fence
     assert not waiting_too.done()
     second.resign()
-    assert waiting_too.result(SOON) is third
+    assert waiting_too.result(WAIT_SECONDS) is third
     assert third.fence > second.fence
     third.resign()
     assert direct.count("job/", prefix=True) == 0
@@ -117,11 +117,11 @@ def test_a_candidate_that_leaves_the_queue_does_not_block_the_next(
             waiting = in_thread(last.open)
             candidates(direct, 3)
         with pytest.raises(ClaimLost):
-            leaving.result(SOON)
+            leaving.result(WAIT_SECONDS)
         candidates(direct, 2)
         assert not waiting.done()
         first.resign()
-        waiting.result(SOON)
+        waiting.result(WAIT_SECONDS)
     assert last.fence > 0
     last.resign()
 
@@ -144,19 +144,19 @@ def test_a_timeout_leaves_no_key(etcd: Any, direct: Client, timeout: float) -> N
 
 def test_values_are_proclaimed_and_observed(etcd: Any, direct: Client) -> None:
     with etcd.election("job").observe() as leaders:
-        assert leaders.next_leader(SOON) is None
+        assert leaders.next_leader(WAIT_SECONDS) is None
         with direct.election("job").campaign("a", ttl=TTL) as leadership:
-            assert leaders.next_leader(SOON).value == b"a"
+            assert leaders.next_leader(WAIT_SECONDS).value == b"a"
             leadership.proclaim("b")
             leadership.proclaim("c")
-            assert leaders.next_leader(SOON).value == b"b"
-            assert leaders.next_leader(SOON).value == b"c"
+            assert leaders.next_leader(WAIT_SECONDS).value == b"b"
+            assert leaders.next_leader(WAIT_SECONDS).value == b"c"
             assert leaders.leader.create_revision == leadership.fence
             with direct.lease(ttl=TTL) as lease:
                 direct.put("job/later", "", lease=lease)
                 with pytest.raises(WaitTimedOut):
                     leaders.next_leader(SHORT)
-        assert leaders.next_leader(SOON) is None
+        assert leaders.next_leader(WAIT_SECONDS) is None
         assert leaders.revision > leadership.fence
     with pytest.raises(ClaimLost, match="resigned"):
         leadership.proclaim("d")
@@ -184,7 +184,7 @@ def test_each_client_can_proclaim(etcd: Any) -> None:
     with etcd.election("job").campaign("a", ttl=TTL) as leadership:
         leadership.proclaim(b"\xff")
         assert etcd.election("job").leader().value == b"\xff"
-        leadership.proclaim("b", timeout=SOON)
+        leadership.proclaim("b", timeout=WAIT_SECONDS)
         leader = etcd.election("job").leader()
         assert (leader.value, leader.version) == (b"b", 3)
         assert leader.lease, "it is still attached to its lease"
@@ -210,12 +210,12 @@ def test_leadership_is_lost_with_the_key(etcd: Any, direct: Client) -> None:
     with etcd.election("job").campaign("a", ttl=TTL) as leadership:
         leadership.lost.add_callback(reported.append)
         direct.delete(leadership.key)
-        assert leadership.lost.wait(SOON)
+        assert leadership.lost.wait(WAIT_SECONDS)
         with pytest.raises(ClaimLost, match="deleted"):
             leadership.lost.check()
         with pytest.raises(ClaimLost):
             leadership.proclaim("b")
-        eventually(lambda: bool(reported), SOON)
+        eventually(lambda: bool(reported), WAIT_SECONDS)
         assert reported == [LossReason.DELETED]
     assert direct.count("job/", prefix=True) == 0
 
@@ -223,7 +223,7 @@ def test_leadership_is_lost_with_the_key(etcd: Any, direct: Client) -> None:
 def test_leadership_is_lost_with_the_lease(etcd: Any, direct: Client) -> None:
     with etcd.election("job").campaign("a", ttl=TTL) as leadership:
         direct.leases.revoke(int(leadership.key.rpartition(b"/")[2], 16))
-        assert leadership.lost.wait(SOON)
+        assert leadership.lost.wait(WAIT_SECONDS)
         assert leadership.lost.reason in (LossReason.DELETED, LossReason.EXPIRED)
 
 
@@ -233,15 +233,15 @@ def test_leadership_is_lost_before_another_candidate_leads(
     """microsoft/etcd3#110: the loss was not detected on a half-open connection."""
 
     def take_over() -> tuple[int, bool]:
-        with direct.election("job").campaign("b", ttl=TTL, timeout=SOON) as next_one:
+        with direct.election("job").campaign("b", ttl=TTL, timeout=WAIT_SECONDS) as next_one:
             return next_one.fence, leadership.lost.is_set()
 
     with connect([proxy.endpoint]).election("job").campaign("a", ttl=4) as leadership:
         proxy.stall()
         successor = in_thread(take_over)
-        assert leadership.lost.wait(SOON)
+        assert leadership.lost.wait(WAIT_SECONDS)
         assert leadership.lost.reason is LossReason.UNANSWERED
-        fence, was_lost = successor.result(SOON)
+        fence, was_lost = successor.result(WAIT_SECONDS)
         assert fence > leadership.fence
         assert was_lost, "the loss must be reported by the time a successor leads"
         proxy.heal()
@@ -260,7 +260,7 @@ def test_a_lease_given_by_the_user_is_not_revoked(etcd: Any, direct: Client) -> 
         with etcd.election("job").campaign("b", lease=mine) as again:
             assert again.fence > leadership.fence
             lease.revoke()
-            assert again.lost.wait(SOON)
+            assert again.lost.wait(WAIT_SECONDS)
             assert again.lost.reason is LossReason.REVOKED
     with pytest.raises(ClaimLost), etcd.election("job").campaign("c", lease=mine):
         raise AssertionError("entered")
@@ -306,8 +306,8 @@ def test_leaving_the_block_raises_if_the_lease_stays_alive(
     with pytest.raises(CallError):
         leadership.__exit__(None, None, None)
     proxy.heal()
-    leadership.resign(timeout=SOON)
-    assert client.count("job/", prefix=True, timeout=SOON) == 0
+    leadership.resign(timeout=WAIT_SECONDS)
+    assert client.count("job/", prefix=True, timeout=WAIT_SECONDS) == 0
 
 
 @pytest.mark.parametrize("role", ["leader", "candidate", "observer"])
@@ -320,7 +320,7 @@ def test_closing_the_client_ends_the_leadership(
         leadership.open()
         waiting = in_thread(leadership.lost.wait)
         client.close()
-        assert waiting.result(SOON)
+        assert waiting.result(WAIT_SECONDS)
         assert leadership.lost.reason is LossReason.CLOSED
         return
     with direct.election("job").campaign("first", ttl=TTL):
@@ -330,11 +330,11 @@ def test_closing_the_client_ends_the_leadership(
         else:
             observer = client.election("job").observe()
             observer.open()
-            observer.next_leader(SOON)
+            observer.next_leader(WAIT_SECONDS)
             waiting = in_thread(observer.next_leader)
         client.close()
         with pytest.raises(ClientClosed):
-            waiting.result(SOON)
+            waiting.result(WAIT_SECONDS)
 
 
 # Cancellation
@@ -359,7 +359,7 @@ async def test_a_cancelled_observer_loses_nothing(server: LocalMember) -> None:
         AsyncClient([server.endpoint]) as client,
         client.election("job").observe() as leaders,
     ):
-        assert await leaders.next_leader(SOON) is None
+        assert await leaders.next_leader(WAIT_SECONDS) is None
         for number in range(5):
             waiting = asyncio.ensure_future(leaders.next_leader())
             await asyncio.sleep(0)
@@ -367,10 +367,10 @@ async def test_a_cancelled_observer_loses_nothing(server: LocalMember) -> None:
             with contextlib.suppress(asyncio.CancelledError):
                 await waiting
             async with client.election("job").campaign(str(number), ttl=TTL):
-                leader = await leaders.next_leader(SOON)
+                leader = await leaders.next_leader(WAIT_SECONDS)
                 assert leader is not None
                 assert leader.value == str(number).encode()
-            assert await leaders.next_leader(SOON) is None
+            assert await leaders.next_leader(WAIT_SECONDS) is None
 
 
 def test_a_candidate_interrupted_by_ctrl_c_leaves_the_queue(
@@ -404,12 +404,12 @@ def test_a_candidate_interrupted_by_ctrl_c_leaves_the_queue(
             assert process.stdout.readline() == "waiting\n"
             with direct.watch("job/", prefix=True, start_revision=first.fence + 1) as watch:
                 process.send_signal(signal.SIGINT)
-                if not select.select([process.stdout], [], [], SOON)[0]:
+                if not select.select([process.stdout], [], [], WAIT_SECONDS)[0]:
                     # Python handles a signal that comes just before a wait only with the next one
                     process.send_signal(signal.SIGINT)
                 assert process.stdout.readline() == "interrupted []\n"
-                assert process.wait(SOON) == 0
-                while (event := watch.next_event(SOON)) and event.type.name != "DELETE":
+                assert process.wait(WAIT_SECONDS) == 0
+                while (event := watch.next_event(WAIT_SECONDS)) and event.type.name != "DELETE":
                     pass
             assert direct.count("job/", prefix=True) == 1
 
@@ -442,7 +442,7 @@ def test_a_lock_has_one_holder_at_a_time(etcd: Any, direct: Client) -> None:
     def work(client: Any) -> None:
         nonlocal most
         for _ in range(4):
-            with client.lock("l", ttl=TTL, timeout=SOON) as lock:
+            with client.lock("l", ttl=TTL, timeout=WAIT_SECONDS) as lock:
                 inside.append(lock.fence)
                 most = max(most, len(inside))
                 inside.remove(lock.fence)
@@ -470,4 +470,4 @@ def test_a_released_lock_counts_as_lost(etcd: Any, direct: Client) -> None:
             assert not etcd.txn().when(lock.condition).then(put("k", "v")).commit().succeeded
     with etcd.lock("l", ttl=TTL) as lock:
         direct.delete("l/", prefix=True)
-        assert lock.lost.wait(SOON)
+        assert lock.lost.wait(WAIT_SECONDS)

@@ -23,9 +23,9 @@ def fill(etcd: Any) -> None:
         etcd.put(f"large/{number}", b"x" * 50_000)
 
 
-def test_a_lock_in_a_full_store_is_released(make: str, connect: Callable[..., Any]) -> None:
+def test_a_lock_in_a_full_store_is_released(server_kind: str, connect: Callable[..., Any]) -> None:
     """Before etcd 3.5.7, a full store rejects all transactions but accepts a plain delete."""
-    with LocalMember(QUICK, QUOTA, binary=BINARIES[make]) as member:
+    with LocalMember(QUICK, QUOTA, binary=BINARIES[server_kind]) as member:
         etcd = connect([member.endpoint], timeout=30)
         lease = etcd.lease(ttl=60).open()
         with etcd.lock("job", lease=getattr(lease, "_inner", lease)):

@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.process, pytest.mark.release_independent, since("3.5")
 
 TTL = 600
 """Long enough that no key disappears by expiring."""
-SOON = 30
+WAIT_SECONDS = 30
 RESTORES = {
     "plain": (),
     "bumped": ("--bump-revision=1000000", "--mark-compacted"),
@@ -25,13 +25,13 @@ RESTORES = {
 class Backup:
     """A snapshot of a member."""
 
-    def __init__(self, member, make, path):
+    def __init__(self, member, server_kind, path):
         self._member, self._path = member, path
         bundled = (sys.executable, "-m", "etcd_pinwheel.server_stub")
-        self._tool = (ETCDUTL, "snapshot") if make == "etcd" else bundled
+        self._tool = (ETCDUTL, "snapshot") if server_kind == "etcd" else bundled
 
     def save(self):
-        with Client(self._member.endpoint, timeout=SOON) as client:
+        with Client(self._member.endpoint, timeout=WAIT_SECONDS) as client:
             client.maintenance.snapshot(self._path)
 
     def restore(self, *flags):
@@ -51,15 +51,15 @@ class Backup:
 
 
 @pytest.fixture
-def backup(own_server, make, tmp_path):
-    return Backup(own_server, make, tmp_path / "backup.db")
+def backup(own_server, server_kind, tmp_path):
+    return Backup(own_server, server_kind, tmp_path / "backup.db")
 
 
 @pytest.mark.parametrize("restore", RESTORES)
 def test_released_claims_are_deleted_and_held_ones_are_checked(
     own_server, connect, backup, restore
 ):
-    client = connect(own_server.endpoint, timeout=SOON)
+    client = connect(own_server.endpoint, timeout=WAIT_SECONDS)
     etcd = client.namespace("app/")
     lease = client.lease(TTL).open()
     etcd.put(f"workers/{lease.id:x}", "alive", lease=lease)
@@ -79,13 +79,14 @@ def test_released_claims_are_deleted_and_held_ones_are_checked(
 
     backup.restore(*RESTORES[restore])
 
-    assert later.lost.wait(SOON)
-    with Client(own_server.endpoint, timeout=SOON) as other:
+    assert later.lost.wait(WAIT_SECONDS)
+    with Client(own_server.endpoint, timeout=WAIT_SECONDS) as other:
         expected = {b"app/workers/%x" % lease.id, b"app/" + kept.key}
         eventually(
-            lambda: set(other.leases.time_to_live(lease.id, keys=True).keys) == expected, SOON
+            lambda: set(other.leases.time_to_live(lease.id, keys=True).keys) == expected,
+            WAIT_SECONDS,
         )
-        with other.namespace("app/").queue("mails").take(ttl=TTL, timeout=SOON) as job:
+        with other.namespace("app/").queue("mails").take(ttl=TTL, timeout=WAIT_SECONDS) as job:
             assert job.text == "hello"
     assert later.lost.reason is LossReason.DELETED
     assert not kept.lost.is_set()
@@ -93,12 +94,12 @@ def test_released_claims_are_deleted_and_held_ones_are_checked(
 
 
 def test_an_observer_repeats_nothing_after_an_ordinary_reconnection(proxy, connect, direct):
-    election = connect(proxy.endpoint, timeout=SOON).election("e")
+    election = connect(proxy.endpoint, timeout=WAIT_SECONDS).election("e")
     with direct.election("e").campaign("a", ttl=TTL) as leadership, election.observe() as leaders:
-        assert leaders.next_leader(SOON).value == b"a"
+        assert leaders.next_leader(WAIT_SECONDS).value == b"a"
         proxy.cut()
         leadership.proclaim("b")
         leadership.proclaim("c")
-        assert [leaders.next_leader(SOON).value for _ in range(2)] == [b"b", b"c"]
+        assert [leaders.next_leader(WAIT_SECONDS).value for _ in range(2)] == [b"b", b"c"]
         with pytest.raises(WaitTimedOut):
             leaders.next_leader(0.1)

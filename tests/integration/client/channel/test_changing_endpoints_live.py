@@ -21,7 +21,7 @@ from tests.support.waiting import eventually, eventually_async, sockets
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 20.0
+WAIT_SECONDS = 20.0
 policies = pytest.mark.parametrize("policy", BUILT_IN)
 
 
@@ -48,28 +48,28 @@ def test_streams_move_and_lose_nothing(
             client.set_endpoints(ways[(at + 1) % 2].endpoint)
             assert set(client.endpoints) == urls(ways[(at + 1) % 2])
             direct.put("w/k", f"after {at}")
-            client.put("k", "v", timeout=SOON)
-        seen = [watch.next_event(SOON).value.decode() for _ in range(12)]
+            client.put("k", "v", timeout=WAIT_SECONDS)
+        seen = [watch.next_event(WAIT_SECONDS).value.decode() for _ in range(12)]
         assert seen == [f"{when} {at}" for at in range(6) for when in ("before", "after")]
         (left,) = client.endpoints.values()
         eventually(lambda: next(iter(client.endpoints.values())).streams == 2, message=left)
         assert not lease.lost.is_set()
-        lease.time_to_live(timeout=SOON)
+        lease.time_to_live(timeout=WAIT_SECONDS)
     assert direct.get("leased") is None
 
 
 @policies
 def test_calls_under_way_end_as_they_would_have(
-    policy: str, ways: tuple[FaultProxy, FaultProxy], face: str, connect: Connect
+    policy: str, ways: tuple[FaultProxy, FaultProxy], api: str, connect: Connect
 ) -> None:
     stalled, other = ways
-    client = connect(stalled.endpoint, balancer=policy, timeout=SOON)
+    client = connect(stalled.endpoint, balancer=policy, timeout=WAIT_SECONDS)
     client.put("k", "v")
     stalled.stall()
     channel = getattr(client, "_inner", client)._caller.channel
     link = channel.pool.current[f"http://{stalled.endpoint}"]
     with ThreadPoolExecutor(1) as pool:
-        in_flight = pool.submit(client.put, "slow", "v", timeout=SOON)
+        in_flight = pool.submit(client.put, "slow", "v", timeout=WAIT_SECONDS)
         eventually(lambda: link.in_flight)
         client.set_endpoints([other.endpoint])
         assert client.get("k").value == b"v"
@@ -85,7 +85,7 @@ def test_a_call_that_waits_for_a_connection_finds_the_new_ones(
 ) -> None:
     client = connect("127.0.0.1:1", balancer=policy)
     with ThreadPoolExecutor(1) as pool:
-        waiting = pool.submit(client.put, "k", "v", timeout=SOON)
+        waiting = pool.submit(client.put, "k", "v", timeout=WAIT_SECONDS)
         eventually(lambda: bool(client.endpoints))
         client.set_endpoints([server.endpoint, "127.0.0.1:2"])
         assert waiting.result().revision > 0
@@ -141,8 +141,8 @@ def test_moves_are_reported(
     client = connect(first.endpoint, balancer="pinned_multi")
     with client.watch("k") as watch:
         client.set_endpoints(second.endpoint)
-        client.put("k", "v", timeout=SOON)
-        assert watch.next_event(SOON).value == b"v"
+        client.put("k", "v", timeout=WAIT_SECONDS)
+        assert watch.next_event(WAIT_SECONDS).value == b"v"
     eventually(lambda: bool(told("stream_moved")))
     moved = told("stream_moved")[0]
     assert (moved["endpoint"], moved["reason"]) == (*urls(first), "no longer an endpoint")
@@ -156,7 +156,7 @@ def test_moves_are_reported(
     (url,) = urls(second)
     link = getattr(client, "_inner", client)._caller.channel.pool.current[url]
     with ThreadPoolExecutor(1) as pool:
-        in_flight = pool.submit(client.get, "k", timeout=SOON)
+        in_flight = pool.submit(client.get, "k", timeout=WAIT_SECONDS)
         eventually(lambda: link.in_flight == 1)  # the proxy reads no more, and cannot tell
         second.cut()
         assert in_flight.result().value == b"v"
@@ -171,7 +171,7 @@ def test_moves_are_reported(
 
 
 CHANGES = 1000
-on_one_server = pytest.mark.parametrize("make", ["ours"], indirect=True)
+on_one_server = pytest.mark.parametrize("server_kind", ["bundled"], indirect=True)
 """For what is all the client's own doing."""
 
 
@@ -192,9 +192,9 @@ def test_a_thousand_changes_leave_no_socket_and_no_thread(
         for at, endpoints in enumerate(endless_changes(ways)):
             client.set_endpoints(endpoints)
             if at % 100 == 0:
-                client.put("k", str(at), timeout=SOON)
+                client.put("k", str(at), timeout=WAIT_SECONDS)
         client.set_endpoints(ways[0].endpoint)
-        assert client.put("k", "v", timeout=SOON)
+        assert client.put("k", "v", timeout=WAIT_SECONDS)
         eventually(lambda: len(held(sockets() - before, ways)) == 1)
         eventually(lambda: len(set(threading.enumerate()) - threads) < 12)
     eventually(lambda: set(threading.enumerate()) <= threads)
@@ -211,9 +211,9 @@ async def test_a_thousand_changes_leave_no_socket_and_no_task(
         for at, endpoints in enumerate(endless_changes(ways)):
             client.set_endpoints(endpoints)
             if at % 100 == 0:
-                await client.put("k", str(at), timeout=SOON)
+                await client.put("k", str(at), timeout=WAIT_SECONDS)
         client.set_endpoints(ways[0].endpoint)
-        assert await client.put("k", "v", timeout=SOON)
+        assert await client.put("k", "v", timeout=WAIT_SECONDS)
         await eventually_async(lambda: len(held(sockets() - before, ways)) == 1)
         await eventually_async(lambda: len(asyncio.all_tasks() - tasks) < 5)
     assert asyncio.all_tasks() == tasks

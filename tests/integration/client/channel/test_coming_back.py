@@ -27,7 +27,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 def connections_of(client: Any) -> Channel:
@@ -50,7 +50,7 @@ def an_hour(monkeypatch: pytest.MonkeyPatch) -> float:
 def test_a_call_connects_to_a_member_that_has_come_back(
     own_server: LocalMember, connect: Connect, an_hour: float
 ) -> None:
-    client = connect([own_server.endpoint], reconnect_backoff_max=an_hour, timeout=SOON)
+    client = connect([own_server.endpoint], reconnect_backoff_max=an_hour, timeout=WAIT_SECONDS)
     client.put("k", "v")
     own_server.kill()
     eventually(lambda: view_of(client).state.value != "ready")
@@ -65,7 +65,7 @@ def test_a_call_connects_to_a_member_that_has_come_back(
 def test_the_first_call_after_a_pause_finds_a_way(server: LocalMember, connect: Connect) -> None:
     """What stands between has forgotten the connection, and drops what comes on it."""
     with Forwarder(server.endpoint) as way:
-        client = connect([way.endpoint], timeout=SOON)
+        client = connect([way.endpoint], timeout=WAIT_SECONDS)
         client.put("k", "v")
         for call in (
             lambda: client.put("k", "w"),
@@ -86,7 +86,7 @@ def test_a_connection_that_grpc_lets_go_of_is_made_again(
 ) -> None:
     with Forwarder(server.endpoint) as way:
         options = {"grpc.client_idle_timeout_ms": 1000}
-        client = connect([way.endpoint], timeout=SOON, grpc_options=options)
+        client = connect([way.endpoint], timeout=WAIT_SECONDS, grpc_options=options)
         client.put("k", "v")
         eventually(lambda: way.accepted > 1)
         client.put("k", "w")
@@ -117,7 +117,7 @@ def test_a_member_that_hangs_up_is_connected_to_ever_more_rarely(
 
 
 def test_certificates_are_those_on_disk_when_a_connection_is_made(
-    make: str, tmp_path: Path, connect: Connect
+    server_kind: str, tmp_path: Path, connect: Connect
 ) -> None:
     """All of them renewed, by another authority; and before that, one half written for a while."""
     names = "ca.pem", "server.pem", "server.key", "own.pem", "own.key"
@@ -133,9 +133,9 @@ def test_certificates_are_those_on_disk_when_a_connection_is_made(
 
     renew("old")
     flags = f"--cert-file={server_cert}", f"--key-file={server_key}"
-    with LocalMember(QUICK, *flags, binary=BINARIES[make], client_scheme="https") as member:
+    with LocalMember(QUICK, *flags, binary=BINARIES[server_kind], client_scheme="https") as member:
         url = f"https://{member.endpoint}"
-        client = connect([url], ca=ca, cert=own_cert, key=own_key, timeout=SOON)
+        client = connect([url], ca=ca, cert=own_cert, key=own_key, timeout=WAIT_SECONDS)
         client.put("k", "v")
         whole = own_cert.read_bytes()
         own_cert.write_bytes(whole[: len(whole) // 2])

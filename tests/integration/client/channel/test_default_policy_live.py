@@ -44,8 +44,8 @@ def follower(cluster: LocalCluster) -> AnyMember:
 
 def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect) -> None:
     """All members report the alarm, and one about space, which ejects no member."""
-    struck, other = follower(cluster), cluster.wait_for_leader()
-    url = f"http://{struck.endpoint}"
+    faulted, other = follower(cluster), cluster.wait_for_leader()
+    url = f"http://{faulted.endpoint}"
     options = {"probe_interval": 0.05, "probe_timeout": SETTLED_SECONDS}  # slow is not unhealthy
     client = connected(connect, cluster, balancer_options=options)
     ids = {each: client.maintenance.status(each.endpoint).header.member_id for each in cluster}
@@ -53,7 +53,7 @@ def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect)
         alarm = channel.unary_unary(
             MAINTENANCE_ALARM.path, MAINTENANCE_ALARM.request.SerializeToString
         )
-        for member, kind in ((other, NOSPACE), (struck, CORRUPT)):
+        for member, kind in ((other, NOSPACE), (faulted, CORRUPT)):
             alarm(AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=ids[member], alarm=kind))
     eventually(
         lambda: client.endpoints[url].status.reason == "corrupt", message="the corrupt one is out"

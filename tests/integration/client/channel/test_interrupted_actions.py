@@ -33,13 +33,13 @@ from etcd_pinwheel.client.channel.targets import visit
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.client.scene import READ
+from tests.support.client.harness import READ
 from tests.support.client.scripted import A, B, Runtime, Scripted
 from tests.support.waiting import eventually, sockets
 
 pytestmark = pytest.mark.release_independent
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 class Interrupted(Runtime):
@@ -137,11 +137,11 @@ def test_closing_again_returns_the_links_of_an_interrupted_close() -> None:
 @pytest.mark.process
 def test_a_call_outlasts_an_attempt_that_cannot_begin(
     server: LocalMember,
-    face: str,
+    api: str,
     connect: Callable[..., Any],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    runtime = AsyncRuntime if face == "async" else SyncRuntime
+    runtime = AsyncRuntime if api == "async" else SyncRuntime
     do_open, failures = runtime.open, ["can't start new thread"]
 
     def open_later(*subchannel: Any) -> None:
@@ -151,7 +151,7 @@ def test_a_call_outlasts_an_attempt_that_cannot_begin(
 
     monkeypatch.setattr(runtime, "open", open_later)
     client = connect([server.endpoint])
-    assert client.put("k", "v", timeout=SOON)
+    assert client.put("k", "v", timeout=WAIT_SECONDS)
     assert not failures
 
 
@@ -160,7 +160,7 @@ def test_a_grpcio_call_that_could_be_raced_needs_no_thread(server, monkeypatch):
     def fail(_):
         raise RuntimeError("can't start new thread")
 
-    with Client([server.endpoint], transport="grpcio", timeout=SOON) as client:
+    with Client([server.endpoint], transport="grpcio", timeout=WAIT_SECONDS) as client:
         client.put("k", "v")
         with monkeypatch.context() as patch:
             patch.setattr(threading.Thread, "start", fail)
@@ -170,7 +170,7 @@ def test_a_grpcio_call_that_could_be_raced_needs_no_thread(server, monkeypatch):
 
 @pytest.mark.process
 def test_a_candidate_that_is_closed_while_it_opens_does_not_leak(server, monkeypatch):
-    with Client([server.endpoint], timeout=SOON) as client:
+    with Client([server.endpoint], timeout=WAIT_SECONDS) as client:
         client.put("k", "v")
         channel, runtime, opened = client._core.caller.channel, client._core.runtime, []
         do_open = runtime.open
@@ -182,7 +182,7 @@ def test_a_candidate_that_is_closed_while_it_opens_does_not_leak(server, monkeyp
             opened.append(subchannel)
 
         monkeypatch.setattr(runtime, "open", close_and_open)
-        channel._candidates.open(next(iter(client.endpoints)), SOON)
+        channel._candidates.open(next(iter(client.endpoints)), WAIT_SECONDS)
         eventually(lambda: opened[0].handle is None)
 
 
@@ -215,7 +215,7 @@ async def test_closing_that_is_cancelled_ends_and_may_be_repeated(server: LocalM
         closing.cancel()
         with pytest.raises(asyncio.CancelledError):
             await closing
-        async with asyncio.timeout(SOON):
+        async with asyncio.timeout(WAIT_SECONDS):
             await client.close()
         assert asyncio.all_tasks() == before
 
@@ -335,7 +335,7 @@ def test_closing_works_after_another_thread_failed_to(
         patch.setattr(channels, "_close_channels", fail)
         patch.setattr(threading, "excepthook", lambda _: None)
         runtime.close(first)
-        assert begun.wait(SOON)
+        assert begun.wait(WAIT_SECONDS)
         runtime.close_all([])
     runtime.close_all([second])
     assert second.handle is None

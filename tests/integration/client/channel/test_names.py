@@ -35,18 +35,18 @@ def has_namespaces() -> bool:
 
 @pytest.mark.skipif(not has_namespaces(), reason="a hosts file of its own needs root and unshare")
 def test_a_name_leads_to_one_member_and_to_another_when_that_is_gone(
-    face: str, tmp_path: Path
+    api: str, tmp_path: Path
 ) -> None:
     hosts = tmp_path / "hosts"
     hosts.touch()
-    program = [sys.executable, "-m", "tests.support.client.names_that_move"]
+    program = [sys.executable, "-m", "tests.support.client.hosts_file_program"]
     with (
         LocalMember(QUICK, binary=BINARIES["etcd"]) as first,
         LocalMember(QUICK, "--initial-cluster-token=other", binary=BINARIES["etcd"]) as second,
     ):
         command = ["unshare", "-m", "sh", "-c", MOUNT, str(hosts), *program]
         done = subprocess.run(
-            [*command, face, first.endpoint, second.endpoint],
+            [*command, api, first.endpoint, second.endpoint],
             cwd=ROOT,
             capture_output=True,
             text=True,

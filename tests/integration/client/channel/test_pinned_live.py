@@ -16,14 +16,14 @@ import pytest
 from etcd_pinwheel import TimedOut
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.server_stub.local import AnyMember, LocalCluster, LocalMember
-from tests.support.faults.staging import settle
+from tests.support.faults.live_cluster import settle
 from tests.support.real_etcds import ETCD
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 20.0
+WAIT_SECONDS = 20.0
 PINNED = ("pinned_multi", "pinned_single")
 
 
@@ -94,9 +94,9 @@ def test_everything_goes_to_the_pin(policy: str, cluster: LocalCluster, connect:
     client = connect(cluster.endpoints, balancer=policy)
     with client.watch("w/", prefix=True) as watch:
         for number in range(10):
-            client.put("w/k", str(number), timeout=SOON)
+            client.put("w/k", str(number), timeout=WAIT_SECONDS)
             assert client.get("w/k").value == str(number).encode()
-            assert watch.next_event(SOON).value == str(number).encode()
+            assert watch.next_event(WAIT_SECONDS).value == str(number).encode()
         pin = pin_of(client)
         assert set(counts(client)) == {pin}
         streams = {url: view.streams for url, view in client.endpoints.items() if view.streams}
@@ -111,16 +111,16 @@ def test_single_a_watch_stays_on_the_connection_that_all_others_have_left(
 ) -> None:
     """As in clientv3 (etcd#9212); what is on a connection outlives the switch."""
     client = connect(cluster.endpoints, balancer="pinned_single", keepalive_time=None)
-    client.put("w/k", "1", timeout=SOON)
+    client.put("w/k", "1", timeout=WAIT_SECONDS)
     with client.watch("w/", prefix=True) as watch:
         pin = pin_of(client)
         assert client.endpoints[pin].streams == 1
         with Hung(cluster, member_at(cluster, pin)), pytest.raises(TimedOut):
             client.get("w/k", timeout=0.5)
         cluster.wait_for_leader()
-        client.put("w/k", "2", timeout=SOON)
+        client.put("w/k", "2", timeout=WAIT_SECONDS)
         assert pin_of(client) != pin
-        assert watch.next_event(SOON).value == b"2"
+        assert watch.next_event(WAIT_SECONDS).value == b"2"
         assert client.endpoints[pin_of(client)].streams == 0
 
 
@@ -148,14 +148,14 @@ def test_sockets_before_and_after_switches_and_when_closed(
     eventually(lambda: sockets(cluster) == 0)
     of_others = background()
     client = connect(cluster.endpoints, balancer=policy)
-    client.put("k", "v", timeout=SOON)
+    client.put("k", "v", timeout=WAIT_SECONDS)
     eventually(lambda: sockets(cluster) == count)
     for _ in range(2):
         killed = member_at(cluster, pin_of(client))
         killed.kill()
         killed.start()
         cluster.wait_for_leader()
-        assert client.get("k", timeout=SOON).value == b"v"
+        assert client.get("k", timeout=WAIT_SECONDS).value == b"v"
         eventually(lambda: sockets(cluster) == count)
     client.close()
     eventually(lambda: sockets(cluster) == 0)
@@ -167,6 +167,6 @@ def test_a_member_is_asked_directly_even_where_no_connection_is_kept(
     policy: str, cluster: LocalCluster, connect: Connect
 ) -> None:
     client = connect(cluster.endpoints, balancer=policy)
-    client.put("k", "v", timeout=SOON)
+    client.put("k", "v", timeout=WAIT_SECONDS)
     answered = {client.maintenance.status(each).header.member_id for each in cluster.endpoints}
     assert len(answered) == 3

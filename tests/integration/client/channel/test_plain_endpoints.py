@@ -14,12 +14,12 @@ from tests.support.plugins.servers import BINARIES, QUICK
 
 
 @pytest.fixture
-def secured(make: str, tmp_path: Path) -> Iterator[tuple[LocalMember, Signed]]:
+def secured(server_kind: str, tmp_path: Path) -> Iterator[tuple[LocalMember, Signed]]:
     """A member that speaks TLS, and the authority that its certificate is of."""
     authority = sign(tmp_path, "authority")
     own = sign(tmp_path, "member", authority)
     files = (f"--cert-file={own.certificate_file}", f"--key-file={own.key_file}")
-    with LocalMember(QUICK, *files, binary=BINARIES[make], client_scheme="https") as member:
+    with LocalMember(QUICK, *files, binary=BINARIES[server_kind], client_scheme="https") as member:
         yield member, authority
 
 

@@ -58,23 +58,23 @@ def failures_of_idle_client(url, metrics, *, logins=0, **settings):
         return {key for key in handled(metrics) - before if key[0] != "OK"}
 
 
-def denied_by_etcd_3_4(make):
+def denied_by_etcd_3_4(server_kind):
     """It has no linearizable MemberList, so a denied read triggers the search for a key."""
-    is_old = make == "etcd" and CURRENT.version.startswith("3.4.")
+    is_old = server_kind == "etcd" and CURRENT.version.startswith("3.4.")
     return {("PermissionDenied", "Range")} if is_old else set()
 
 
-def test_the_queries_of_a_restricted_user_succeed(make):
-    with secured(make=make) as server:
+def test_the_queries_of_a_restricted_user_succeed(server_kind):
+    with secured(server_kind=server_kind) as server:
         (address,) = server.endpoints
-        assert failures_of_idle_client(address, address, **ALICE) == denied_by_etcd_3_4(make)
+        assert failures_of_idle_client(address, address, **ALICE) == denied_by_etcd_3_4(server_kind)
 
 
 @pytest.mark.slow
 @pytest.mark.timing
-def test_no_query_carries_an_expired_jwt(make, tmp_path):
+def test_no_query_carries_an_expired_jwt(server_kind, tmp_path):
     with secured(
-        "--auth-token", signing_keys(tmp_path).replace("=10m", "=5s"), make=make
+        "--auth-token", signing_keys(tmp_path).replace("=10m", "=5s"), server_kind=server_kind
     ) as server:
         (address,) = server.endpoints
         assert not failures_of_idle_client(address, address, logins=4, **ROOT)
@@ -83,8 +83,8 @@ def test_no_query_carries_an_expired_jwt(make, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "login"), [("alice", {}), ("no-user", ROOT)])
-def test_queries_with_a_client_certificate_succeed(make, tmp_path, name, login):
-    if not login and denied_by_etcd_3_4(make):
+def test_queries_with_a_client_certificate_succeed(server_kind, tmp_path, name, login):
+    if not login and denied_by_etcd_3_4(server_kind):
         skip_as_not_applicable("the client cannot look up the permissions of a certificate's user")
     authority = sign(tmp_path, "authority")
     server, own = sign(tmp_path, "server", authority, dns="etcd"), sign(tmp_path, name, authority)
@@ -99,7 +99,7 @@ def test_queries_with_a_client_certificate_succeed(make, tmp_path, name, login):
             f"--trusted-ca-file={authority.certificate_file}",
             f"--listen-metrics-urls=http://{metrics}",
             "--client-cert-auth",
-            binary=ETCD if make == "etcd" else None,
+            binary=ETCD if server_kind == "etcd" else None,
             client_scheme="https",
         )
         url = stack.enter_context(member).client_url
@@ -114,8 +114,8 @@ def test_queries_with_a_client_certificate_succeed(make, tmp_path, name, login):
         assert not WARNING.findall(member.output)
 
 
-@pytest.mark.parametrize("make", ["etcd"])
-def test_quorum_reads_pass_through_etcds_grpc_proxy(make, tmp_path):
+@pytest.mark.parametrize("server_kind", ["etcd"])
+def test_quorum_reads_pass_through_etcds_grpc_proxy(server_kind, tmp_path):
     with secured() as server, grpc_proxy(server.endpoints[0], tmp_path) as proxy:
         failures = failures_of_idle_client(proxy, server.endpoints[0], **ALICE)
     assert failures == {("PermissionDenied", "Range")}

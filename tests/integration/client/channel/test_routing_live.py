@@ -17,7 +17,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +56,7 @@ def test_no_write_fails_after_the_leader_is_killed(connect, user):
     with LocalCluster(QUICK, "--bcrypt-cost=4", binary=ETCD) as cluster:
         login = {}
         if user:
-            with Client(cluster.endpoints, timeout=SOON) as root:
+            with Client(cluster.endpoints, timeout=WAIT_SECONDS) as root:
                 root.auth.add_user("root", "secret")
                 root.auth.grant_role("root", "root")
                 root.auth.add_role(user)
@@ -66,7 +66,7 @@ def test_no_write_fails_after_the_leader_is_killed(connect, user):
                 root.auth.enable()
             cluster.log_in("root", "secret")
             login = {"username": user, "password": "secret"}
-        client = connected(connect, cluster.endpoints, timeout=SOON, **login)
+        client = connected(connect, cluster.endpoints, timeout=WAIT_SECONDS, **login)
         client.put("k", "v")
         leader = cluster.wait_for_leader()
         version = client.get("k").version
@@ -79,7 +79,9 @@ def test_no_write_fails_after_the_leader_is_killed(connect, user):
 def test_writes_go_to_the_leader_or_around_it(stable, connect):
     with ExitStack() as stack:
         proxies = {each: stack.enter_context(FaultProxy(each.endpoint)) for each in stable}
-        client = connected(connect, [each.endpoint for each in proxies.values()], timeout=SOON)
+        client = connected(
+            connect, [each.endpoint for each in proxies.values()], timeout=WAIT_SECONDS
+        )
         proxy = proxies[stable.wait_for_leader()]
         eventually(lambda: known_leader(client) == url_of(proxy), message="the leader is known")
         proxy.refuse()
@@ -96,10 +98,10 @@ def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
             connect,
             [{"url": proxy.endpoint, "zone": "here"}, *others],
             zone="here",
-            timeout=SOON,
+            timeout=WAIT_SECONDS,
             keepalive_time=None,
             balancer=replace(BUILT_IN["health_aware"], first_attempt_share=1.0),
-            balancer_options={"hedge_ratio": 1, "silence": SOON},
+            balancer_options={"hedge_ratio": 1, "silence": WAIT_SECONDS},
         )
         client.put("k", "v")
 
@@ -126,7 +128,7 @@ def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
 
 
 def test_a_stranger_serves_only_calls_addressed_to_it(stable, server, connect):
-    client = connect([server.endpoint, *stable.endpoints], timeout=SOON)
+    client = connect([server.endpoint, *stable.endpoints], timeout=WAIT_SECONDS)
     ours = client.put("k", "v").header.cluster_id
     eventually(lambda: "belongs to" in client.endpoints[url_of(server)].reason, message="excluded")
     assert {client.range("k").header.cluster_id for _ in range(20)} == {ours}
@@ -135,7 +137,7 @@ def test_a_stranger_serves_only_calls_addressed_to_it(stable, server, connect):
     client.set_endpoints(server.endpoint)
     assert client.range("k").header.cluster_id == theirs
     with pytest.raises(WrongCluster):
-        connect(server.endpoint, cluster_id=ours, timeout=SOON).put("k", "v")
+        connect(server.endpoint, cluster_id=ours, timeout=WAIT_SECONDS).put("k", "v")
 
 
 def test_a_write_does_not_reach_a_stranger_before_the_loss_is_reported(stable, server, transport):
@@ -144,7 +146,7 @@ def test_a_write_does_not_reach_a_stranger_before_the_loss_is_reported(stable, s
 
     async def write(proxy):
         endpoints = [proxy.endpoint, *(each.endpoint for each in followers(stable))]
-        async with AsyncClient(endpoints, timeout=SOON, retry="at_least_once") as client:
+        async with AsyncClient(endpoints, timeout=WAIT_SECONDS, retry="at_least_once") as client:
             while not client.endpoints or not client.endpoints[url_of(proxy)].status.leader:
                 await client.put("k", "v")
             proxy._proxy.target_port = int(server.endpoint.rpartition(":")[2])

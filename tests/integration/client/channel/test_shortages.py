@@ -8,7 +8,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign
-from tests.support.client.played import played
+from tests.support.client.restarts import run_with_restart
 from tests.support.plugins.servers import BINARIES, QUICK
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
@@ -79,14 +79,14 @@ print(late)
 """
 
 
-def test_no_file_descriptors_left(own_server: LocalMember, face: str, transport: str) -> None:
-    told = played(BEGINNING + NO_FILES, own_server, face, own_server.endpoint, "")
+def test_no_file_descriptors_left(own_server: LocalMember, api: str, transport: str) -> None:
+    told = run_with_restart(BEGINNING + NO_FILES, own_server, api, own_server.endpoint, "")
     assert [line for line in told.splitlines() if "posix" not in line] == ["True", "v"]
 
 
 @pytest.mark.parametrize("secure", [False, True])
 def test_nothing_is_imported_once_there_is_a_client(
-    make: str, face: str, transport: str, secure: bool, tmp_path: Path
+    server_kind: str, api: str, transport: str, secure: bool, tmp_path: Path
 ) -> None:
     """Else it could fail for good where packages are replaced, or a frozen program lacks them."""
     flags, ca = [], ""
@@ -96,7 +96,7 @@ def test_nothing_is_imported_once_there_is_a_client(
         flags = [f"--cert-file={own.certificate_file}", f"--key-file={own.key_file}"]
         ca = str(authority.certificate_file)
     scheme = "https" if secure else "http"
-    with LocalMember(QUICK, *flags, binary=BINARIES[make], client_scheme=scheme) as member:
+    with LocalMember(QUICK, *flags, binary=BINARIES[server_kind], client_scheme=scheme) as member:
         port = member.endpoint.rpartition(":")[2]
         url = f"{scheme}://localhost:{port}"
-        assert played(BEGINNING + NO_IMPORTS, member, face, url, ca) == "v\n[]\n"
+        assert run_with_restart(BEGINNING + NO_IMPORTS, member, api, url, ca) == "v\n[]\n"

@@ -14,7 +14,7 @@ from etcd_pinwheel.client.integrations.pydantic_settings import EtcdSettingsSour
 from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
-SOON = 30.0
+WAIT_SECONDS = 30.0
 LOADERS = ["etcd_pinwheel.client.integrations.dynaconf"]
 
 
@@ -51,7 +51,7 @@ def test_dynaconf(server: LocalMember, direct: Client, proxy: FaultProxy) -> Non
     proxy.refuse()
 
     def settings(endpoint: str, **more: Any) -> Any:
-        timeout = SOON if endpoint == server.endpoint else 0.3
+        timeout = WAIT_SECONDS if endpoint == server.endpoint else 0.3
         etcd = {"app": "billing", "endpoints": [endpoint], "timeout": timeout}
         return Dynaconf(
             environments=True, LOADERS_FOR_DYNACONF=LOADERS, ETCD_FOR_DYNACONF=etcd, **more
@@ -92,7 +92,7 @@ def test_dynaconf_with_files_and_variables(
         return found.pool, found.allowed, dict(found.db)
 
     def settings(endpoint: str, env: str) -> Any:
-        timeout = SOON if endpoint == server.endpoint else 0.3
+        timeout = WAIT_SECONDS if endpoint == server.endpoint else 0.3
         return Dynaconf(
             environments=True,
             env=env,

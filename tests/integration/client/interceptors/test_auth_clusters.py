@@ -19,31 +19,31 @@ Connect = Callable[..., Any]
 POLICIES = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
 OLD = "revision (in header|of auth store) is old"
 """In the words of etcd 3.5.1, or of later releases."""
-SOON = 20.0
+WAIT_SECONDS = 20.0
 TTL = 10
 
 
-@pytest.fixture(scope="module", params=["etcd", "ours"])
-def make(request: pytest.FixtureRequest) -> str:
+@pytest.fixture(scope="module", params=["etcd", "bundled"])
+def server_kind(request: pytest.FixtureRequest) -> str:
     """Whose server asks for the password."""
     return str(request.param)
 
 
 @pytest.fixture(scope="module")
-def three(make: str) -> Iterator[Secured]:
+def three(server_kind: str) -> Iterator[Secured]:
     """Three members with a long election timeout, since an unplanned election fails writes."""
-    with secured("--election-timeout=2000", size=3, make=make) as etcds:
+    with secured("--election-timeout=2000", size=3, server_kind=server_kind) as etcds:
         etcds.cluster.wait_for_leader()
         yield etcds
 
 
 def keys_of(watch: Any, count: int) -> list[str]:
-    return [watch.next_event(timeout=SOON).key.decode() for _ in range(count)]
+    return [watch.next_event(timeout=WAIT_SECONDS).key.decode() for _ in range(count)]
 
 
 @pytest.mark.parametrize("policy", POLICIES)
 def test_all_members_forget_the_token(three: Secured, connect: Connect, policy: str) -> None:
-    alice = connect(three.endpoints, balancer=policy, timeout=SOON, **ALICE)
+    alice = connect(three.endpoints, balancer=policy, timeout=WAIT_SECONDS, **ALICE)
     with alice.watch("a", prefix=True) as watch, alice.lease(ttl=TTL) as lease:
         for round_ in range(3):
             three.outdate_tokens()
@@ -62,7 +62,7 @@ def test_each_member_restarts_and_forgets_the_token(
     three: Secured, connect: Connect, policy: str
 ) -> None:
     """Simple tokens are in each member's memory only; the others still know this one."""
-    alice = connect(three.endpoints, balancer=policy, timeout=SOON, **ALICE)
+    alice = connect(three.endpoints, balancer=policy, timeout=WAIT_SECONDS, **ALICE)
     with alice.watch("a", prefix=True) as watch, alice.lease(ttl=3 * TTL) as lease:
         expected = []
         for round_, member in enumerate(three.cluster):
@@ -89,14 +89,14 @@ def written(client: Any, key: str) -> None:
         except Unauthenticated as error:
             pytest.fail(f"the put was rejected: {error}")
 
-    eventually(put, SOON, ignoring=EtcdError)
+    eventually(put, WAIT_SECONDS, ignoring=EtcdError)
 
 
 @pytest.mark.parametrize("policy", POLICIES)
-def test_the_leader_dies_with_a_watch_open(connect: Connect, make: str, policy: str) -> None:
-    with secured(size=3, make=make) as etcds:
+def test_the_leader_dies_with_a_watch_open(connect: Connect, server_kind: str, policy: str) -> None:
+    with secured(size=3, server_kind=server_kind) as etcds:
         leader = etcds.cluster.wait_for_leader()
-        alice = connect(etcds.endpoints, balancer=policy, timeout=SOON, **ALICE)
+        alice = connect(etcds.endpoints, balancer=policy, timeout=WAIT_SECONDS, **ALICE)
         with alice.watch("a", prefix=True) as watch:
             alice.put("a/0", "")
             leader.kill()
@@ -104,7 +104,7 @@ def test_the_leader_dies_with_a_watch_open(connect: Connect, make: str, policy: 
             eventually(lambda: etcds.cluster.leader() is not None, message="another leader")
             etcds.outdate_tokens()
             written(alice, "a/2")
-            with alice.watch("a/3", timeout=SOON) as another:
+            with alice.watch("a/3", timeout=WAIT_SECONDS) as another:
                 written(alice, "a/3")
                 assert keys_of(another, 1) == ["a/3"]
             seen: list[str] = []
@@ -115,15 +115,15 @@ def test_the_leader_dies_with_a_watch_open(connect: Connect, make: str, policy: 
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 def test_a_learner_refuses_to_authenticate_and_another_is_asked(
-    connect: Connect, make: str, policy: str
+    connect: Connect, server_kind: str, policy: str
 ) -> None:
-    with secured(size=1, make=make) as etcds:
+    with secured(size=1, server_kind=server_kind) as etcds:
         etcds.disable()
         learner = etcds.cluster.add_learner()
         etcds.enable()
         endpoints = [learner.endpoint, etcds.cluster[0].endpoint]
         for _ in range(4):  # wherever it begins
-            alice = connect(endpoints, balancer=policy, timeout=SOON, **ALICE)
+            alice = connect(endpoints, balancer=policy, timeout=WAIT_SECONDS, **ALICE)
             alice.put("a", "")
             assert alice.get("a").value == b""
             assert alice.endpoints[f"http://{endpoints[1]}"].calls
@@ -131,10 +131,10 @@ def test_a_learner_refuses_to_authenticate_and_another_is_asked(
 
 @pytest.mark.parametrize("policy", POLICIES)
 def test_signed_tokens_are_old_after_any_change_of_users(
-    connect: Connect, make: str, tmp_path: Path, policy: str
+    connect: Connect, server_kind: str, tmp_path: Path, policy: str
 ) -> None:
     """clientv3 learnt the words for it with 3.4, but not those that 3.5 has for writes."""
-    with secured("--auth-token", signing_keys(tmp_path), make=make) as etcd:
+    with secured("--auth-token", signing_keys(tmp_path), server_kind=server_kind) as etcd:
         alice = connect(etcd.endpoints, balancer=policy, **ALICE)
         with alice.watch("a", prefix=True) as watch:
             alice.put("a/0", "")
@@ -148,9 +148,9 @@ def test_signed_tokens_are_old_after_any_change_of_users(
                     return
                 alice.put(f"a/{round_}", "")
                 assert alice.get(f"a/{round_}")
-                with alice.watch(f"a/{round_}/", prefix=True, timeout=SOON) as another:
+                with alice.watch(f"a/{round_}/", prefix=True, timeout=WAIT_SECONDS) as another:
                     alice.put(f"a/{round_}/x", "")
                     assert keys_of(another, 1) == [f"a/{round_}/x"]
             assert keys_of(watch, 5) == ["a/0", "a/1", "a/1/x", "a/2", "a/2/x"]
-            with pytest.raises(PermissionDenied), alice.watch("b", timeout=SOON):
+            with pytest.raises(PermissionDenied), alice.watch("b", timeout=WAIT_SECONDS):
                 raise AssertionError("let in")

@@ -22,15 +22,15 @@ Connect = Callable[..., Any]
 POLICIES = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
 
 
-@pytest.fixture(scope="module", params=["etcd", "ours"])
-def make(request: pytest.FixtureRequest) -> str:
+@pytest.fixture(scope="module", params=["etcd", "bundled"])
+def server_kind(request: pytest.FixtureRequest) -> str:
     """Whose server asks for the password."""
     return str(request.param)
 
 
 @pytest.fixture(scope="module")
-def guarded(make: str) -> Iterator[Secured]:
-    with secured(make=make) as etcd:
+def guarded(server_kind: str) -> Iterator[Secured]:
+    with secured(server_kind=server_kind) as etcd:
         yield etcd
 
 
@@ -149,7 +149,7 @@ def test_without_a_password_the_server_says_what_it_misses(
 
 @pytest.mark.parametrize("policy", POLICIES)
 def test_authentication_is_switched_off_and_on(
-    guarded: Secured, make: str, connect: Connect, policy: str
+    guarded: Secured, server_kind: str, connect: Connect, policy: str
 ) -> None:
     alice = connect(guarded.endpoints, balancer=policy, **ALICE)
     alice.put("a", "on")
@@ -162,7 +162,7 @@ def test_authentication_is_switched_off_and_on(
         guarded.enable()
     # These generations took "user name is empty" for final, which they only hear from an old etcd:
     # it refuses the old token while authentication is off, and so they go on without one
-    if policy.startswith("pinned") and make == "etcd" and not CURRENT.is_since("3.5.36"):
+    if policy.startswith("pinned") and server_kind == "etcd" and not CURRENT.is_since("3.5.36"):
         with pytest.raises(Unauthenticated):
             alice.put("a", "on")
     else:

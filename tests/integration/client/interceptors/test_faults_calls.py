@@ -16,9 +16,9 @@ from etcd_pinwheel import CallError, NoLeader, NotSent, OutcomeUnknown
 from etcd_pinwheel.server_stub.faults import LEADER
 from etcd_pinwheel.server_stub.local.member_faults import LocalFaults
 from tests.support.faults.kinds import BLACK_HOLE, FAULTS
-from tests.support.faults.staging import (
-    SOON,
-    Stage,
+from tests.support.faults.live_cluster import (
+    WAIT_SECONDS,
+    LiveCluster,
     behind_proxies,
     new_cluster,
     restore_cluster,
@@ -37,20 +37,24 @@ TTL = 45
 def cluster_of():
     """Provide one cluster per server. Its election timeout outlasts a stall of the machine."""
     with ExitStack() as stack:
-        yield cache(lambda make: stack.enter_context(new_cluster(make, election_ms=3000)))
+        yield cache(
+            lambda server_kind: stack.enter_context(new_cluster(server_kind, election_ms=3000))
+        )
 
 
 @pytest.fixture
-def cluster(cluster_of, make):
-    restore_cluster(cluster_of(make))
-    return cluster_of(make)
+def cluster(cluster_of, server_kind):
+    restore_cluster(cluster_of(server_kind))
+    return cluster_of(server_kind)
 
 
 @pytest.fixture
-def stage(cluster, fault):
+def harness(cluster, fault):
     with ExitStack() as stack:
         yield (
-            stack.enter_context(behind_proxies(cluster)) if fault == BLACK_HOLE else Stage(cluster)
+            stack.enter_context(behind_proxies(cluster))
+            if fault == BLACK_HOLE
+            else LiveCluster(cluster)
         )
 
 
@@ -64,7 +68,7 @@ def wait_until_all_eligible(client):
 def warm_client(connect, endpoints):
     """Return a client without pings, so that the policy itself must detect faults."""
     client = connect(
-        endpoints, timeout=SOON, keepalive_time=None, balancer_options={"probe_interval": 1}
+        endpoints, timeout=WAIT_SECONDS, keepalive_time=None, balancer_options={"probe_interval": 1}
     )
     client.put("k", "v", retry="at_least_once")
     wait_until_all_eligible(client)
@@ -101,26 +105,26 @@ def load(client):
         for each in runs:
             each.result()
         client.put(key, "end")
-        seen = list(iter(lambda: watch.next_event(SOON).value, b"end"))
+        seen = list(iter(lambda: watch.next_event(WAIT_SECONDS).value, b"end"))
     unknown = {value for value, error in errors.items() if isinstance(error, OutcomeUnknown)}
     assert len(seen) == len(set(seen))
     assert acknowledged <= set(seen) <= acknowledged | unknown
 
 
 @pytest.mark.parametrize("fault", FAULTS, ids=str)
-def test_calls_and_streams_leave_a_faulted_member_until_it_recovers(fault, stage, connect):
+def test_calls_and_streams_leave_a_faulted_member_until_it_recovers(fault, harness, connect):
     client, faults = (
-        warm_client(connect, stage.endpoints),
-        LocalFaults(stage.cluster, stage.proxies),
+        warm_client(connect, harness.endpoints),
+        LocalFaults(harness.cluster, harness.proxies),
     )
     with load(client):
         url, *_ = eventually(lambda: [u for u in client.endpoints if serves_stream(client, u)])
-        member = stage.member_at(url)
-        if (fault.target == LEADER) != (stage.cluster.wait_for_leader() is member):
-            stage.lead(member if fault.target == LEADER else stage.others(member)[0])
+        member = harness.member_at(url)
+        if (fault.target == LEADER) != (harness.cluster.wait_for_leader() is member):
+            harness.lead(member if fault.target == LEADER else harness.others(member)[0])
         lease = client.lease(TTL).open()
         asyncio.run(faults.inject(member.name, fault))
-        settle(stage.cluster, without=member)
+        settle(harness.cluster, without=member)
         eventually(lambda: not client.endpoints[url].status.eligible)
         for number in range(6):
             client.put("leased", str(number), lease=lease)
@@ -134,7 +138,7 @@ def test_calls_and_streams_leave_a_faulted_member_until_it_recovers(fault, stage
 def test_leader_transfers_lose_no_read_or_event(cluster, connect):
     with load(warm_client(connect, cluster.endpoints)):
         for member in cluster:
-            Stage(cluster).lead(member)
+            LiveCluster(cluster).lead(member)
 
 
 def test_a_rolling_defragmentation_fails_no_call(cluster, connect):
@@ -147,7 +151,9 @@ def test_a_rolling_defragmentation_fails_no_call(cluster, connect):
 
 def test_only_serializable_reads_succeed_without_a_quorum(cluster, connect):
     client = warm_client(connect, cluster.endpoints)
-    assert connect(cluster[0].endpoint, timeout=SOON).get("k")  # the survivor has applied the put
+    assert connect(cluster[0].endpoint, timeout=WAIT_SECONDS).get(
+        "k"
+    )  # the survivor has applied the put
     for member in cluster.members[1:]:
         member.kill()
     with pytest.raises((OutcomeUnknown, NoLeader, NotSent)):

@@ -24,9 +24,9 @@ let in while there was room."""
 
 
 @pytest.fixture
-def small(make: str) -> Iterator[LocalMember]:
+def small(server_kind: str) -> Iterator[LocalMember]:
     """A member with room for some 20 writes."""
-    with LocalMember(QUICK, QUOTA, EACH_WRITE_COUNTS, binary=BINARIES[make]) as member:
+    with LocalMember(QUICK, QUOTA, EACH_WRITE_COUNTS, binary=BINARIES[server_kind]) as member:
         yield member
 
 
@@ -57,7 +57,7 @@ def bursts(etcd: Any, small: LocalMember, **how: Any) -> Iterator[dict[str, Etcd
             etcd.maintenance.disarm()
 
 
-@pytest.mark.parametrize("make", ["etcd"])
+@pytest.mark.parametrize("server_kind", ["etcd"])
 def test_a_write_may_be_carried_out_and_answered_with_no_space(
     small: LocalMember, connect: Callable[..., Any]
 ) -> None:

@@ -10,7 +10,7 @@ from etcd_pinwheel import Client, InvalidArgument, Txn, delete, get, put, versio
 from etcd_pinwheel.client.interceptors.namespace import NamespaceInterceptor
 from etcd_pinwheel.protos.etcdserverpb import RangeRequest
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 @pytest.mark.parametrize(
@@ -69,11 +69,14 @@ def test_watches_leases_and_locks(etcd: Any, direct: Client) -> None:
         direct.put("a/x", "1", lease=lease.id)
         direct.put("elsewhere", "1", lease=lease.id)
         direct.put("a/x", "2", lease=lease.id)
-        assert watch.next_event(SOON).key == b"x"
-        event = watch.next_event(SOON)
+        assert watch.next_event(WAIT_SECONDS).key == b"x"
+        event = watch.next_event(WAIT_SECONDS)
         assert (event.key, event.prev_kv.key) == (b"x", b"x")
         assert lease.time_to_live(keys=True).keys == (b"x",)
-    with inside.lock("door", ttl=60) as lock, etcd.lock("door", ttl=60, timeout=SOON) as other:
+    with (
+        inside.lock("door", ttl=60) as lock,
+        etcd.lock("door", ttl=60, timeout=WAIT_SECONDS) as other,
+    ):
         assert (lock.key[:5], other.key[:5]) == (b"door/", b"door/")
         assert direct.count("a/door/", prefix=True) == direct.count("door/", prefix=True) == 1
         assert inside.txn().when(lock.condition).commit().succeeded

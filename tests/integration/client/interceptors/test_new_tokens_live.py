@@ -17,7 +17,7 @@ Connect = Callable[..., Any]
 ALICE = {"username": "alice", "password": "secret"}
 LAG_SECONDS = 0.1
 """After a login, no member knows its token for so long."""
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 @pytest.fixture(scope="module")
@@ -45,13 +45,13 @@ def cluster() -> Iterator[LocalCluster]:
 
 
 def watched(etcd: Any) -> bool:
-    with etcd.watch("a/", prefix=True, timeout=SOON) as watch:
+    with etcd.watch("a/", prefix=True, timeout=WAIT_SECONDS) as watch:
         return bool(watch.established)
 
 
 def kept_alive(etcd: Any) -> bool:
-    with etcd.lease(ttl=60, timeout=SOON) as lease:
-        return bool(etcd.leases.keep_alive_once(lease.id, timeout=SOON))
+    with etcd.lease(ttl=60, timeout=WAIT_SECONDS) as lease:
+        return bool(etcd.leases.keep_alive_once(lease.id, timeout=WAIT_SECONDS))
 
 
 FIRST_CALLS: dict[str, Callable[[Any], Any]] = {
@@ -63,7 +63,7 @@ FIRST_CALLS: dict[str, Callable[[Any], Any]] = {
     "status": lambda etcd: etcd.maintenance.status().leader,
 }
 ROOTS_CALLS: dict[str, Callable[[Any], Any]] = {
-    "snapshot": lambda etcd: sum(map(len, etcd.maintenance.snapshot_chunks(timeout=SOON))),
+    "snapshot": lambda etcd: sum(map(len, etcd.maintenance.snapshot_chunks(timeout=WAIT_SECONDS))),
     "a call to one endpoint": lambda etcd: etcd.maintenance.hash_kv(etcd.config.endpoints[0].url),
 }
 
@@ -74,13 +74,13 @@ def test_the_first_call_of_a_client(
     cluster: LocalCluster, connect: Connect, policy: str, name: str
 ) -> None:
     user = ALICE if name in FIRST_CALLS else {**ALICE, "username": "root"}
-    etcd = connect(cluster.endpoints, balancer=policy, timeout=SOON, **user)
+    etcd = connect(cluster.endpoints, balancer=policy, timeout=WAIT_SECONDS, **user)
     assert {**FIRST_CALLS, **ROOTS_CALLS}[name](etcd)
 
 
 def test_a_user_without_the_permission_is_told_so(cluster: LocalCluster, connect: Connect) -> None:
-    etcd = connect(cluster.endpoints, timeout=SOON, **ALICE)
+    etcd = connect(cluster.endpoints, timeout=WAIT_SECONDS, **ALICE)
     with pytest.raises(PermissionDenied):
         etcd.put("b", "x")
-    with pytest.raises(PermissionDenied), etcd.watch("b", timeout=SOON):
+    with pytest.raises(PermissionDenied), etcd.watch("b", timeout=WAIT_SECONDS):
         raise AssertionError("let in")

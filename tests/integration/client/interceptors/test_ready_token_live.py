@@ -16,18 +16,20 @@ from tests.support.secured.signing import signing_keys
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
-@pytest.fixture(scope="module", params=["etcd", "ours"])
-def make(request: pytest.FixtureRequest) -> str:
+@pytest.fixture(scope="module", params=["etcd", "bundled"])
+def server_kind(request: pytest.FixtureRequest) -> str:
     """Whose server asks for the token."""
     return str(request.param)
 
 
 @pytest.fixture(scope="module")
-def signing(make: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Secured]:
-    with secured("--auth-token", signing_keys(tmp_path_factory.mktemp("keys")), make=make) as etcd:
+def signing(server_kind: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Secured]:
+    with secured(
+        "--auth-token", signing_keys(tmp_path_factory.mktemp("keys")), server_kind=server_kind
+    ) as etcd:
         yield etcd
 
 
@@ -42,9 +44,9 @@ def test_a_token_serves_every_kind_of_call(signing: Secured, connect: Connect) -
     token = token_of_alice(signing)
     before = signing.authenticates()
     alice = connect(signing.endpoints, token=token)
-    with alice.watch("a", timeout=SOON) as watch, alice.lease(ttl=60) as lease:
+    with alice.watch("a", timeout=WAIT_SECONDS) as watch, alice.lease(ttl=60) as lease:
         alice.put("a", "1", lease=lease)
-        assert watch.next_event(timeout=SOON).value == b"1"
+        assert watch.next_event(timeout=WAIT_SECONDS).value == b"1"
     assert alice.maintenance.status(signing.endpoints[0]).leader
     with pytest.raises(PermissionDenied):
         alice.put("b", "")
@@ -63,10 +65,10 @@ def test_a_function_is_asked_again_once_its_token_is_refused(
 
     alice = connect(signing.endpoints, token=token)
     assert not given
-    with alice.watch("a", prefix=True, timeout=SOON) as watch:
+    with alice.watch("a", prefix=True, timeout=WAIT_SECONDS) as watch:
         for round_ in range(3):
             alice.put("a", str(round_))
-            assert watch.next_event(timeout=SOON).value == str(round_).encode()
+            assert watch.next_event(timeout=WAIT_SECONDS).value == str(round_).encode()
             assert len(given) == round_ + 1
             signing.ctl("user", "grant-role", "alice", "root")
             signing.ctl("user", "revoke-role", "alice", "root")
@@ -80,7 +82,7 @@ def test_what_a_slow_function_returns_is_for_the_next_call(
 
     def token() -> str:
         asked.append(None)
-        may_return.wait(SOON)
+        may_return.wait(WAIT_SECONDS)
         return present
 
     alice = connect(signing.endpoints, token=token)
@@ -105,12 +107,12 @@ def test_a_watch_goes_on_when_the_function_has_another_token_later(
 
     with FaultProxy(signing.endpoints[0]) as proxy:
         alice = connect([proxy.endpoint], token=token)
-        with alice.watch("a", prefix=True, timeout=SOON) as watch:
+        with alice.watch("a", prefix=True, timeout=WAIT_SECONDS) as watch:
             signing.ctl("user", "grant-role", "alice", "root")
             signing.ctl("user", "revoke-role", "alice", "root")
             proxy.cut()
             signing.ctl("put", "a", "missed")
-            assert watch.next_event(timeout=SOON).value == b"missed"
+            assert watch.next_event(timeout=WAIT_SECONDS).value == b"missed"
             assert asked == 7
 
 
@@ -124,5 +126,5 @@ def test_a_refused_token_without_another_is_told(
             stranger.get("a")
         assert caught.value.endpoint
         assert token not in str(caught.value)
-    with pytest.raises(Unauthenticated), stranger.watch("a", timeout=SOON) as watch:
-        watch.next_event(timeout=SOON)
+    with pytest.raises(Unauthenticated), stranger.watch("a", timeout=WAIT_SECONDS) as watch:
+        watch.next_event(timeout=WAIT_SECONDS)

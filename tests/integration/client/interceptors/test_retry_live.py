@@ -23,7 +23,7 @@ from tests.support.waiting import eventually
 Connect = Callable[..., Any]
 EVERY_SECONDS = 0.02
 TIMEOUT_SECONDS = 30.0
-PATIENCE_SECONDS = 20.0
+WAIT_SECONDS = 20.0
 
 
 class Writes:
@@ -47,7 +47,7 @@ class Writes:
 
     def wait_for(self, more: int) -> None:
         goal = len(self.calls) + more
-        eventually(lambda: len(self.calls) >= goal and self._has_one_ended(goal), PATIENCE_SECONDS)
+        eventually(lambda: len(self.calls) >= goal and self._has_one_ended(goal), WAIT_SECONDS)
 
     def _has_one_ended(self, goal: int) -> bool:
         return any(
@@ -73,8 +73,8 @@ class Writes:
 
 
 @pytest.fixture
-def cluster(make: str) -> Iterator[LocalCluster]:
-    with LocalCluster("--unsafe-no-fsync", processes=True, binary=BINARIES[make]) as made:
+def cluster(server_kind: str) -> Iterator[LocalCluster]:
+    with LocalCluster("--unsafe-no-fsync", processes=True, binary=BINARIES[server_kind]) as made:
         yield made
 
 

@@ -24,7 +24,7 @@ from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.client.time_limits import SOON, TimeLimit, reach_limit
+from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, reach_limit
 from tests.support.contract import contents
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.waiting import eventually, eventually_async
@@ -64,7 +64,7 @@ class Gate(Interceptor):
 
 
 STUCK = {"done": "v", "held/1": "v", "held/2": "v", "later": "v"}
-TWO_AT_A_TIME = {"batch_size": 1, "concurrency": 2, "timeout": 10 * SOON}
+TWO_AT_A_TIME = {"batch_size": 1, "concurrency": 2, "timeout": 10 * WAIT_SECONDS}
 
 
 def assert_stuck(report):
@@ -82,12 +82,18 @@ def assert_stuck(report):
 def limited_servers():
     flags = (QUICK, "--max-txn-ops=10", "--max-request-bytes=20000")
     with ExitStack() as stack:
-        yield cache(lambda make: stack.enter_context(LocalMember(*flags, binary=BINARIES[make])))
+        yield cache(
+            lambda server_kind: stack.enter_context(
+                LocalMember(*flags, binary=BINARIES[server_kind])
+            )
+        )
 
 
 @pytest.mark.parametrize("retry", ["safe", "exactly_once"])
-def test_lower_server_limits(limited_servers, make, connect, retry):
-    etcd = connect([limited_servers(make).endpoint], retry=retry, timeout=SOON).namespace("app/")
+def test_lower_server_limits(limited_servers, server_kind, connect, retry):
+    etcd = connect(
+        [limited_servers(server_kind).endpoint], retry=retry, timeout=WAIT_SECONDS
+    ).namespace("app/")
     # The second half exceeds gRPC's limit too, which is 512 KiB above --max-request-bytes
     for items in (items_of(150), items_of(100, "v" * 9000)):
         assert etcd.put_many(items).count == len(items)
@@ -106,7 +112,7 @@ def test_default_limits_need_no_second_attempt(server, connect):
                 errors.append(error)
 
     errors = []
-    client = connect([server.endpoint], interceptors=[Errors()], timeout=SOON)
+    client = connect([server.endpoint], interceptors=[Errors()], timeout=WAIT_SECONDS)
     etcd = client.namespace("p" * 5000).with_options(retry="exactly_once")
     for items in (items_of(130), items_of(130, "v" * 10_000)):
         assert etcd.put_many(items).count == 130
@@ -115,8 +121,8 @@ def test_default_limits_need_no_second_attempt(server, connect):
 
 def test_responses_above_the_receive_limit(server, direct, connect):
     items = items_of(60, "v" * 5000)
-    direct.put_many(items, timeout=SOON)
-    etcd = connect([server.endpoint], max_receive_bytes=50_000, timeout=SOON)
+    direct.put_many(items, timeout=WAIT_SECONDS)
+    etcd = connect([server.endpoint], max_receive_bytes=50_000, timeout=WAIT_SECONDS)
     assert [kv.text for kv in etcd.get_many(items).values()] == list(items.values())
 
 
@@ -128,7 +134,9 @@ def test_compaction_during_a_read(etcd, direct):
 
     progress = []
     direct.put_many(items_of(6, "old"))
-    found = etcd.get_many(iter(items_of(6)), batch_size=1, progress=compact_once, timeout=SOON)
+    found = etcd.get_many(
+        iter(items_of(6)), batch_size=1, progress=compact_once, timeout=WAIT_SECONDS
+    )
     assert [kv.text for kv in found.values()] == ["new"] * 6
     assert progress == sorted(set(progress))
     assert progress[-1] == 6
@@ -150,7 +158,7 @@ def test_batches_overlap_and_inherit_the_context(server, connect):
         yield from items_of(20).items()
 
     arrived, request_id = [], contextvars.ContextVar("request_id")
-    etcd = connect([server.endpoint], interceptors=[Rendezvous()], timeout=SOON)
+    etcd = connect([server.endpoint], interceptors=[Rendezvous()], timeout=WAIT_SECONDS)
     etcd.put_many(items(), batch_size=1)
     assert arrived == ["42"] * 20
     assert bulk_threads() == []
@@ -169,7 +177,7 @@ def test_lost_response(server, direct, connect, retry):
                 raise AttemptFailed(Code.UNAVAILABLE, "connection reset")
             return response
 
-    etcd = connect([server.endpoint], interceptors=[LoseOneResponse()], timeout=SOON)
+    etcd = connect([server.endpoint], interceptors=[LoseOneResponse()], timeout=WAIT_SECONDS)
     items = items_of(40)
     if retry == "safe":
         with pytest.raises(BulkWriteError) as raised:
@@ -192,7 +200,7 @@ def test_failing_iterator_waits_for_batches_in_flight(server, direct, connect):
         raise OSError("the file is truncated")
 
     gate = Gate()
-    etcd = connect([server.endpoint], interceptors=[gate], timeout=SOON)
+    etcd = connect([server.endpoint], interceptors=[gate], timeout=WAIT_SECONDS)
     with pytest.raises(BulkWriteError, match="the rest of the input unread: OSError") as raised:
         etcd.put_many(items(), batch_size=2)
     error = raised.value
@@ -260,7 +268,7 @@ def test_application_code_runs_on_the_calling_thread(server, on_alarm):
 
     threads = set()
     on_alarm(reach_limit)  # with a signal handler, the client works on a helper thread
-    with Client([server.endpoint], timeout=SOON) as etcd:
+    with Client([server.endpoint], timeout=WAIT_SECONDS) as etcd:
         assert etcd.delete_many(keys(), batch_size=1, progress=progress).deleted == 4
     assert threads == {threading.current_thread()}
 
@@ -272,7 +280,7 @@ def test_no_thread_can_be_started(direct, monkeypatch):
 
     direct.get("connect")
     monkeypatch.setattr(ClientThread, "start", fail)
-    assert direct.put_many(items_of(20), batch_size=1, timeout=SOON).count == 20
+    assert direct.put_many(items_of(20), batch_size=1, timeout=WAIT_SECONDS).count == 20
 
 
 class QuerySet:
@@ -286,9 +294,9 @@ class QuerySet:
 
 
 @pytest.mark.release_independent
-def test_each_client_uses_its_own_kind_of_iteration(etcd, face):
-    assert etcd.get_many(QuerySet()).missing == (face.encode(),)
-    if face == "sync":
+def test_each_client_uses_its_own_kind_of_iteration(etcd, api):
+    assert etcd.get_many(QuerySet()).missing == (api.encode(),)
+    if api == "sync":
         with pytest.raises(InvalidArgument, match="an async iterable requires AsyncClient"):
             etcd.get_many(aiter(QuerySet()))
 
@@ -307,7 +315,7 @@ async def test_async_iterable_and_callback(server):
         counts.append(await etcd.count("k/", prefix=True) >= done)
 
     counts = []
-    async with AsyncClient([server.endpoint], timeout=SOON) as etcd:
+    async with AsyncClient([server.endpoint], timeout=WAIT_SECONDS) as etcd:
         assert (await etcd.put_many(items(), progress=progress)).count == 300
     assert set(counts) == {True}
 
@@ -322,7 +330,7 @@ async def test_cancellation_stops_the_batches(server, transport):
             raise
 
     gate, reports = Gate(), []
-    async with AsyncClient([server.endpoint], interceptors=[gate], timeout=SOON) as etcd:
+    async with AsyncClient([server.endpoint], interceptors=[gate], timeout=WAIT_SECONDS) as etcd:
         task = asyncio.create_task(write())
         await eventually_async(lambda: len(gate.held) == 2)
         task.cancel()
@@ -341,7 +349,7 @@ async def test_the_report_after_asyncio_timeout(server):
         limit.reschedule(0)
         await asyncio.Event().wait()
 
-    async with AsyncClient([server.endpoint], timeout=SOON) as etcd:
+    async with AsyncClient([server.endpoint], timeout=WAIT_SECONDS) as etcd:
         with pytest.raises(TimeoutError) as raised:
             async with asyncio.timeout(None) as limit:
                 await etcd.put_many(items())
@@ -359,7 +367,7 @@ async def test_cancellation_at_every_step(server):
             return canceled.__cause__
 
     items = items_of(4)
-    async with AsyncClient([server.endpoint], timeout=SOON) as etcd:
+    async with AsyncClient([server.endpoint], timeout=WAIT_SECONDS) as etcd:
         await etcd.get("connect")
         for steps in itertools.chain(range(1, 10), (2**power for power in range(4, 11))):
             view = etcd.namespace(f"{steps}/")

@@ -73,13 +73,13 @@ def test_members_without_a_usable_address_change_nothing(
 
 
 @pytest.fixture
-def advertising(make: str) -> Iterator[Callable[[str], LocalMember]]:
+def advertising(server_kind: str) -> Iterator[Callable[[str], LocalMember]]:
     """Start a member that advertises this client URL, regardless of where it listens."""
     with ExitStack() as stack:
 
         def start(url: str) -> LocalMember:
             flags = ("--unsafe-no-fsync", f"--advertise-client-urls={url}")
-            return stack.enter_context(LocalMember(*flags, binary=BINARIES[make]))
+            return stack.enter_context(LocalMember(*flags, binary=BINARIES[server_kind]))
 
         yield start
 
@@ -184,13 +184,13 @@ async def test_a_garbage_collected_client_ends_its_discovery(
 ) -> None:
     before_threads, before_tasks = set(threading.enumerate()), asyncio.all_tasks()
 
-    def drop(face: type[Client | AsyncClient]) -> None:
-        client: Any = face(srv_resolver=lambda name: [], discovery_srv="example.com")
+    def drop(api: type[Client | AsyncClient]) -> None:
+        client: Any = api(srv_resolver=lambda name: [], discovery_srv="example.com")
         client._runtime.begin()
 
-    for face in (Client, AsyncClient):
+    for api in (Client, AsyncClient):
         with pytest.warns(ResourceWarning, match="unclosed"):
-            drop(face)
+            drop(api)
     await eventually_async(lambda: asyncio.all_tasks() == before_tasks, WAIT_SECONDS)
     eventually(
         lambda: all(map(is_executor_thread, set(threading.enumerate()) - before_threads)),

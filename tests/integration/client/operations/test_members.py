@@ -21,11 +21,11 @@ WAIT_SECONDS = 20.0
 
 
 @pytest.fixture
-def trio(make: str) -> Iterator[LocalCluster]:
+def trio(server_kind: str) -> Iterator[LocalCluster]:
     """A three-member cluster without etcd's 5-second wait before a member can be added."""
     stable_leader = "--election-timeout=4000"  # a stalled leader must not cause an election
     flags = (QUICK, "--strict-reconfig-check=false", stable_leader)
-    with LocalCluster(*flags, binary=BINARIES[make]) as cluster:
+    with LocalCluster(*flags, binary=BINARIES[server_kind]) as cluster:
         yield cluster
 
 
@@ -33,12 +33,12 @@ def peer_url_of(ports: ReservedPorts) -> str:
     return f"http://127.0.0.1:{ports.numbers[1]}"
 
 
-def new_member(make: str, cluster: LocalCluster, ports: ReservedPorts) -> AnyMember:
+def new_member(server_kind: str, cluster: LocalCluster, ports: ReservedPorts) -> AnyMember:
     """Return a member that was added with these ports, ready to start."""
     known = ",".join(f"{each.name}={each.peer_url}" for each in cluster)
     return LocalMember(
         QUICK,
-        binary=BINARIES[make],
+        binary=BINARIES[server_kind],
         name="newcomer",
         ports=ports,
         cluster=f"{known},newcomer={peer_url_of(ports)}",
@@ -47,7 +47,7 @@ def new_member(make: str, cluster: LocalCluster, ports: ReservedPorts) -> AnyMem
 
 
 def test_a_learner_joins_is_promoted_and_leaves(
-    make: str, trio: LocalCluster, connect: Connect
+    server_kind: str, trio: LocalCluster, connect: Connect
 ) -> None:
     leader = trio.wait_for_leader()  # etcd 3.5's followers turn "not in sync" into a timeout
     etcd = connect([leader.endpoint], timeout=WAIT_SECONDS)
@@ -58,7 +58,7 @@ def test_a_learner_joins_is_promoted_and_leaves(
     assert (added.peer_urls, added.learner, added.name) == ((url,), True, "")
     with pytest.raises(Refused, match="in sync with leader"):
         etcd.members.promote(added)
-    with new_member(make, trio, ports) as member:
+    with new_member(server_kind, trio, ports) as member:
         promoted = until_promoted(etcd, added.id)
         assert [each.learner for each in promoted] == [False] * 4
         # The leader responds before the promoted member has applied the change

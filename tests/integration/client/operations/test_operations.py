@@ -141,7 +141,7 @@ def test_limit_and_order(etcd: Any, abc: list[bytes]) -> None:
     assert newest[0].key == b"b1"
 
 
-@pytest.mark.parametrize("make", ["etcd"], indirect=True)
+@pytest.mark.parametrize("server_kind", ["etcd"], indirect=True)
 def test_keys_only_omits_leases_since_3_7(etcd: Any) -> None:
     lease = etcd.leases.grant(60).id
     etcd.put("k", "v", lease=lease)

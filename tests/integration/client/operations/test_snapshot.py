@@ -66,7 +66,7 @@ def test_saving_a_snapshot(filled: LocalMember, connect: Connect, tmp_path: Path
 
 @pytest.mark.process
 @since("3.5")  # the first release with etcdutl
-@pytest.mark.parametrize("make", ["etcd"])
+@pytest.mark.parametrize("server_kind", ["etcd"])
 def test_etcdutl_accepts_the_file(filled: LocalMember, connect: Connect, tmp_path: Path) -> None:
     path = tmp_path / "s.db"
     connect([filled.endpoint]).maintenance.snapshot(path)

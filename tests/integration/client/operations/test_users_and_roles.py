@@ -29,12 +29,14 @@ ROOT = {"username": "root", "password": "root's"}
 
 
 @pytest.fixture
-def member(make: str) -> Iterator[LocalMember]:
-    with LocalMember(QUICK, "--bcrypt-cost=4", binary=BINARIES[make]) as member:
+def member(server_kind: str) -> Iterator[LocalMember]:
+    with LocalMember(QUICK, "--bcrypt-cost=4", binary=BINARIES[server_kind]) as member:
         yield member
 
 
-def test_an_application_gets_a_user(make: str, member: LocalMember, connect: Connect) -> None:
+def test_an_application_gets_a_user(
+    server_kind: str, member: LocalMember, connect: Connect
+) -> None:
     """Enable authentication, restrict a user to their own keys, and disable it again."""
     etcd = connect([member.endpoint])
     etcd.auth.add_user("root", "root's")
@@ -63,7 +65,7 @@ def test_an_application_gets_a_user(make: str, member: LocalMember, connect: Con
         shop.auth.users()
 
     root = connect([member.endpoint], **ROOT)
-    if make == "ours" or CURRENT.is_since("3.5"):  # the first release with AuthStatus
+    if server_kind == "bundled" or CURRENT.is_since("3.5"):  # the first release with AuthStatus
         assert root.auth.status().enabled
     root.auth.set_password("shop-1", "another")
     stranger = connect([member.endpoint], username="shop-1", password="open sesame")

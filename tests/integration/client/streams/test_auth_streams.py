@@ -17,7 +17,7 @@ pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
 POLICIES = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
-SOON = 20.0
+WAIT_SECONDS = 20.0
 TTL = 5
 TOKEN_TTL = 5
 """A renewal every third of TTL keeps the token in use. Both outlast a stall of 3 seconds."""
@@ -25,15 +25,15 @@ WRONG = {**ALICE, "password": "bob's"}
 ROOT = {"username": "root", "password": "root's"}
 
 
-@pytest.fixture(scope="module", params=["etcd", "ours"])
-def make(request: pytest.FixtureRequest) -> str:
+@pytest.fixture(scope="module", params=["etcd", "bundled"])
+def server_kind(request: pytest.FixtureRequest) -> str:
     """The server implementation that requires the password."""
     return str(request.param)
 
 
 @pytest.fixture(scope="module")
-def guarded(make: str) -> Iterator[Secured]:
-    with secured(make=make) as etcd:
+def guarded(server_kind: str) -> Iterator[Secured]:
+    with secured(server_kind=server_kind) as etcd:
         yield etcd
 
 
@@ -43,7 +43,7 @@ def alice(guarded: Secured, connect: Connect) -> Any:
 
 
 def keys_of(watch: Any, count: int) -> list[str]:
-    return [watch.next_event(timeout=SOON).key.decode() for _ in range(count)]
+    return [watch.next_event(timeout=WAIT_SECONDS).key.decode() for _ in range(count)]
 
 
 @pytest.mark.parametrize("policy", POLICIES)
@@ -56,7 +56,7 @@ def test_a_new_watch_on_a_stream_with_an_expired_token(
         for round_ in range(2):
             alice.put(f"a/{round_}/0", "")
             guarded.outdate_tokens()
-            with alice.watch("a/", prefix=True, timeout=SOON) as new:
+            with alice.watch("a/", prefix=True, timeout=WAIT_SECONDS) as new:
                 alice.put(f"a/{round_}/1", "")
                 assert keys_of(new, 1) == [f"a/{round_}/1"]
         assert keys_of(old, 4) == ["a/0/0", "a/0/1", "a/1/0", "a/1/1"]
@@ -69,7 +69,7 @@ def test_a_watch_without_permission_raises_and_disturbs_no_other(
         alice.put("a/x", "1")
         before = guarded.authenticates()
         for _ in range(3):
-            with pytest.raises(PermissionDenied), alice.watch("b", timeout=SOON):
+            with pytest.raises(PermissionDenied), alice.watch("b", timeout=WAIT_SECONDS):
                 raise AssertionError("let in")
         alice.put("a/x", "2")
         alice.put("a/y", "")
@@ -86,7 +86,7 @@ def test_a_watch_survives_enabling_authentication(guarded: Secured, alice: Any) 
         with alice.watch("a", prefix=True) as old:
             alice.put("a/0", "")
             guarded.enable()
-            with alice.watch("a/1", timeout=SOON) as new:
+            with alice.watch("a/1", timeout=WAIT_SECONDS) as new:
                 alice.put("a/1", "")
                 assert keys_of(new, 1) == ["a/1"]
             assert keys_of(old, 2) == ["a/0", "a/1"]
@@ -122,9 +122,9 @@ def test_a_snapshot_needs_the_root_role(guarded: Secured, alice: Any, tmp_path: 
     assert not list(tmp_path.iterdir())
 
 
-def test_tokens_that_expire(connect: Connect, make: str, tmp_path: Path) -> None:
+def test_tokens_that_expire(connect: Connect, server_kind: str, tmp_path: Path) -> None:
     """python-etcd3's 580 and 1315: after five minutes (here: seconds) every call fails."""
-    with secured("--auth-token-ttl", str(TOKEN_TTL), make=make) as etcd:
+    with secured("--auth-token-ttl", str(TOKEN_TTL), server_kind=server_kind) as etcd:
         # Stream checks and probes would keep the token in use
         alice = connect(etcd.endpoints, **ALICE, balancer="round_robin")
         root = connect(etcd.endpoints, **ROOT)
@@ -137,12 +137,12 @@ def test_tokens_that_expire(connect: Connect, make: str, tmp_path: Path) -> None
                 alice.put(f"a/{round_}", "", lease=lease)
                 assert alice.get(f"a/{round_}").lease == lease.id
                 # Later releases look at the token with each renewal of the lease: it stays in use
-                is_older = make == "etcd" and not CURRENT.is_since("3.5.36")
+                is_older = server_kind == "etcd" and not CURRENT.is_since("3.5.36")
                 assert etcd.authenticates() - before == (1 if is_older else 0)
             assert keys_of(watch, 3) == ["a/0", "a/1", "a/2"]
             lease.lost.check()
             time.sleep(TOKEN_TTL + 2)
-            with alice.watch("a/9", timeout=SOON) as another:
+            with alice.watch("a/9", timeout=WAIT_SECONDS) as another:
                 alice.put("a/9", "", lease=lease)
                 assert keys_of(another, 1) == ["a/9"]
             assert keys_of(watch, 1) == ["a/9"]

@@ -21,9 +21,9 @@ from tests.support.real_etcds import since
 from tests.support.secured.etcds import ALICE, secured
 from tests.support.waiting import eventually
 
-pytestmark = [pytest.mark.process, pytest.mark.parametrize("make", ["etcd"])]
+pytestmark = [pytest.mark.process, pytest.mark.parametrize("server_kind", ["etcd"])]
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 BACKLOG = 2 * BATCH_REVISIONS + 200
 
 
@@ -34,8 +34,8 @@ def stack():
 
 
 @pytest.fixture
-def etcd(make, stack):
-    return stack.enter_context(secured(make=make))
+def etcd(server_kind, stack):
+    return stack.enter_context(secured(server_kind=server_kind))
 
 
 @pytest.fixture
@@ -52,7 +52,9 @@ def address(etcd, stack, tmp_path):
 @pytest.fixture
 def connect(address, stack):
     def connect(endpoint=address, **settings):
-        return stack.enter_context(Client(endpoint, **{"timeout": SOON, **ALICE, **settings}))
+        return stack.enter_context(
+            Client(endpoint, **{"timeout": WAIT_SECONDS, **ALICE, **settings})
+        )
 
     return connect
 
@@ -68,7 +70,7 @@ def test_a_slow_consumer_gets_every_event(etcd, root, connect, key, prefix):
     slow = connect().watch(key, prefix=prefix, buffer_events=10).open()
     revisions = [root.put(key, "").revision for _ in range(BACKLOG)]
     for watch in fast, slow:
-        assert [watch.next_event(SOON).kv.mod_revision for _ in revisions] == revisions
+        assert [watch.next_event(WAIT_SECONDS).kv.mod_revision for _ in revisions] == revisions
 
 
 def test_a_reconnected_cache_has_no_stale_values(root, address, connect, stack):
@@ -88,7 +90,7 @@ def test_history_above_the_size_limit_raises(root, connect, monkeypatch):
     client = connect()
     watch = client.watch_prefix("a/", start_revision=first).open()
     with pytest.raises(WatchInterrupted, match="max-recv-bytes"):
-        watch.next_event(SOON)
+        watch.next_event(WAIT_SECONDS)
 
 
 def test_a_live_deletion_above_the_size_limit_reloads_a_cache(root, connect, monkeypatch):
@@ -97,11 +99,11 @@ def test_a_live_deletion_above_the_size_limit_reloads_a_cache(root, connect, mon
     with client.watch_prefix("a/") as watch, client.mirror("a/") as cache:
         for number in range(5):
             root.put(f"a/{number}", bytes(500_000))
-            watch.next_event(SOON)
+            watch.next_event(WAIT_SECONDS)
             cache.sync()
         root.delete_prefix("a/")  # the proxy always requests the previous values
         with pytest.raises(WatchInterrupted, match="max-recv-bytes"):
-            watch.next_event(SOON)
+            watch.next_event(WAIT_SECONDS)
         eventually(lambda: len(cache) == 0)
 
 
@@ -127,7 +129,7 @@ def test_a_lease_that_the_proxy_cannot_renew_names_the_cause(connect, caplog, tt
     client = connect()
     with client.lease(ttl) as lease:
         client.put("a/k", "", lease=lease)
-        assert lease.lost.wait(SOON)
+        assert lease.lost.wait(WAIT_SECONDS)
         with pytest.raises(LeaseLost) as raised:
             lease.lost.check()
     assert "grpc-proxy, which renews leases without" in str(raised.value.__cause__)

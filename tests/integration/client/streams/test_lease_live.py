@@ -31,7 +31,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 20.0
+WAIT_SECONDS = 20.0
 TTL = 5
 """A lease survives a stall of two thirds of its time to live."""
 
@@ -84,11 +84,11 @@ def test_a_lease_that_is_gone_is_lost_with_its_reason(etcd: Any) -> None:
         observed: list[LossReason] = []
         lease.lost.add_callback(observed.append)
         etcd.leases.revoke(lease.id)
-        assert lease.lost.wait(SOON)
+        assert lease.lost.wait(WAIT_SECONDS)
         with pytest.raises(LeaseLost) as caught:
             lease.lost.check()
         assert caught.value.reason == "expired"
-        eventually(lambda: bool(observed), SOON)  # callbacks run after waiters are woken
+        eventually(lambda: bool(observed), WAIT_SECONDS)  # callbacks run after waiters are woken
         assert observed == [LossReason.EXPIRED]
         lease.lost.add_callback(observed.append)
         assert observed == [LossReason.EXPIRED] * 2
@@ -112,7 +112,10 @@ def test_a_lease_is_lost_before_it_expires_on_the_server(
     with connect([proxy.endpoint]).lease(ttl=ttl) as lease, direct.watch("l") as watch:
         direct.put("l", "v", lease=lease.id)
         proxy.stall()
-        assert [watch.next_event(ttl + SOON).type.value for _ in range(2)] == ["put", "delete"]
+        assert [watch.next_event(ttl + WAIT_SECONDS).type.value for _ in range(2)] == [
+            "put",
+            "delete",
+        ]
         assert lease.lost.is_set(), "lost here no later than on the server"
         with pytest.raises(LeaseLost, match="unanswered"):
             lease.lost.check()
@@ -157,7 +160,7 @@ def test_opening_can_be_retried_after_a_failure(etcd: Any) -> None:
 def test_leaving_during_an_outage_raises_nothing(proxy: FaultProxy, connect: Connect) -> None:
     """The lease expires."""
     client = connect([proxy.endpoint], timeout=0.5)
-    lease = client.lease(ttl=5, timeout=SOON)
+    lease = client.lease(ttl=5, timeout=WAIT_SECONDS)
 
     def use() -> None:
         with lease:
@@ -169,10 +172,10 @@ def test_leaving_during_an_outage_raises_nothing(proxy: FaultProxy, connect: Con
 
 
 def test_a_revocation_from_a_finalizer_reports_the_loss(server):
-    with Client(server.endpoint, timeout=SOON) as client, client.lease(600) as lease:
+    with Client(server.endpoint, timeout=WAIT_SECONDS) as client, client.lease(600) as lease:
         client.leases.keep_alive_once(lease)  # No renewal is in flight after this one.
         reentrancy.serve(lambda: client.leases.revoke(lease), 0)
-        assert lease.lost.wait(SOON)
+        assert lease.lost.wait(WAIT_SECONDS)
 
 
 def test_a_callback_may_use_the_client(server: LocalMember) -> None:
@@ -188,7 +191,7 @@ def test_a_callback_may_use_the_client(server: LocalMember) -> None:
 
         lease.lost.add_callback(renew)
         client.leases.revoke(lease)
-        assert done.wait(SOON)
+        assert done.wait(WAIT_SECONDS)
 
 
 async def test_waiting_for_a_loss_in_asyncio(server: LocalMember) -> None:

@@ -13,7 +13,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 @pytest.fixture
@@ -29,14 +29,14 @@ def test_a_lease_that_may_not_be_renewed_does_not_end_others(
     leases = [client.lease(ttl=TTL).open() for _ in range(3)]
     denied = leases[1]
     server.denied.add(denied.id)
-    assert denied.lost.wait(SOON)
+    assert denied.lost.wait(WAIT_SECONDS)
     assert denied.lost.reason is LossReason.DENIED
     with pytest.raises(LeaseLost, match="denied") as caught:
         denied.lost.check()
     assert isinstance(caught.value.__cause__, PermissionDenied)
     server.renewals.clear()
     others = [leases[0], leases[2]]
-    eventually(lambda: all(server.renewals[each.id] > 1 for each in others), SOON)
+    eventually(lambda: all(server.renewals[each.id] > 1 for each in others), WAIT_SECONDS)
     assert not any(each.lost.is_set() for each in others)
 
 
@@ -46,8 +46,8 @@ def test_a_denied_single_renewal_raises_at_once(
     client = connect(server.endpoint)
     server.denied.add(7)
     with pytest.raises(PermissionDenied):
-        client.leases.keep_alive_once(7, timeout=SOON)
-    assert client.leases.keep_alive_once(8, timeout=SOON) == TTL
+        client.leases.keep_alive_once(7, timeout=WAIT_SECONDS)
+    assert client.leases.keep_alive_once(8, timeout=WAIT_SECONDS) == TTL
 
 
 def test_a_wrong_time_to_live_from_a_new_leader_is_corrected(
@@ -57,4 +57,4 @@ def test_a_wrong_time_to_live_from_a_new_leader_is_corrected(
     assert client.leases.time_to_live(5).ttl == TTL
     server.denied.add(5)
     with client.leases.keep_alive(5) as lease:
-        assert lease.lost.wait(SOON), "the deadline is known before any renewal"
+        assert lease.lost.wait(WAIT_SECONDS), "the deadline is known before any renewal"

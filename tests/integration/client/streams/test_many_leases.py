@@ -22,10 +22,10 @@ ROUND_TRIP_SECONDS = 0.3
 
 
 def test_leases_behind_a_distant_follower_survive_a_broken_connection(
-    make: str, connect: Callable[..., Any]
+    server_kind: str, connect: Callable[..., Any]
 ) -> None:
     with LocalCluster(
-        QUICK, STABLE_LEADER, size=2, partitions=True, binary=BINARIES[make]
+        QUICK, STABLE_LEADER, size=2, partitions=True, binary=BINARIES[server_kind]
     ) as cluster:
         leader = cluster.wait_for_leader()
         follower = next(member for member in cluster if member is not leader)

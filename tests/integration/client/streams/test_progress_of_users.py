@@ -19,7 +19,7 @@ from tests.support.waiting import eventually
 pytestmark = [pytest.mark.process, since("3.6")]  # older versions respond out of order
 
 Connect = Callable[..., Any]
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 class Port(TcpServer):
@@ -61,7 +61,7 @@ def test_the_version_is_read_over_http(etcd: Secured, port: Port, connect: Conne
             etcd.ctl("put", "other", str(number))
         latest = alice.range("a").revision
         watch.request_progress()
-        batch = watch.next_batch(timeout=SOON)
+        batch = watch.next_batch(timeout=WAIT_SECONDS)
         assert batch.is_progress
         assert batch.revision == latest
     assert port.pages_read == 1
@@ -74,7 +74,7 @@ def test_a_mirror_that_measures_its_lag_reads_the_version_over_http(
         copy, alice = connect([there.endpoint]), connect([port.endpoint], **ALICE)
         with alice.make_mirror(copy, prefix="a") as mirror:
             etcd.ctl("put", "a", "mirrored")
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             assert copy.get("a").value == b"mirrored"
             etcd.ctl("put", "other", "last")
             latest = alice.range("a").revision

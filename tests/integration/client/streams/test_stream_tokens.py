@@ -34,7 +34,7 @@ pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
 ALICE = {"username": "alice", "password": "secret"}
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 class Guard(grpc.GenericRpcHandler):
@@ -62,8 +62,8 @@ class Guard(grpc.GenericRpcHandler):
                 )
         return None
 
-    def _method(self, rpc: Rpc[Any, Any], make: Any, behave: Any) -> Any:
-        return make(behave, rpc.request.FromString, rpc.reply.SerializeToString)
+    def _method(self, rpc: Rpc[Any, Any], handler_type: Any, behave: Any) -> Any:
+        return handler_type(behave, rpc.request.FromString, rpc.reply.SerializeToString)
 
     def _log_in(self, request: Any, context: grpc.ServicerContext) -> AuthenticateResponse:
         self.given += 1
@@ -99,34 +99,32 @@ def serving(guard: Guard) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin", "health_aware"])
-def test_a_keep_alive_is_opened_with_another_token(
-    connect: Connect, face: str, policy: str
-) -> None:
+def test_a_keep_alive_is_opened_with_another_token(connect: Connect, api: str, policy: str) -> None:
     guard = Guard(good_from=2)
     with serving(guard) as endpoint:
         alice = connect([endpoint], balancer=policy, **ALICE)
-        assert alice.leases.keep_alive_once(5, timeout=SOON) == 60
+        assert alice.leases.keep_alive_once(5, timeout=WAIT_SECONDS) == 60
         assert tokens_tried(guard) == ["t1", "t2"]
-        assert alice.leases.keep_alive_once(5, timeout=SOON) == 60
+        assert alice.leases.keep_alive_once(5, timeout=WAIT_SECONDS) == 60
         assert guard.given == 2
 
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin", "health_aware"])
-def test_a_watch_is_opened_with_another_token(connect: Connect, face: str, policy: str) -> None:
+def test_a_watch_is_opened_with_another_token(connect: Connect, api: str, policy: str) -> None:
     guard = Guard(good_from=2)
     with serving(guard) as endpoint:
         alice = connect([endpoint], balancer=policy, **ALICE)
-        with alice.watch("a", timeout=SOON) as watch:
+        with alice.watch("a", timeout=WAIT_SECONDS) as watch:
             assert watch.established
         assert tokens_tried(guard) == ["t1", "t2"]
 
 
-def test_a_watch_whose_tokens_are_all_rejected_ends(connect: Connect, face: str) -> None:
+def test_a_watch_whose_tokens_are_all_rejected_ends(connect: Connect, api: str) -> None:
     guard = Guard(good_from=10**9)
     with serving(guard) as endpoint:
         alice = connect([endpoint], **ALICE)
         refused = pytest.raises(Unauthenticated, match="invalid auth token")
-        with refused, alice.watch("a", timeout=SOON):
+        with refused, alice.watch("a", timeout=WAIT_SECONDS):
             raise AssertionError("let in")
         assert guard.carried[0] == "t1"
         assert 2 <= guard.given < 30  # at least one retry; backoff grows from 20 ms
@@ -137,7 +135,7 @@ def test_a_watch_ends_when_the_password_was_changed(connect: Connect) -> None:
     with serving(guard) as endpoint:
         alice = connect([endpoint], **ALICE)
         refused = pytest.raises(Unauthenticated, match="invalid user ID")
-        with refused, alice.watch("a", timeout=SOON):
+        with refused, alice.watch("a", timeout=WAIT_SECONDS):
             raise AssertionError("let in")
 
 
@@ -146,12 +144,12 @@ def test_a_keep_alive_with_a_wrong_password_ends_at_once(connect: Connect) -> No
     with serving(guard) as endpoint:
         alice = connect([endpoint], **ALICE)
         with pytest.raises(Unauthenticated, match="invalid user ID"):
-            alice.leases.keep_alive_once(5, timeout=SOON)
+            alice.leases.keep_alive_once(5, timeout=WAIT_SECONDS)
 
 
 @pytest.mark.timing
 def test_a_keep_alive_whose_tokens_are_all_rejected_retries_with_backoff(
-    connect: Connect, face: str, monkeypatch: pytest.MonkeyPatch
+    connect: Connect, api: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     last_attempt_by = time.monotonic() + 1.0
 
@@ -160,7 +158,7 @@ def test_a_keep_alive_whose_tokens_are_all_rejected_retries_with_backoff(
 
         def next_seconds(self) -> float:
             seconds = super().next_seconds()
-            return seconds if time.monotonic() + seconds < last_attempt_by else SOON
+            return seconds if time.monotonic() + seconds < last_attempt_by else WAIT_SECONDS
 
     monkeypatch.setattr(stream, "BackoffSequence", EndingEarly)
     guard = Guard(good_from=10**9)
@@ -184,7 +182,7 @@ async def test_a_write_in_flight_does_not_hide_the_status() -> None:
         async with grpc.aio.insecure_channel(endpoint) as channel:
             method = channel.stream_stream(rpc.path, serialize_slowly, rpc.reply.FromString)
             for _ in range(10):
-                rejected = GrpcioStream(method, (("token", "t1"),), SOON, None)
+                rejected = GrpcioStream(method, (("token", "t1"),), WAIT_SECONDS, None)
                 rejected.send(LeaseKeepAliveRequest(ID=5))
                 with pytest.raises(AttemptFailed) as caught:
                     await anext(rejected)

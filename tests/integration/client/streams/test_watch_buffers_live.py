@@ -11,7 +11,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 SIZE = 300_000
 COUNT = 20
 
@@ -24,9 +24,9 @@ def test_a_watch_pauses_at_its_byte_limit_and_loses_nothing(etcd, direct):
     with etcd.watch("large", buffer_bytes=2 * SIZE) as watch, etcd.watch("done") as done:
         revisions = write(direct)
         direct.put("done")
-        done.next_event(SOON)
+        done.next_event(WAIT_SECONDS)
         assert 0 < watch._watcher.buffered_bytes < 3 * SIZE
-        assert [watch.next_event(SOON).revision for _ in revisions] == revisions
+        assert [watch.next_event(WAIT_SECONDS).revision for _ in revisions] == revisions
 
 
 def test_a_blocked_compat_callback_pauses_its_watch(server, direct, monkeypatch):
@@ -34,7 +34,7 @@ def test_a_blocked_compat_callback_pauses_its_watch(server, direct, monkeypatch)
     unblocked, received = threading.Event(), queue.SimpleQueue()
 
     def callback(response):
-        unblocked.wait(2 * SOON)
+        unblocked.wait(2 * WAIT_SECONDS)
         for event in response.events:
             received.put(event.mod_revision)
 
@@ -44,7 +44,7 @@ def test_a_blocked_compat_callback_pauses_its_watch(server, direct, monkeypatch)
         watcher = compat.watcher._watches[watch_id][0]._watcher
         revisions = write(direct)
         try:
-            eventually(lambda: watcher.state.name == "PAUSED", SOON)
+            eventually(lambda: watcher.state.name == "PAUSED", WAIT_SECONDS)
         finally:
             unblocked.set()
-        assert [received.get(timeout=SOON) for _ in revisions] == revisions
+        assert [received.get(timeout=WAIT_SECONDS) for _ in revisions] == revisions

@@ -30,13 +30,13 @@ from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 30.0
+WAIT_SECONDS = 30.0
 SHORT = 0.3
 
 
 def values(watch: Any, count: int) -> list[bytes]:
     """Return the values of the next events."""
-    return [watch.next_event(SOON).value for _ in range(count)]
+    return [watch.next_event(WAIT_SECONDS).value for _ in range(count)]
 
 
 def written(client: Client, numbers: range, key: str = "w") -> list[bytes]:
@@ -123,10 +123,10 @@ def test_compaction_raises_after_the_buffered_events(
         proxy.heal()
         assert values(watch, 1) == [b"1"]
         with pytest.raises(Compacted) as caught:
-            watch.next_event(SOON)
+            watch.next_event(WAIT_SECONDS)
         assert caught.value.compact_revision == compacted
         with pytest.raises(Compacted):
-            watch.next_event(SOON)
+            watch.next_event(WAIT_SECONDS)
 
 
 def test_starting_in_the_compacted_past(etcd: Any) -> None:
@@ -134,7 +134,7 @@ def test_starting_in_the_compacted_past(etcd: Any) -> None:
     latest = etcd.put("w", "2").revision
     etcd.compact(latest)
     with etcd.watch("w", start_revision=first) as watch, pytest.raises(Compacted) as caught:
-        watch.next_event(SOON)
+        watch.next_event(WAIT_SECONDS)
     assert caught.value.compact_revision == latest
 
 
@@ -150,7 +150,7 @@ def test_a_wiped_data_directory_raises_history_lost(
         shutil.rmtree(own_server.data_dir / "data")
         own_server.restart()
         with pytest.raises(HistoryLost) as caught:
-            watch.next_event(SOON)
+            watch.next_event(WAIT_SECONDS)
     assert caught.value.known_revision > caught.value.revision
 
 
@@ -277,5 +277,5 @@ def test_closing_the_client_ends_waiting_threads(server: LocalMember) -> None:
     thread = threading.Thread(target=wait)
     thread.start()
     client.close()
-    thread.join(SOON)
+    thread.join(WAIT_SECONDS)
     assert len(outcome) == 1

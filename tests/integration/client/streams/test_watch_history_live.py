@@ -18,7 +18,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 @pytest.fixture
@@ -40,12 +40,12 @@ def write_elsewhere(client):
 
 
 def wait_for_positions(positions, keys, revision):
-    eventually(lambda: all(positions.get(key, 0) >= revision for key in keys), SOON)
+    eventually(lambda: all(positions.get(key, 0) >= revision for key in keys), WAIT_SECONDS)
 
 
 @since("3.5")
 def test_quiet_watches_survive_a_compaction_and_a_disconnect(proxy, connect, direct, positions):
-    client, responses = connect([proxy.endpoint], timeout=SOON), queue.SimpleQueue()
+    client, responses = connect([proxy.endpoint], timeout=WAIT_SECONDS), queue.SimpleQueue()
     host, port = proxy.endpoint.split(":")
     with (
         etcd3.client(host, int(port)) as compat,
@@ -53,9 +53,9 @@ def test_quiet_watches_survive_a_compaction_and_a_disconnect(proxy, connect, dir
         client.mirror("cached/", str) as mirror,
     ):
         compat.add_watch_callback("compat", responses.put)
-        eventually(lambda: mirror.synced, SOON)
+        eventually(lambda: mirror.synced, WAIT_SECONDS)
         direct.put("plain", "old")
-        assert plain.next_event(SOON).text == "old"
+        assert plain.next_event(WAIT_SECONDS).text == "old"
         latest = write_elsewhere(direct)
         wait_for_positions(positions, ["plain", "cached/", "compat"], latest)
         direct.compact(latest)
@@ -63,9 +63,9 @@ def test_quiet_watches_survive_a_compaction_and_a_disconnect(proxy, connect, dir
         for key in ("plain", "cached/k", "compat"):
             direct.put(key, "new")
         proxy.heal()
-        assert [event.text for event in plain.next_batch(SOON).events] == ["new"]
-        assert [event.value for event in responses.get(timeout=SOON).events] == [b"new"]
-        mirror.wait_for(lambda keys: "cached/k" in keys, timeout=SOON)
+        assert [event.text for event in plain.next_batch(WAIT_SECONDS).events] == ["new"]
+        assert [event.value for event in responses.get(timeout=WAIT_SECONDS).events] == [b"new"]
+        mirror.wait_for(lambda keys: "cached/k" in keys, timeout=WAIT_SECONDS)
         assert mirror._loads == 1
 
 
@@ -75,7 +75,7 @@ def test_compacted_and_waiting_watches_do_not_block_progress(direct, positions):
     direct.compact(write_elsewhere(direct))
     with direct.watch("quiet"):
         with direct.watch("k", start_revision=first) as failed, pytest.raises(Compacted):
-            failed.next_event(SOON)
+            failed.next_event(WAIT_SECONDS)
         latest = write_elsewhere(direct)
         with direct.watch("waiting", start_revision=latest + 1):
             wait_for_positions(positions, ["quiet"], latest)
@@ -85,7 +85,7 @@ def test_etcd_3_4_advances_quiet_watches_with_its_periodic_notifications(positio
     interval = "--experimental-watch-progress-notify-interval=200ms"
     with (
         LocalMember(interval, binary=release("3.4").etcd) as member,
-        Client(member.endpoint, timeout=SOON) as client,
+        Client(member.endpoint, timeout=WAIT_SECONDS) as client,
         client.watch("k") as watch,
     ):
         latest = write_elsewhere(client)
@@ -94,10 +94,10 @@ def test_etcd_3_4_advances_quiet_watches_with_its_periodic_notifications(positio
         member.kill()
         member.start()
         client.put("k", "new", retry="at_least_once")
-        assert watch.next_batch(SOON).events[0].text == "new"
+        assert watch.next_batch(WAIT_SECONDS).events[0].text == "new"
 
 
-@pytest.mark.parametrize("make", ["ours"])
+@pytest.mark.parametrize("server_kind", ["bundled"])
 def test_a_quiet_watch_survives_thread_exhaustion(direct, positions, monkeypatch):
     """The background read of the member's version needs a thread."""
     refused, spawn = [], SyncRuntime.spawn
@@ -115,12 +115,15 @@ def test_a_quiet_watch_survives_thread_exhaustion(direct, positions, monkeypatch
         assert watch.established
 
 
-def test_a_restore_is_confirmed_for_a_user_with_limited_permissions(make):
-    with secured(make=make) as etcd, Client(etcd.endpoints, timeout=SOON, **ALICE) as alice:
+def test_a_restore_is_confirmed_for_a_user_with_limited_permissions(server_kind):
+    with (
+        secured(server_kind=server_kind) as etcd,
+        Client(etcd.endpoints, timeout=WAIT_SECONDS, **ALICE) as alice,
+    ):
         latest = alice.put("a", "1").revision
         alice._caller.channel.history.revision = latest + 10  # as if seen before a restore
         with alice.watch("a", start_revision=latest + 11) as watch, pytest.raises(HistoryLost):
-            watch.next_event(SOON)
+            watch.next_event(WAIT_SECONDS)
 
 
 def lose_data(member, *writes):
@@ -128,43 +131,43 @@ def lose_data(member, *writes):
     member.kill()
     shutil.rmtree(member.data_dir / "data")
     member.start()
-    with Client(member.endpoint, timeout=SOON) as client:
+    with Client(member.endpoint, timeout=WAIT_SECONDS) as client:
         for key, value in writes:
             client.put(key, value)
 
 
 def test_a_restore_is_detected_after_the_cluster_has_caught_up(own_server, connect):
     with FaultProxy(own_server.endpoint) as proxy:
-        client = connect([proxy.endpoint], timeout=SOON, reconnect_backoff_max=0.2)
+        client = connect([proxy.endpoint], timeout=WAIT_SECONDS, reconnect_backoff_max=0.2)
         with client.watch("k") as watch:
             client.put("k", "lost")
             client.put("cached/k", "lost")
-            assert watch.next_event(SOON).text == "lost"
+            assert watch.next_event(WAIT_SECONDS).text == "lost"
             with client.mirror("cached/", str) as mirror:
-                eventually(lambda: mirror.synced, SOON)
+                eventually(lambda: mirror.synced, WAIT_SECONDS)
                 proxy.refuse()
                 lose_data(own_server, ("k", "new"), ("cached/k", "new"), ("x", ""))
                 proxy.heal()
                 with pytest.raises(HistoryLost, match="differs from what the watch saw"):
-                    watch.next_event(SOON)
-                mirror.wait_for(lambda keys: keys["cached/k"] == "new", timeout=SOON)
+                    watch.next_event(WAIT_SECONDS)
+                mirror.wait_for(lambda keys: keys["cached/k"] == "new", timeout=WAIT_SECONDS)
 
 
 def test_a_read_from_before_a_restore_is_not_trusted(own_server, connect, monkeypatch):
-    client = connect([own_server.endpoint], timeout=SOON, reconnect_backoff_max=0.2)
-    other = connect([own_server.endpoint], timeout=SOON, reconnect_backoff_max=0.2)
+    client = connect([own_server.endpoint], timeout=WAIT_SECONDS, reconnect_backoff_max=0.2)
+    other = connect([own_server.endpoint], timeout=WAIT_SECONDS, reconnect_backoff_max=0.2)
     client.put("cached/k", "lost")
     latest = write_elsewhere(client)
     with other.mirror("cached/", str) as mirror, monkeypatch.context() as patch:
-        eventually(lambda: mirror.synced, SOON)
+        eventually(lambda: mirror.synced, WAIT_SECONDS)
         patch.setattr(WatchMachine, "_create_next", lambda *_: None)  # sync() must notice alone
         lose_data(own_server, ("cached/k", "new"))
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirror["cached/k"] == "new"
     with client.watch("k", start_revision=latest + 1) as watch, pytest.raises(HistoryLost):
-        watch.next_event(SOON)
+        watch.next_event(WAIT_SECONDS)
     with client.watch("k", start_revision=client.range("k").revision + 1) as watch:
         with pytest.raises(WaitTimedOut):
             watch.next_event(0.1)
         client.put("k", "new")
-        assert watch.next_event(SOON).text == "new"
+        assert watch.next_event(WAIT_SECONDS).text == "new"

@@ -36,13 +36,13 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
-SOON = 30.0
+WAIT_SECONDS = 30.0
 SHORT = 0.3
 
 
 def values(watch: Any, count: int) -> list[bytes]:
     """Return the values of the next events."""
-    return [watch.next_event(SOON).value for _ in range(count)]
+    return [watch.next_event(WAIT_SECONDS).value for _ in range(count)]
 
 
 def written(client: Client, numbers: range, key: str = "w") -> list[bytes]:
@@ -61,7 +61,7 @@ def test_events_describe_the_change(etcd: Any) -> None:
         etcd.put("w/a", "2")
         etcd.put("other", "x")
         etcd.delete("w/a")
-        made, changed, deleted = (watch.next_event(SOON) for _ in range(3))
+        made, changed, deleted = (watch.next_event(WAIT_SECONDS) for _ in range(3))
     assert (made.type, made.key, made.value) == (EventType.PUT, b"w/a", b"1")
     assert (made.is_create, made.prev_kv, made.revision) == (True, None, created)
     assert (changed.is_create, changed.prev_kv.value) == (False, b"1")
@@ -75,7 +75,7 @@ def test_a_revision_is_one_batch(etcd: Any) -> None:
         etcd.put(f"w/{number}", "x")
     with etcd.watch("w/", prefix=True) as watch:
         revision = etcd.delete_prefix("w/").revision
-        batch = watch.next_batch(SOON)
+        batch = watch.next_batch(WAIT_SECONDS)
     assert (batch.revision, len(batch.events)) == (revision, 5)
     assert [event.key for event in batch.events] == [b"w/%d" % n for n in range(5)]
 
@@ -85,12 +85,12 @@ def test_stopping_in_mid_revision_loses_nothing(etcd: Any) -> None:
         etcd.put(f"w/{number}", "x")
     with etcd.watch("w/", prefix=True) as watch:
         revision = etcd.delete_prefix("w/").revision
-        assert watch.next_event(SOON).key == b"w/0"
+        assert watch.next_event(WAIT_SECONDS).key == b"w/0"
         assert watch.revision < revision, "not all of it was read"
         for event in watch:
             assert event.key == b"w/1"
             break
-        assert [event.key for event in watch.next_batch(SOON).events] == [b"w/2", b"w/3"]
+        assert [event.key for event in watch.next_batch(WAIT_SECONDS).events] == [b"w/2", b"w/3"]
         assert watch.revision == revision
 
 
@@ -102,7 +102,7 @@ def test_filters_exclude_event_types(etcd: Any) -> None:
         etcd.put("w", "1")
         etcd.delete("w")
         etcd.put("w", "2")
-        assert deletions.next_event(SOON).type is EventType.DELETE
+        assert deletions.next_event(WAIT_SECONDS).type is EventType.DELETE
         assert values(puts, 2) == [b"1", b"2"]
 
 
@@ -125,7 +125,7 @@ def test_large_responses_are_reassembled(
     big = b"x" * 1_000_000
     revisions = [etcd.put(f"w/{number}", big).revision for number in range(6)]
     with etcd.watch("w/", prefix=True, start_revision=revisions[0]) as watch:
-        batches = [watch.next_batch(SOON) for _ in range(6)]
+        batches = [watch.next_batch(WAIT_SECONDS) for _ in range(6)]
     assert [batch.revision for batch in batches] == revisions
     assert all(batch.events[0].value == big for batch in batches)
 
@@ -135,7 +135,7 @@ def test_a_response_that_is_too_large_raises(server: LocalMember, connect: Conne
     etcd = connect([server.endpoint], max_receive_bytes=500_000)
     revision = etcd.put("w", b"x" * 1_000_000).revision
     with etcd.watch("w", start_revision=revision) as watch, pytest.raises(ReplyTooLarge):
-        watch.next_event(SOON)
+        watch.next_event(WAIT_SECONDS)
 
 
 def test_entering_returns_when_it_is_established(etcd: Any) -> None:
@@ -213,19 +213,21 @@ def test_the_clients_timeout_does_not_cut_a_watch(
         assert values(watch, 1) == [b"1"]
 
 
-def answers_at_once(make: str) -> bool:
+def answers_at_once(server_kind: str) -> bool:
     """Return whether the server responds to progress requests immediately, like etcd 3.5.1."""
-    return make == "etcd" and not answers_in_order(CURRENT.version)
+    return server_kind == "etcd" and not answers_in_order(CURRENT.version)
 
 
-def test_progress_on_request(etcd: Any, make: str) -> None:
+def test_progress_on_request(etcd: Any, server_kind: str) -> None:
     with etcd.watch("w") as watch, etcd.watch("x") as other:
         revision = etcd.put("other", "x").revision
         watch.request_progress()
-        batch = watch.next_batch(SOON)
+        batch = watch.next_batch(WAIT_SECONDS)
         assert batch.is_progress
         assert batch.revision == watch.revision
-        assert batch.revision == revision - answers_at_once(make), "then no more than its events"
+        assert batch.revision == revision - answers_at_once(server_kind), (
+            "then no more than its events"
+        )
         with pytest.raises(WaitTimedOut):
             other.next_batch(SHORT)
 
@@ -238,8 +240,8 @@ def test_progress_comes_once_all_watches_have_caught_up(etcd: Any, direct: Clien
     with etcd.watch("x") as other, etcd.watch("w", start_revision=revisions[0]) as behind:
         other.request_progress()
         behind.request_progress()
-        assert other.next_batch(SOON).revision == revisions[-1]
-        batches = [behind.next_batch(SOON) for _ in range(len(revisions) + 1)]
+        assert other.next_batch(WAIT_SECONDS).revision == revisions[-1]
+        batches = [behind.next_batch(WAIT_SECONDS) for _ in range(len(revisions) + 1)]
     assert [batch.revision for batch in batches if batch.events] == revisions
     assert sum(batch.is_progress for batch in batches) == 1
     assert [batch.revision for batch in batches] == sorted(batch.revision for batch in batches)
@@ -252,33 +254,33 @@ def test_progress_never_overtakes_events(etcd: Any, direct: Client) -> None:
         seen: list[int] = []
         while len(seen) < len(revisions):
             watch.request_progress()
-            batch = watch.next_batch(SOON)
+            batch = watch.next_batch(WAIT_SECONDS)
             seen += [batch.revision] if batch.events else []
             assert seen == [each for each in revisions if each <= watch.revision]
 
 
-def test_progress_comes_once_no_watch_waits_for_its_start(etcd: Any, make: str) -> None:
+def test_progress_comes_once_no_watch_waits_for_its_start(etcd: Any, server_kind: str) -> None:
     """The bundled server and newer etcd versions respond at the start revision."""
     revision = etcd.put("other", "1").revision
     with etcd.watch("w") as watch, etcd.watch("w", start_revision=revision + 2):
         watch.request_progress()
-        if not answers_at_once(make):
+        if not answers_at_once(server_kind):
             with pytest.raises(WaitTimedOut):
                 watch.next_batch(SHORT)
             etcd.put("other", "2")
             revision = etcd.put("other", "3").revision
-        assert watch.next_batch(SOON).revision == revision
+        assert watch.next_batch(WAIT_SECONDS).revision == revision
 
 
-def test_progress_without_a_request(make: str, connect: Connect) -> None:
-    flag = progress_interval_flag(make, "200ms")
-    with LocalMember(flag, binary=ETCD if make == "etcd" else None) as member:
+def test_progress_without_a_request(server_kind: str, connect: Connect) -> None:
+    flag = progress_interval_flag(server_kind, "200ms")
+    with LocalMember(flag, binary=ETCD if server_kind == "etcd" else None) as member:
         client = connect([member.endpoint])
         with client.watch("w", progress_notify=True) as watch:
             revision = client.put("other", "x").revision
-            batch = watch.next_batch(SOON)
+            batch = watch.next_batch(WAIT_SECONDS)
             while batch.revision < revision:
-                batch = watch.next_batch(SOON)
+                batch = watch.next_batch(WAIT_SECONDS)
             assert batch.is_progress
             with pytest.raises(WaitTimedOut):
                 watch.next_event(1.0)  # progress does not extend the wait
@@ -300,7 +302,7 @@ def test_a_slow_consumer_needs_little_and_delays_no_other(etcd: Any, direct: Cli
         assert values(forgotten, 1) == [b"0"]
 
 
-def test_nothing_is_left_behind(server: LocalMember, face: str, connect: Connect) -> None:
+def test_nothing_is_left_behind(server: LocalMember, api: str, connect: Connect) -> None:
     """#291, #1411, #62: threads, connections and watchers leaked."""
     before = set(threading.enumerate())
     client = connect([server.endpoint])
@@ -309,7 +311,7 @@ def test_nothing_is_left_behind(server: LocalMember, face: str, connect: Connect
     lease = client.lease(ttl=5)
     lease.open()
     client.close()
-    if face == "sync":
+    if api == "sync":
         assert {
             t for t in threading.enumerate() if t not in before and "pinwheel" in t.name
         } == set()
@@ -328,7 +330,7 @@ def test_closing_waits_for_a_stream_thread_that_is_ending(server, monkeypatch):
     monkeypatch.setattr(Timers, "stand_in", linger)
     join = SyncPump.join
     monkeypatch.setattr(
-        SyncPump, "join", lambda pump: eventually(lambda: ending, SOON) and join(pump)
+        SyncPump, "join", lambda pump: eventually(lambda: ending, WAIT_SECONDS) and join(pump)
     )
     with Client([server.endpoint]) as client:
         client.watch("w").open()
@@ -358,11 +360,11 @@ def test_ctrl_c_interrupts_a_blocking_watch(server: LocalMember, waiting: str) -
     with process:
         assert process.stdout.readline() == "waiting\n"
         process.send_signal(signal.SIGINT)
-        if not select.select([process.stdout], [], [], SOON)[0]:
+        if not select.select([process.stdout], [], [], WAIT_SECONDS)[0]:
             # Python handles a signal that comes just before a wait only with the next one
             process.send_signal(signal.SIGINT)
         assert process.stdout.readline() == "interrupted []\n"
-        assert process.wait(SOON) == 0
+        assert process.wait(WAIT_SECONDS) == 0
 
 
 def test_a_forked_child_cannot_use_the_watch(server: LocalMember) -> None:
@@ -395,7 +397,7 @@ async def test_a_cancelled_wait_loses_nothing(server: LocalMember) -> None:
             await asyncio.sleep(0)
             waiter.cancel()
             await client.put("w", str(number))
-            event = await watch.next_event(SOON)
+            event = await watch.next_event(WAIT_SECONDS)
             assert event is not None
             assert event.value == str(number).encode()
 
@@ -417,7 +419,7 @@ def test_a_watch_on_another_stream_holds_up_no_progress(etcd: Any) -> None:
         etcd.watch("w", start_revision=revision + 2, stream="later") as later,
     ):
         other.request_progress()
-        assert other.next_batch(SOON).is_progress
+        assert other.next_batch(WAIT_SECONDS).is_progress
         assert sum(view.streams for view in etcd.endpoints.values()) == 2
         etcd.put("w", "early")
         etcd.put("w", "due")

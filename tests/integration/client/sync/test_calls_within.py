@@ -25,12 +25,12 @@ pytestmark = [
     pytest.mark.usefixtures("own_transport"),
 ]
 
-SOON = 60.0
+WAIT_SECONDS = 60.0
 
 
 @pytest.fixture
 def client(server: LocalMember) -> Iterator[Client]:
-    with Client([server.endpoint], timeout=SOON) as client:
+    with Client([server.endpoint], timeout=WAIT_SECONDS) as client:
         client.put("before", "x")
         yield client
 
@@ -69,7 +69,7 @@ class Interrupting:
 
         thread = threading.Thread(target=traced, daemon=True)
         thread.start()
-        thread.join(SOON)
+        thread.join(WAIT_SECONDS)
         assert not thread.is_alive(), "the thread is deadlocked"
         if failed:
             raise failed[0]
@@ -120,7 +120,7 @@ def test_a_call_works_while_a_timer_holds_the_channels_lock(client):
             finalizer()
 
     client._core.runtime._timers.set(wake, 0)
-    assert finished.wait(SOON)
+    assert finished.wait(WAIT_SECONDS)
     assert client.get("from").text == "timer"
 
 
@@ -166,7 +166,7 @@ def test_a_watch_can_be_closed_anywhere(client: Client) -> None:
 
     Interrupting(close, every=20).repeat(lambda: client.put("outer", "x"), times=12)
     for watch in watches:
-        assert watch.next_event(timeout=SOON) is None
+        assert watch.next_event(timeout=WAIT_SECONDS) is None
 
 
 def test_open_objects_reject_reentrant_calls(client: Client) -> None:
@@ -209,7 +209,7 @@ def test_leases_and_locks_can_be_left_anywhere(client: Client, kind: str) -> Non
 
         Interrupting(leave, every=20).repeat(lambda: client.put("outer", "x"), times=12)
         assert next(leaving, None) is None
-        observed = [watch.next_event(timeout=SOON) for _ in range(24)]
+        observed = [watch.next_event(timeout=WAIT_SECONDS) for _ in range(24)]
         assert [each.type for each in observed if each].count(EventType.DELETE) == 12
 
 
@@ -231,13 +231,13 @@ def test_a_logging_handler_stores_the_clients_own_records(server: LocalMember) -
     """The handler holds its lock while it waits for the connection that is being logged."""
     log = logging.getLogger()
     before = log.level
-    client = Client([server.endpoint], timeout=SOON)
+    client = Client([server.endpoint], timeout=WAIT_SECONDS)
     handler = ToEtcd(client)
     log.addHandler(handler)
     log.setLevel(logging.INFO)
     try:
         log.info("started")  # connects
-        assert handler.stored.wait(SOON)
+        assert handler.stored.wait(WAIT_SECONDS)
     finally:
         log.removeHandler(handler)
         log.setLevel(before)
@@ -381,7 +381,7 @@ def run(program: str, *arguments: str) -> str:
         [sys.executable, "-c", textwrap.dedent(program), *arguments],
         capture_output=True,
         text=True,
-        timeout=SOON,
+        timeout=WAIT_SECONDS,
         check=True,
     )
     assert done.stderr == ""

@@ -18,7 +18,7 @@ from etcd_pinwheel import Client, ClientClosed, EventType, Interceptor
 from etcd_pinwheel.client.runtime.signal_shield import SignalShield
 from etcd_pinwheel.client.sync.election import LeaderWatch
 from etcd_pinwheel.server_stub.local import LocalMember
-from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
+from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, alarm, reach_limit
 from tests.support.plugins.skips import not_applicable
 
 pytestmark = pytest.mark.release_independent
@@ -91,7 +91,9 @@ FORK = """
 @not_applicable(not hasattr(os, "fork"), "no fork here")
 def test_the_thread_that_forks_is_the_main_one_of_the_child() -> None:
     program = [sys.executable, "-c", textwrap.dedent(FORK)]
-    done = subprocess.run(program, capture_output=True, text=True, timeout=SOON, check=False)
+    done = subprocess.run(
+        program, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False
+    )
     assert done.stdout == "child 0\n", done.stderr
 
 
@@ -129,7 +131,7 @@ def test_a_program_ends_at_once(own_server: LocalMember, name: str) -> None:
                 assert calling.stdout.readline() == "calling\n"
                 time.sleep(pauses.uniform(0.1, 0.3))  # interrupt at a random point in a call
                 calling.send_signal(signal.Signals[name])
-                assert calling.wait(SOON) == 7
+                assert calling.wait(WAIT_SECONDS) == 7
             finally:
                 calling.kill()
 
@@ -192,8 +194,8 @@ def test_an_undelivered_leader_is_reported_again(
 
         monkeypatch.setattr(LeaderWatch, "leader", property(leader))
         with pytest.raises(TimeLimit):
-            leaders.next_leader(SOON)
-        assert leaders.next_leader(SOON) is None
+            leaders.next_leader(WAIT_SECONDS)
+        assert leaders.next_leader(WAIT_SECONDS) is None
 
 
 @pytest.mark.process
@@ -217,7 +219,7 @@ def test_a_signal_before_anything_is_released_does_not_prevent_that(
         monkeypatch.setattr(SignalShield, "install", install_later)
         with pytest.raises(TimeLimit):
             held.__exit__(None, None, None)
-        observed = [watch.next_event(SOON) for _ in range(2)]
+        observed = [watch.next_event(WAIT_SECONDS) for _ in range(2)]
         assert [each.type for each in observed if each] == [EventType.PUT, EventType.DELETE]
 
 
@@ -277,7 +279,7 @@ def test_a_handler_does_not_wait_for_the_login_that_it_suspends(server, on_alarm
 @pytest.mark.parametrize("name", ["http2", "grpcio"])
 @pytest.mark.parametrize("operation", ["get", "put"])
 def test_a_handler_may_close_the_client_during_a_call(own_server, on_alarm, name, operation):
-    with Client(own_server.endpoint, transport=name, timeout=SOON) as etcd:
+    with Client(own_server.endpoint, transport=name, timeout=WAIT_SECONDS) as etcd:
         etcd.put("key")
         on_alarm(etcd.close)
         timer = threading.Timer(0.2, os.kill, (os.getpid(), signal.SIGALRM))

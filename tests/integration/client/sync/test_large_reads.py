@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from etcd_pinwheel import AsyncClient, Client
-from tests.support.client.time_limits import SOON, TimeLimit, reach_limit
-from tests.support.faults.staging import serves_stream
+from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, reach_limit
+from tests.support.faults.live_cluster import serves_stream
 
 pytestmark = pytest.mark.process
 KEYS = sorted(b"k/team-%d/pod-%x" % (number**0.3, number) for number in range(12_000))
@@ -17,7 +17,9 @@ KEYS = sorted(b"k/team-%d/pod-%x" % (number**0.3, number) for number in range(12
 
 @pytest.fixture(params=["http2", "grpcio"])
 def filled(request, server):
-    with Client(server.endpoint, transport=request.param, timeout=SOON, batch_reads=True) as etcd:
+    with Client(
+        server.endpoint, transport=request.param, timeout=WAIT_SECONDS, batch_reads=True
+    ) as etcd:
         etcd.put_many((key, key) for key in KEYS)
         yield etcd
 
@@ -57,7 +59,7 @@ def test_time_limits_lose_no_buffered_event(filled, on_alarm):
             try:
                 signal.setitimer(signal.ITIMER_REAL, delays.uniform(0.00001, 0.0003))
                 while len(events) < len(KEYS):
-                    events += [watch.next_event(SOON)]
+                    events += [watch.next_event(WAIT_SECONDS)]
                 signal.setitimer(signal.ITIMER_REAL, 0)
             except TimeLimit:
                 limits += 1

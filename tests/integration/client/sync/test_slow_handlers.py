@@ -10,7 +10,7 @@ import pytest
 from etcd_pinwheel import Client, Interceptor, WaitTimedOut
 from etcd_pinwheel.client.streams import range_stream, scan
 from tests.support.client.interceptors import interceptor
-from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
+from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, alarm, reach_limit
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
@@ -26,7 +26,7 @@ def alarm_main_thread():
 @pytest.fixture(params=["http2", "grpcio"])
 def open_client(own_server, request):
     return lambda **settings: Client(
-        own_server.endpoint, transport=request.param, timeout=SOON, **settings
+        own_server.endpoint, transport=request.param, timeout=WAIT_SECONDS, **settings
     )
 
 
@@ -58,7 +58,7 @@ def test_a_write_completes_once_during_a_handler(open_client, own_server, on_ala
 
     def handler():
         own_server.resume()
-        seen.append(hook.ended.wait(SOON))
+        seen.append(hook.ended.wait(WAIT_SECONDS))
 
     on_alarm(handler)
     login = {"username": "u", "password": "p"} if wait == "login" else {}
@@ -116,10 +116,10 @@ def test_a_handler_gets_a_lock_after_the_main_thread_has_timed_out(open_client, 
             alarms.pop()()
 
     def handler():
-        eventually(lambda: len(etcd.get_prefix("door/")) == 1, SOON)
+        eventually(lambda: len(etcd.get_prefix("door/")) == 1, WAIT_SECONDS)
         holder.release()
         acquired.append(
-            (waiter if kind == "same object" else etcd.lock("door")).acquire(timeout=SOON)
+            (waiter if kind == "same object" else etcd.lock("door")).acquire(timeout=WAIT_SECONDS)
         )
 
     on_alarm(handler)
@@ -149,8 +149,8 @@ def test_the_main_thread_never_blocks_inside_grpcio(own_server, monkeypatch):
 
 
 def test_closing_in_a_handler_does_not_wait_for_the_call_that_has_moved(open_client, on_alarm):
-    hook, seen, closed = Traced(SOON / 2), [], threading.Event()
-    hook.before_end = lambda: closed.wait(SOON / 2)
+    hook, seen, closed = Traced(WAIT_SECONDS / 2), [], threading.Event()
+    hook.before_end = lambda: closed.wait(WAIT_SECONDS / 2)
 
     def handler():
         etcd.close()

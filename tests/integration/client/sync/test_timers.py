@@ -14,7 +14,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.release_independent
 
-SOON = 60.0
+WAIT_SECONDS = 60.0
 
 
 def test_no_timer_is_set_after_the_end() -> None:
@@ -36,17 +36,17 @@ def test_join_returns_although_a_timer_is_set_meanwhile(monkeypatch):
 
     def set_another():
         is_running.set()
-        is_joining.wait(SOON)
+        is_joining.wait(WAIT_SECONDS)
         timers.set(lambda: None, 1e6)
 
     def wait_for_thread(thread):
         is_joining.set()
-        thread.join(SOON)
+        thread.join(WAIT_SECONDS)
         has_exited.append(not thread.is_alive())
 
     monkeypatch.setattr("etcd_pinwheel.client.runtime.timers.join", wait_for_thread)
     timers.set(set_another, 0.0)
-    assert is_running.wait(SOON)
+    assert is_running.wait(WAIT_SECONDS)
     timers.join()
     timers.clear()
     assert has_exited == [True]
@@ -59,7 +59,7 @@ def test_timers_work_after_join():
     timers.join()
     was_called = threading.Event()
     timers.set(was_called.set, 0.0)
-    assert was_called.wait(SOON)
+    assert was_called.wait(WAIT_SECONDS)
     timers.end()
 
 
@@ -78,8 +78,8 @@ def test_a_watch_survives_thread_exhaustion(
         with monkeypatch.context() as patched:
             patched.setattr(ClientThread, "start", refuse)
             own_server.restart()
-            eventually(lambda: len(refused) > 3, SOON)
+            eventually(lambda: len(refused) > 3, WAIT_SECONDS)
         client.put("k", "v")
-        event = watch.next_event(timeout=SOON)
+        event = watch.next_event(timeout=WAIT_SECONDS)
         assert event is not None
         assert event.value == b"v"

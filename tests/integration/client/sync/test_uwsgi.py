@@ -26,7 +26,7 @@ from tests.support.waiting import eventually
 
 PAGE = ROOT / "docs" / "client" / "processes.md"
 UWSGI = Path(sys.executable).with_name("uwsgi")
-SOON = 60.0
+WAIT_SECONDS = 60.0
 
 pytestmark = [pytest.mark.usefixtures("own_transport"), pytest.mark.release_independent]
 
@@ -97,11 +97,11 @@ def serving(program: str, server: LocalMember, folder: Path, *options: str) -> I
         ) as uwsgi,
     ):
         try:
-            eventually(lambda: answer_of(f"{address}/0") is not None, SOON)
+            eventually(lambda: answer_of(f"{address}/0") is not None, WAIT_SECONDS)
             yield address
         finally:
             uwsgi.terminate()
-            uwsgi.wait(SOON)
+            uwsgi.wait(WAIT_SECONDS)
 
 
 @pytest.mark.process
@@ -138,5 +138,5 @@ def test_the_page_shows_how_to_register(server: LocalMember, tmp_path: Path) -> 
             serving(program, server, tmp_path, *given),
             client.services("billing") as instances,
         ):
-            assert instances.wait_for(len, timeout=SOON)
+            assert instances.wait_for(len, timeout=WAIT_SECONDS)
         assert client.count("services/billing/", prefix=True) == 0

@@ -24,7 +24,7 @@ from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
-SOON = 20.0
+WAIT_SECONDS = 20.0
 Connect = Callable[..., Any]
 
 
@@ -44,7 +44,7 @@ def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRe
     with LocalMember(QUICK) as doomed, LocalMember(QUICK, "--log-level=debug") as other:
         urls = [doomed.client_url, other.client_url]
         options = {"balancer": "round_robin", "metrics": registry, "tracing": provider}
-        etcd = connect(urls, **options, timeout=SOON)
+        etcd = connect(urls, **options, timeout=WAIT_SECONDS)
         while any(value(registry, "endpoints", endpoint=url, state="ready") < 1 for url in urls):
             etcd.get("k")
         # Make it the doomed member's turn: then both reads have begun when one of them is done.
@@ -55,10 +55,10 @@ def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRe
         doomed.pause()
         with ThreadPoolExecutor(2) as threads:
             reads = [threads.submit(etcd.get, "k") for _ in urls]
-            eventually(lambda: any(read.done() for read in reads), SOON)
+            eventually(lambda: any(read.done() for read in reads), WAIT_SECONDS)
             doomed.kill()
             for read in reads:
-                read.result(SOON)
+                read.result(WAIT_SECONDS)
         assert value(registry, "failovers_total", endpoint=doomed.client_url) == 1
         spans = exporter.get_finished_spans()
         (survivor,) = [span for span in spans if span.attributes.get("etcd_pinwheel.attempts")]
@@ -73,7 +73,7 @@ def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRe
         retries = value(registry, "retries_total", rpc="Range", code="UNAVAILABLE")
         assert retries == len(failed)
         trace_id = f"{survivor.context.trace_id:032x}"
-        eventually(lambda: trace_id in other.output, SOON)
+        eventually(lambda: trace_id in other.output, WAIT_SECONDS)
         lines = [json.loads(line) for line in other.output.splitlines() if trace_id in line]
         assert [line["response type"] for line in lines] == ["/etcdserverpb.KV/Range"]
 
@@ -91,7 +91,7 @@ def test_the_background_is_no_part_of_the_first_request(server: LocalMember) -> 
         try:
             with provider.get_tracer("the program").start_as_current_span("request"):
                 await etcd.get("k")
-            async with asyncio.timeout(SOON):
+            async with asyncio.timeout(WAIT_SECONDS):
                 while not discoveries():
                     await etcd.get("k")
         finally:
@@ -107,10 +107,10 @@ def test_a_lost_lock_is_counted(
     etcd = connect([server.endpoint], metrics=registry)
     with etcd.lock("door", ttl=30) as lock, etcd.lock("gate", ttl=30):
         assert value(registry, "leases") == 2
-        eventually(lambda: value(registry, "streams", rpc="LeaseKeepAlive") == 1, SOON)
+        eventually(lambda: value(registry, "streams", rpc="LeaseKeepAlive") == 1, WAIT_SECONDS)
         etcd.delete(lock.key)
-        assert lock.lost.wait(SOON)
-    eventually(lambda: value(registry, "locks_lost_total", reason="deleted") == 1, SOON)
+        assert lock.lost.wait(WAIT_SECONDS)
+    eventually(lambda: value(registry, "locks_lost_total", reason="deleted") == 1, WAIT_SECONDS)
     assert value(registry, "leases_lost_total", reason="deleted") == 0
     assert value(registry, "leases") == 0
     etcd.close()
@@ -125,8 +125,8 @@ def test_a_lease_that_another_client_revokes_is_lost(
     etcd, other = connect([server.endpoint], metrics=registry), connect([server.endpoint])
     with etcd.lease(ttl=6) as lease:  # the first renewal, after 2 s, detects the loss
         other.leases.revoke(lease.id)
-        assert lease.lost.wait(SOON)
-    eventually(lambda: value(registry, "leases_lost_total", reason="expired") == 1, SOON)
+        assert lease.lost.wait(WAIT_SECONDS)
+    eventually(lambda: value(registry, "leases_lost_total", reason="expired") == 1, WAIT_SECONDS)
 
 
 WITHOUT = """

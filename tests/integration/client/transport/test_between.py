@@ -17,7 +17,7 @@ import pytest
 from etcd_pinwheel import NotSent, OutcomeUnknown, RequestTooLarge
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
-from tests.support.client.intermediaries import SOON, Tunnel, running
+from tests.support.client.intermediaries import WAIT_SECONDS, Tunnel, running
 
 pytestmark = pytest.mark.process
 
@@ -90,7 +90,7 @@ def between(
 
 @pytest.mark.parametrize("idle_seconds", [60])  # haproxy would cut a put that a stall delays
 def test_calls_go_on_while_a_proxy_closes_its_connections(between: str, connect: Connect) -> None:
-    client = connect([between], timeout=SOON)
+    client = connect([between], timeout=WAIT_SECONDS)
 
     def work(name: int) -> None:
         for number in range(100):
@@ -110,7 +110,7 @@ def test_the_cluster_id_check_passes_through_a_proxy(between, server, connect):
 @pytest.mark.parametrize("between", ["nginx"], indirect=True)
 @pytest.mark.parametrize("idle_seconds", [60])
 def test_a_request_above_the_limit_of_nginx_is_rejected_as_too_large(between, connect):
-    client = connect([between], timeout=SOON)
+    client = connect([between], timeout=WAIT_SECONDS)
     expected = pytest.raises(RequestTooLarge, match="client_max_body_size")
     if client.config.transport == "grpcio" and version("grpcio").startswith(("1.60.", "1.61.")):
         expected = pytest.raises(OutcomeUnknown)  # it drops the status of an HTML response
@@ -121,7 +121,7 @@ def test_a_request_above_the_limit_of_nginx_is_rejected_as_too_large(between, co
 
 @pytest.mark.timing
 def test_a_connection_that_was_cut_while_idle_fails_no_call(between: str, connect: Connect) -> None:
-    client = connect([between], timeout=SOON)
+    client = connect([between], timeout=WAIT_SECONDS)
     for number in range(3):
         client.put("k", f"{number}")
         be_silent()
@@ -136,12 +136,12 @@ def be_silent() -> None:
 
 @pytest.mark.timing
 def test_a_watch_survives_a_proxy_that_cuts_silent_streams(between: str, connect: Connect) -> None:
-    client = connect([between], timeout=SOON)
+    client = connect([between], timeout=WAIT_SECONDS)
     with client.watch("w") as watch:
         for number in range(3):
             be_silent()
             client.put("w", f"{number}")
-            assert watch.next_event(timeout=SOON).value == f"{number}".encode()
+            assert watch.next_event(timeout=WAIT_SECONDS).value == f"{number}".encode()
 
 
 def test_an_http_proxy_is_used_only_if_asked_for(
@@ -153,7 +153,7 @@ def test_an_http_proxy_is_used_only_if_asked_for(
         connect([server.endpoint]).put("k", "v")
         assert tunnel.asked == []
         client = connect([server.endpoint], proxy=f"http://me:s%40cret@127.0.0.1:{tunnel.port}")
-        client.put("k", "v", timeout=SOON)
+        client.put("k", "v", timeout=WAIT_SECONDS)
         (asked,) = tunnel.asked[:1]
         assert asked.startswith(f"CONNECT {server.endpoint} HTTP/1.1\r\n".encode())
         (given,) = [

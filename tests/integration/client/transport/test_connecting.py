@@ -25,7 +25,7 @@ from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.plugins.skips import skip_as_not_applicable
 
 Connect = Callable[..., Any]
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 @pytest.mark.process
@@ -51,7 +51,7 @@ def test_an_address_that_does_not_answer_holds_up_nobody(
         monkeypatch.setattr(socket, "getaddrinfo", both)
         monkeypatch.setattr(uvloop.Loop, "getaddrinfo", both_on_uvloop)
         client = connect(["etcd.example:1"], connect_timeout=30.0)
-        client.put("k", "v", timeout=SOON)
+        client.put("k", "v", timeout=WAIT_SECONDS)
         client.close()
 
 
@@ -67,7 +67,7 @@ def test_other_families(family: str, server: LocalMember, connect: Connect, tmp_
         listener = socket.create_server(("::1", 0), family=socket.AF_INET6)
         endpoint = f"[::1]:{listener.getsockname()[1]}"
     with Forwarder(server.endpoint, listener=listener):
-        client = connect([endpoint], timeout=SOON)
+        client = connect([endpoint], timeout=WAIT_SECONDS)
         client.put("k", family)
         assert client.get("k").text == family
         client.close()
@@ -78,7 +78,7 @@ def test_other_families(family: str, server: LocalMember, connect: Connect, tmp_
 
 @pytest.mark.process
 def test_a_member_that_wants_another_certificate_is_the_reason(
-    tmp_path: Path, connect: Connect, make: str
+    tmp_path: Path, connect: Connect, server_kind: str
 ) -> None:
     """In TLS 1.3 the client's handshake succeeds before the server rejects its certificate."""
     authority = sign(tmp_path, "authority")
@@ -89,7 +89,7 @@ def test_a_member_that_wants_another_certificate_is_the_reason(
         f"--trusted-ca-file={authority.certificate_file}",
         "--client-cert-auth",
     )
-    with LocalMember(QUICK, *flags, binary=BINARIES[make], client_scheme="https") as member:
+    with LocalMember(QUICK, *flags, binary=BINARIES[server_kind], client_scheme="https") as member:
         url, ca = f"https://{member.endpoint}", authority.certificate_file
         with connect([url], ca=ca, timeout=1.0) as client:
             wait_for_reason(client)
@@ -97,7 +97,7 @@ def test_a_member_that_wants_another_certificate_is_the_reason(
                 client.put("k", "v")
         assert "no reason known" not in caught.value.reasons[url]
         own_files = {"cert": mine.certificate_file, "key": mine.key_file}
-        connect([url], ca=ca, **own_files).put("k", "v", timeout=SOON)
+        connect([url], ca=ca, **own_files).put("k", "v", timeout=WAIT_SECONDS)
 
 
 @pytest.mark.process
@@ -139,9 +139,9 @@ def test_a_call_waits_for_a_server_that_allows_no_streams_yet(connect: Connect) 
         started = time.monotonic()
         with pytest.raises((NotSent, TimeoutError)):
             client.put("k", "v")
-        assert time.monotonic() - started < SOON
+        assert time.monotonic() - started < WAIT_SECONDS
         client.close()
-        thread.join(SOON)
+        thread.join(WAIT_SECONDS)
 
 
 @pytest.mark.process

@@ -8,7 +8,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.certificates import sign
-from tests.support.client.played import played
+from tests.support.client.restarts import run_with_restart
 from tests.support.plugins.servers import BINARIES, QUICK
 
 pytestmark = [
@@ -46,16 +46,16 @@ with Client(sys.argv[1], ca=sys.argv[2] or None, timeout=60) as client:
 
 
 @pytest.mark.parametrize("secure", [False, True])
-def test_green_threads_share_a_client(make: str, secure: bool, tmp_path: Path) -> None:
+def test_green_threads_share_a_client(server_kind: str, secure: bool, tmp_path: Path) -> None:
     flags, ca, scheme = [], "", "http"
     if secure:
         authority = sign(tmp_path, "authority")
         own = sign(tmp_path, "own", authority, dns="localhost")
         flags = [f"--cert-file={own.certificate_file}", f"--key-file={own.key_file}"]
         ca, scheme = str(authority.certificate_file), "https"
-    with LocalMember(QUICK, *flags, binary=BINARIES[make], client_scheme=scheme) as member:
+    with LocalMember(QUICK, *flags, binary=BINARIES[server_kind], client_scheme=scheme) as member:
         url = f"{scheme}://localhost:{member.endpoint.rpartition(':')[2]}"
-        assert played(POOL, member, url, ca) == f"True {sum(range(40))} v\nNone\n"
+        assert run_with_restart(POOL, member, url, ca) == f"True {sum(range(40))} v\nNone\n"
 
 
 ASYNCIO = """
@@ -74,7 +74,7 @@ asyncio.run(main())
 
 
 def test_the_asyncio_client(server: LocalMember) -> None:
-    assert played(ASYNCIO, server, server.endpoint) == "b'v'\n"
+    assert run_with_restart(ASYNCIO, server, server.endpoint) == "b'v'\n"
 
 
 GRPCIO = """
@@ -92,7 +92,7 @@ for face in (Client, AsyncClient):
 
 
 def test_grpcio_is_refused_at_once() -> None:
-    assert played(GRPCIO, None).split() == ["transport", "grpc_options"] * 2
+    assert run_with_restart(GRPCIO, None).split() == ["transport", "grpc_options"] * 2
 
 
 IN_PART = """
@@ -109,7 +109,7 @@ except InvalidArgument as error:
 
 @pytest.mark.parametrize("part", ["thread", "select"])
 def test_threads_that_are_replaced_in_part(part: str) -> None:
-    output = played(IN_PART.format(part=part), None)
+    output = run_with_restart(IN_PART.format(part=part), None)
     assert output == "eventlet.monkey_patch() has to replace both thread and select\n"
 
 
@@ -133,5 +133,5 @@ for work in (lambda: client.get("k"), lambda: Client("127.0.0.1:1")):
     [("gevent", "monkey", ".patch_all"), ("eventlet", "monkey_patch", "")],
 )
 def test_threads_that_are_replaced_too_late(module: str, patch: str, call: str) -> None:
-    output = played(LATE.format(module=module, patch=patch, call=call), None).splitlines()
+    output = run_with_restart(LATE.format(module=module, patch=patch, call=call), None).splitlines()
     assert output[:2] == [f"call {module}.{patch}{call}() before etcd_pinwheel is imported"] * 2

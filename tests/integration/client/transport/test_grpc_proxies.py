@@ -13,7 +13,7 @@ import pytest
 
 from etcd_pinwheel import CallError, Client
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
-from tests.support.client.intermediaries import SOON, running
+from tests.support.client.intermediaries import WAIT_SECONDS, running
 from tests.support.paths import ROOT
 from tests.support.secured.tls_cluster import PASSWORD, secured_cluster
 from tests.support.waiting import eventually
@@ -44,8 +44,8 @@ ARGUMENTS = {
 
 
 @pytest.fixture
-def cluster(make):
-    with secured_cluster(make, "--election-timeout=2000", processes=True) as cluster:
+def cluster(server_kind):
+    with secured_cluster(server_kind, "--election-timeout=2000", processes=True) as cluster:
         yield cluster
 
 
@@ -98,16 +98,16 @@ def proxy(name, cluster, port, tmp_path):
 @pytest.mark.parametrize("name", FILES)
 def test_a_client_survives_a_restart_of_the_proxy_and_a_hung_member(proxy, cluster, port, connect):
     settings, endpoint = {**cluster.client_settings, **LOGIN}, f"https://localhost:{port}"
-    admin = connect(endpoint, timeout=SOON, **settings)
+    admin = connect(endpoint, timeout=WAIT_SECONDS, **settings)
     etcd = admin.namespace("app/")
     with ExitStack() as running_proxy:
         running_proxy.enter_context(proxy())
-        eventually(lambda: is_served(endpoint, settings), SOON)
+        eventually(lambda: is_served(endpoint, settings), WAIT_SECONDS)
         with etcd.watch("k") as watch, etcd.lock("door", ttl=10) as lock:
             running_proxy.close()
             running_proxy.enter_context(proxy())
             etcd.put("k", "restarted", retry="exactly_once")
-            assert watch.next_event(SOON).text == "restarted"
+            assert watch.next_event(WAIT_SECONDS).text == "restarted"
 
             (host,) = (each for each in cluster if has_watches(cluster, each))
             leader = next(each for each in cluster if each is not host)
@@ -117,6 +117,6 @@ def test_a_client_survives_a_restart_of_the_proxy_and_a_hung_member(proxy, clust
             host.pause()
             etcd.put("k", "hung", retry="exactly_once")
             assert [etcd.get("k").text for _ in range(6)] == ["hung"] * 6
-            assert watch.next_event(SOON).text == "hung"
+            assert watch.next_event(WAIT_SECONDS).text == "hung"
             host.resume()
             assert not lock.lost.is_set()

@@ -16,7 +16,7 @@ def test_a_snapshot_comes_from_an_endpoint_without_a_connection(
     members: Callable[[str], LocalMember], connect: Callable[..., Any], tmp_path: Path
 ) -> None:
     """With ``pinned_single`` the client is connected to one of the two."""
-    endpoints = [members(make).endpoint for make in ("etcd", "ours")]
+    endpoints = [members(server_kind).endpoint for server_kind in ("etcd", "bundled")]
     client = connect(endpoints, balancer="pinned_single", timeout=20.0)
     client.put("k", "v")
     for number, endpoint in enumerate(endpoints):

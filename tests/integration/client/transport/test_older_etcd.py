@@ -15,7 +15,7 @@ from etcd_pinwheel.server_stub.local import LocalMember
 
 pytestmark = pytest.mark.process
 
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 @pytest.fixture(scope="module")
@@ -33,12 +33,12 @@ def older() -> Iterator[LocalMember]:
 def test_calls_and_streams_work(
     older: LocalMember, connect: Callable[..., Any], tmp_path: Path
 ) -> None:
-    client = connect([older.endpoint], timeout=SOON)
+    client = connect([older.endpoint], timeout=WAIT_SECONDS)
     with client.watch("k") as watch, client.lock("l", ttl=10), client.lease(10) as lease:
         written = client.put("k", "v", lease=lease)
-        assert watch.next_event(timeout=SOON).revision == written.revision
+        assert watch.next_event(timeout=WAIT_SECONDS).revision == written.revision
         assert client.txn().when(value("k") == "v").then(delete("k")).commit().succeeded
-        assert watch.next_event(timeout=SOON).type is EventType.DELETE
+        assert watch.next_event(timeout=WAIT_SECONDS).type is EventType.DELETE
         assert client.leases.time_to_live(lease.id).ttl > 0
     assert client.get("k") is None
     assert client.maintenance.snapshot(tmp_path / "copy.db").size_bytes > 0

@@ -10,7 +10,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import LocalMember
 from etcd_pinwheel.server_stub.local.ports import ReservedPorts
-from tests.support.client.intermediaries import SOON, running
+from tests.support.client.intermediaries import WAIT_SECONDS, running
 
 pytestmark = pytest.mark.process
 
@@ -55,9 +55,9 @@ def behind_small_tables(request: pytest.FixtureRequest, server: LocalMember) -> 
 
 
 def test_calls_and_streams_pass(behind_small_tables: str, connect: Callable[..., Any]) -> None:
-    client = connect([behind_small_tables], timeout=SOON)
+    client = connect([behind_small_tables], timeout=WAIT_SECONDS)
     with client.watch("k") as watch:
         for number in range(3):
             client.put("k", f"{number}")
             assert client.get("k").value == f"{number}".encode()
-            assert watch.next_event(timeout=SOON).value == f"{number}".encode()
+            assert watch.next_event(timeout=WAIT_SECONDS).value == f"{number}".encode()

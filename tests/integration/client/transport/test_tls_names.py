@@ -20,7 +20,7 @@ pytestmark = pytest.mark.process
 
 Connect = Callable[..., Any]
 NAMES = ("one.example", "two.example")
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 @pytest.fixture
@@ -29,14 +29,14 @@ def authority(tmp_path: Path) -> Signed:
 
 
 @pytest.fixture
-def pair(make: str, authority: Signed, tmp_path: Path) -> Iterator[list[LocalMember]]:
+def pair(server_kind: str, authority: Signed, tmp_path: Path) -> Iterator[list[LocalMember]]:
     """Two members whose certificates have different DNS names and no IP address."""
     members = []
     try:
         for name in NAMES:
             own = sign(tmp_path, name, authority, dns=name)
             files = (f"--cert-file={own.certificate_file}", f"--key-file={own.key_file}")
-            member = LocalMember(QUICK, *files, binary=BINARIES[make], client_scheme="https")
+            member = LocalMember(QUICK, *files, binary=BINARIES[server_kind], client_scheme="https")
             members.append(member)
             member.start()
         yield members
@@ -58,7 +58,7 @@ def endpoints(pair: list[LocalMember], authority: Signed, *names: str) -> list[E
 def test_a_failover_uses_the_other_members_name(
     policy: str, pair: list[LocalMember], authority: Signed, connect: Connect
 ) -> None:
-    client = connect(endpoints(pair, authority, *NAMES), balancer=policy, timeout=SOON)
+    client = connect(endpoints(pair, authority, *NAMES), balancer=policy, timeout=WAIT_SECONDS)
     for gone, stays in (pair, reversed(pair)):
         gone.kill()
         client.count("k")  # a read, which is retried if it was in flight when the member died
@@ -80,7 +80,7 @@ def test_a_name_is_changed_at_run_time(
     with pytest.raises(NotSent):
         client.put("k", "v")
     client.set_endpoints(endpoints(pair, authority, *NAMES))
-    client.put("k", "v", timeout=SOON)
+    client.put("k", "v", timeout=WAIT_SECONDS)
 
 
 @pytest.mark.parametrize("transport_name", ["http2", "grpcio"])
@@ -90,6 +90,10 @@ def test_an_absolute_name_is_verified_without_its_dot(
     look_up, name = socket.getaddrinfo, f"{NAMES[0]}."
     monkeypatch.setattr(socket, "getaddrinfo", lambda _, *a, **k: look_up("127.0.0.1", *a, **k))
     port = pair[0].endpoint.rpartition(":")[2]
-    settings = {"ca": authority.certificate_file, "transport": transport_name, "timeout": SOON}
+    settings = {
+        "ca": authority.certificate_file,
+        "transport": transport_name,
+        "timeout": WAIT_SECONDS,
+    }
     connect([f"https://{name}:{port}"], **settings).put("k", "v")
     assert connect([pair[0].endpoint], server_name=name, **settings).get("k").text == "v"

@@ -21,7 +21,7 @@ from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
-SOON = 60.0
+WAIT_SECONDS = 60.0
 
 SWITCH_ON = {
     "nothing": "",
@@ -84,7 +84,9 @@ asyncio.run(main())
 def run(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     quiet = "ignore:This process"  # is multi-threaded: Python 3.12 and later warn of its fork
     command = [sys.executable, "-W", quiet, "-c", program, *arguments]
-    return subprocess.run(command, capture_output=True, text=True, timeout=SOON, check=False)
+    return subprocess.run(
+        command, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False
+    )
 
 
 @pytest.mark.parametrize("tracing", ["opentelemetry", "sentry", "the client's own"])
@@ -140,7 +142,7 @@ def test_gunicorn_forks_workers_beside_a_client_in_use(
         try:
             answers = {ask(tmp_path / "socket") for _ in range(6)}
             gunicorn.send_signal(signal.SIGTERM)
-            code = gunicorn.wait(SOON)
+            code = gunicorn.wait(WAIT_SECONDS)
         finally:
             gunicorn.kill()
         log.seek(0)
@@ -154,8 +156,8 @@ def test_gunicorn_forks_workers_beside_a_client_in_use(
 def ask(path: Path) -> bytes:
     """Wait for the server, send a request and return the response body."""
     with socket.socket(socket.AF_UNIX) as connection:
-        eventually(lambda: connection.connect_ex(str(path)) == 0, SOON)
-        connection.settimeout(SOON)
+        eventually(lambda: connection.connect_ex(str(path)) == 0, WAIT_SECONDS)
+        connection.settimeout(WAIT_SECONDS)
         connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
         response = b"".join(iter(lambda: connection.recv(4096), b""))
         return response.partition(b"\r\n\r\n")[2]

@@ -29,7 +29,7 @@ from etcd_pinwheel.client.error_handler.classification import (
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT
-from tests.support.client.scene import reach_now
+from tests.support.client.harness import reach_now
 from tests.support.faults.scripted_server import (
     MAX_STREAM_ID,
     OK,
@@ -56,7 +56,7 @@ Causes = frozenset[Cause]
 NOT_SENT = frozenset({Cause.NOT_SENT})
 BROKEN = frozenset({Cause.BROKEN})
 UNKNOWN = frozenset({Cause.BROKEN, Cause.UNKNOWN_ERROR, Cause.SERVER_CANCELLED})
-SOON = 20.0
+WAIT_SECONDS = 20.0
 AT_ONCE = {"connect_timeout": 0.4, "reconnect_backoff_max": 0.1}
 """Settings for a connection that must fail."""
 PATIENT = {**AT_ONCE, "connect_timeout": 10.0}
@@ -140,7 +140,10 @@ def send_once(client: Any, endpoint: str, timeout: float) -> AttemptError | None
 
 
 def sent_once(
-    endpoint: str, connect: Connect, timeout: float = SOON, settings: dict[str, float] = PATIENT
+    endpoint: str,
+    connect: Connect,
+    timeout: float = WAIT_SECONDS,
+    settings: dict[str, float] = PATIENT,
 ) -> AttemptError:
     error = send_once(connect([endpoint], **settings), endpoint, timeout)
     assert error is not None
@@ -183,7 +186,7 @@ def test_a_socket_that_is_not_there(tmp_path: Any, connect: Connect) -> None:
 def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> None:
     server = serve(Script((answer,)))
     client = connect([server.endpoint], **PATIENT)
-    assert send_once(client, server.endpoint, SOON) is None
+    assert send_once(client, server.endpoint, WAIT_SECONDS) is None
     call = client._caller if isinstance(client, Client) else client._inner._caller
     subchannel = call.channel.pool.current[f"http://{server.endpoint}"]
     put = subchannel.callables[KV_PUT]
@@ -191,7 +194,7 @@ def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> No
 
     def flow() -> Flow[None]:
         subchannel.callables[KV_PUT] = put  # as held by a call that was about to send
-        yield Send(subchannel, KV_PUT, PutRequest(), SOON, None)
+        yield Send(subchannel, KV_PUT, PutRequest(), WAIT_SECONDS, None)
 
     with pytest.raises(AttemptFailed) as caught:
         client._run(flow())
@@ -248,13 +251,13 @@ def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
     client = connect([server.endpoint], **PATIENT)
     errors: list[AttemptError | None] = []
     thread = threading.Thread(
-        target=lambda: errors.append(send_once(client, server.endpoint, SOON))
+        target=lambda: errors.append(send_once(client, server.endpoint, WAIT_SECONDS))
     )
     thread.start()
-    assert server.arrived.wait(SOON)
+    assert server.arrived.wait(WAIT_SECONDS)
     call = client._caller if isinstance(client, Client) else client._inner._caller
     close_connection(client, call.channel.pool.current[f"http://{server.endpoint}"])
-    thread.join(SOON)
+    thread.join(WAIT_SECONDS)
     (error,) = errors
     assert error is not None
     assert error.cause in (Cause.SERVER_CANCELLED, Cause.BROKEN)
@@ -290,7 +293,7 @@ def test_a_deadline_before_there_is_a_connection(
 def test_an_answer(case: str, serve: Any, connect: Connect) -> None:
     server = serve(ANSWERED[case])
     client = connect([server.endpoint], **PATIENT)
-    client.put("k", "v", timeout=SOON)
+    client.put("k", "v", timeout=WAIT_SECONDS)
     assert server.received[KV_PUT.path] in (1, 2)
 
 
@@ -323,7 +326,7 @@ def test_no_policy_applies_a_write_twice(
     script = UNREACHED.get(case) or NOT_PROCESSED.get(case) or RECEIVED[case][0]
     server = serve(script)
     settings = AT_ONCE if case in UNREACHED else PATIENT
-    timeout = 0.3 if case in UNREACHED else TIME_TO_SEND if case in NOT_PROCESSED else SOON
+    timeout = 0.3 if case in UNREACHED else TIME_TO_SEND if case in NOT_PROCESSED else WAIT_SECONDS
     with (
         Client([server.endpoint], balancer=policy, **settings) as client,
         pytest.raises(CallError) as caught,

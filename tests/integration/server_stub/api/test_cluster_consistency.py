@@ -24,7 +24,7 @@ from etcd_pinwheel.protos.errors import (
 )
 from etcd_pinwheel.protos.rpc import Rpc
 from etcd_pinwheel.server_stub.api.call import Call
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS, Served
 from tests.support.server_stub.inprocess.simulated import (
     ServedCluster,
 )
@@ -56,7 +56,7 @@ async def call(
 
 async def outcome(task: asyncio.Task[Any]) -> Any:
     """Return the result of a call, or its refusal."""
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         try:
             return await task
         except Refused as refused:
@@ -149,7 +149,7 @@ async def test_a_write_waits_for_a_leader(cluster: ServedCluster) -> None:
     await asyncio.wait([writing], timeout=0.2)
     assert not writing.done()
     cluster.heal(lonely)
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         await writing
     assert await value(cluster.leader) == b"v"
 
@@ -407,7 +407,7 @@ async def test_a_learner_with_linearizable_reads_is_up_to_date(cluster: ServedCl
     assert not reading.done()
     assert await value(learner, serializable=True) == b"9"
     cluster.heal(learner)
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert await reading == b"new"
 
 
@@ -419,7 +419,7 @@ async def test_of_two_members_removed_at_once_one_stays(cluster: ServedCluster) 
     leader = await cluster.settled()
     ids = [served.member.id for served in (*cluster.followers, leader)]
     removals = [call(leader, rpcs.CLUSTER_MEMBER_REMOVE, {}, ID=each) for each in ids]
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert await asyncio.gather(*removals) == [None, NOT_ENOUGH_STARTED]
     await leader.put(b"k", b"v")
     await leader.restart()

@@ -12,7 +12,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-PATIENCE_SECONDS = 60.0
+WAIT_SECONDS = 60.0
 """A generous timeout, which only failing tests reach."""
 PROMPT = ("--learner-promote-healthy=1s",)
 
@@ -66,7 +66,7 @@ def test_learner_auto_promote() -> None:
     with LocalCluster(*flags, size=1) as cluster, Client(cluster[0].endpoint) as etcd:
         began = time.monotonic()
         learner = cluster.add_learner()
-        eventually(lambda: voters(etcd) == {"m1", "m2"}, PATIENCE_SECONDS)
+        eventually(lambda: voters(etcd) == {"m1", "m2"}, WAIT_SECONDS)
         assert time.monotonic() - began >= 1.0
         cluster.add_learner(start=False)  # a learner that never starts is not promoted
         time.sleep(2.0)
@@ -86,15 +86,15 @@ def test_standby_failover_replaces_a_dead_voter() -> None:
             time.sleep(3.0)
             assert learners(etcd) == {standby.name}, "no voter is dead"
             dead.kill()
-            eventually(lambda: learners(etcd) == {dead.name}, PATIENCE_SECONDS)
+            eventually(lambda: learners(etcd) == {dead.name}, WAIT_SECONDS)
             assert voters(etcd) == {member.name for member in cluster} - {dead.name}
         second = next(each for each in cluster if each not in (dead, leader, standby))
         second.kill()
-        with Client(standby.endpoint, timeout=PATIENCE_SECONDS) as etcd:
+        with Client(standby.endpoint, timeout=WAIT_SECONDS) as etcd:
             etcd.put("still", "there")
             dead.launch()  # ready when it has learned that it is a learner now
             dead.wait_until_ready()
-            eventually(lambda: learners(etcd) == {second.name}, PATIENCE_SECONDS)
+            eventually(lambda: learners(etcd) == {second.name}, WAIT_SECONDS)
             assert dead.name in voters(etcd), "it was the next in reserve"
 
 
@@ -111,7 +111,7 @@ def test_standby_failover_needs_a_quorum() -> None:
         assert standby.status().is_learner
         assert leader.is_alive
         dead.start()
-        with Client(leader.endpoint, timeout=PATIENCE_SECONDS) as etcd:
+        with Client(leader.endpoint, timeout=WAIT_SECONDS) as etcd:
             assert learners(etcd) == {standby.name}, "nothing had been proposed either"
 
 
@@ -155,20 +155,20 @@ def test_voters_that_hang_are_replaced() -> None:
         for hangs in (follower(cluster), cluster.wait_for_leader()):
             hangs.pause()
             leader = cluster.wait_for_leader(other_than=hangs)
-            with Client(leader.endpoint, timeout=PATIENCE_SECONDS) as etcd:
+            with Client(leader.endpoint, timeout=WAIT_SECONDS) as etcd:
                 until_only_learner(etcd, hangs)
-                term = leader.status(PATIENCE_SECONDS).term
+                term = leader.status(WAIT_SECONDS).term
                 hangs.resume()
                 until_learned(hangs)
                 time.sleep(4.5)  # more than an election timeout
-                assert leader.status(PATIENCE_SECONDS).term == term
+                assert leader.status(WAIT_SECONDS).term == term
                 assert len(voters(etcd)) == 3
 
 
 def until_only_learner(etcd: Client, member: AnyMember) -> None:
-    eventually(lambda: learners(etcd) == {member.name}, PATIENCE_SECONDS)
+    eventually(lambda: learners(etcd) == {member.name}, WAIT_SECONDS)
 
 
 def until_learned(member: AnyMember) -> None:
     """Wait until a member knows that it is a learner."""
-    eventually(lambda: member.status(PATIENCE_SECONDS).is_learner, PATIENCE_SECONDS)
+    eventually(lambda: member.status(WAIT_SECONDS).is_learner, WAIT_SECONDS)

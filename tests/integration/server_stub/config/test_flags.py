@@ -49,5 +49,7 @@ def test_every_flag_of_a_real_etcd_is_known() -> None:
 def test_the_feature_gates_are_those_of_a_real_etcd() -> None:
     text = subprocess.run([ETCD, "--help"], capture_output=True, text=True).stdout
     told = re.findall(r"(\w+)=true\|false \((\w+) - default=(\w+)\)", text)
-    ours = [(name, gate.stage.upper(), str(gate.default).lower()) for name, gate in GATES.items()]
-    assert ours == told
+    bundled = [
+        (name, gate.stage.upper(), str(gate.default).lower()) for name, gate in GATES.items()
+    ]
+    assert bundled == told

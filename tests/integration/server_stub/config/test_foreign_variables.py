@@ -22,7 +22,7 @@ OF_A_SERVICE = {
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("binary", [None, ETCD], ids=["ours", "etcd"])
+@pytest.mark.parametrize("binary", [None, ETCD], ids=["bundled", "etcd"])
 def test_the_variables_of_a_service_are_reported_and_ignored(binary: Path | None) -> None:
     with LocalMember(binary=binary, environment=OF_A_SERVICE) as member:
         assert all(name in member.output for name in OF_A_SERVICE)

@@ -31,7 +31,7 @@ def doze():
 
 {body}
 """
-PATIENCE_SECONDS = 20.0
+WAIT_SECONDS = 20.0
 
 
 def assert_nothing_is_left(started: list[list[str]]) -> None:
@@ -44,7 +44,7 @@ def assert_nothing_is_left(started: list[list[str]]) -> None:
             if (int(pid) and psutil.pid_exists(int(pid))) or Path(directory).exists()
         ]
 
-    eventually(lambda: not leftovers(), PATIENCE_SECONDS, message=leftovers)
+    eventually(lambda: not leftovers(), WAIT_SECONDS, message=leftovers)
 
 
 @pytest.mark.parametrize("options", ["size=2", "size=2, processes=True, partitions=True"])
@@ -59,7 +59,7 @@ def test_nothing_is_left_behind(body: str, options: str) -> None:
         assert len(started) == 2
         if body is WITH:
             running.send_signal(signal.SIGINT)
-        _, errors = running.communicate(timeout=PATIENCE_SECONDS)
+        _, errors = running.communicate(timeout=WAIT_SECONDS)
     assert "KeyboardInterrupt" in errors if body is WITH else errors == ""
     for _, directory in started:
         assert not Path(directory).exists()
@@ -75,6 +75,6 @@ def test_a_killed_program_leaves_no_process(killed_by: signal.Signals) -> None:
         assert running.stdout is not None
         started = [line.split() for line in iter(running.stdout.readline, "started\n")]
         running.send_signal(killed_by)
-        assert running.wait(PATIENCE_SECONDS) == -killed_by
+        assert running.wait(WAIT_SECONDS) == -killed_by
     assert len(started) == 2
     assert_nothing_is_left(started)

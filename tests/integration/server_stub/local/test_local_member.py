@@ -44,7 +44,7 @@ def put_with_retries(endpoint: str) -> int:
     return eventually(lambda: put(endpoint), 60, ignoring=grpc.RpcError)
 
 
-@pytest.fixture(params=["ours", "etcd"])
+@pytest.fixture(params=["bundled", "etcd"])
 def binary(request: pytest.FixtureRequest) -> Path | None:
     return ETCD if request.param == "etcd" else None
 

@@ -52,9 +52,9 @@ async def test_one_write_per_turn_of_the_loop(pair):
 
 
 @pytest.mark.parametrize("kind", [raftpb.MsgApp, raftpb.MsgProp])
-async def test_blocked_entries_are_bounded_and_delay_no_heartbeat(make, kind):
+async def test_blocked_entries_are_bounded_and_delay_no_heartbeat(new_member, kind):
     limits = PeerLimits(max_queued_bytes=4 << 20, max_write_bytes=64 << 10, silent_ticks=1000)
-    a, b = await joined(await make(A, limits=limits), await make(B, limits=limits))
+    a, b = await joined(await new_member(A, limits=limits), await new_member(B, limits=limits))
     reading = b.readers(A)[APPENDS]._transport
     reading.pause_reading()  # the kernel's buffers fill, then ours
     for index in range(64):
@@ -72,8 +72,10 @@ async def test_blocked_entries_are_bounded_and_delay_no_heartbeat(make, kind):
     assert len(got) == taken < 64
 
 
-async def test_messages_above_the_limit_are_dropped_and_reported(make):
-    a, b = await joined(await make(A, limits=PeerLimits(max_queued_messages=10)), await make(B))
+async def test_messages_above_the_limit_are_dropped_and_reported(new_member):
+    a, b = await joined(
+        await new_member(A, limits=PeerLimits(max_queued_messages=10)), await new_member(B)
+    )
     a.peers.send([heartbeat(A, B, commit=index) for index in range(15)])
     assert a.receiver.lost == [], "not within the call"
     assert [each.commit for each in await arrived(b, 10)] == list(range(10))
@@ -81,17 +83,19 @@ async def test_messages_above_the_limit_are_dropped_and_reported(make):
     assert a.peers.traffic[B].dropped_messages == 5
 
 
-async def test_a_message_that_is_too_large_ends_its_stream(make, caplog):
-    a, b = await joined(await make(A), await make(B, limits=PeerLimits(max_frame_bytes=1 << 20)))
+async def test_a_message_that_is_too_large_ends_its_stream(new_member, caplog):
+    a, b = await joined(
+        await new_member(A), await new_member(B, limits=PeerLimits(max_frame_bytes=1 << 20))
+    )
     a.peers.send([append(A, B, entries(1, size=2 << 20))])
     await a.receiver.until(lambda: a.receiver.lost)
     assert b.peers.traffic[A].receive_failures == 1
     assert "same --max-request-bytes" in str([vars(each).get("error") for each in caplog.records])
 
 
-async def test_a_member_that_does_not_know_the_sender_yet_gets_messages_and_answers(make):
+async def test_a_member_that_does_not_know_the_sender_yet_gets_messages_and_answers(new_member):
     """B has not applied the addition of A, which may be the leader."""
-    a, b = await make(A), await make(B)
+    a, b = await new_member(A), await new_member(B)
     a.know(b)
     await eventually_async(lambda: a.peers.traffic[B].connection_failures >= 2)
     a.peers.send([heartbeat(A, B), append(A, B, entries(3))])
@@ -102,8 +106,8 @@ async def test_a_member_that_does_not_know_the_sender_yet_gets_messages_and_answ
     await joined(a, b)
 
 
-async def test_nothing_is_kept_of_a_stranger_that_is_silent(make):
-    a, b = await make(A), await make(B, **NEVER_TICKS)
+async def test_nothing_is_kept_of_a_stranger_that_is_silent(new_member):
+    a, b = await new_member(A), await new_member(B, **NEVER_TICKS)
     a.know(b)
     a.peers.send([heartbeat(A, B)])
     await arrived(b, 1)
@@ -113,9 +117,9 @@ async def test_nothing_is_kept_of_a_stranger_that_is_silent(make):
     assert b.peers._peers == b.peers.traffic == {}
 
 
-async def test_a_member_that_is_not_found_takes_part_all_the_same(make):
+async def test_a_member_that_is_not_found_takes_part_all_the_same(new_member):
     """It was given URLs where it does not listen."""
-    a, b = await make(A), await make(B)
+    a, b = await new_member(A), await new_member(B)
     a.url = NOWHERE
     a.know(b)
     b.know(a)
@@ -127,8 +131,8 @@ async def test_a_member_that_is_not_found_takes_part_all_the_same(make):
     assert b.peers.connected_since(A) is not None
 
 
-async def test_single_messages_are_bounded_and_dropped_when_one_fails(make):
-    a = await make(A, limits=PeerLimits(max_posted_messages=10))
+async def test_single_messages_are_bounded_and_dropped_when_one_fails(new_member):
+    a = await new_member(A, limits=PeerLimits(max_posted_messages=10))
     a.peers.set_members({B: [NOWHERE]})
     a.peers.send([heartbeat(A, B)] * 15)
     assert a.peers.traffic[B].dropped_messages == 5
@@ -149,8 +153,8 @@ async def test_no_queue_for_a_member_that_is_down(pair):
     await a.receiver.until(lambda: 0xDEAD in a.receiver.lost)
 
 
-async def test_lost_streams_are_opened_again(make, proxy):
-    a, b = await make(A), await make(B)
+async def test_lost_streams_are_opened_again(new_member, proxy):
+    a, b = await new_member(A), await new_member(B)
     before = proxy(a)
     await joined(a, b)
     for _ in range(3):
@@ -166,9 +170,9 @@ async def test_lost_streams_are_opened_again(make, proxy):
 
 
 @pytest.mark.timing
-async def test_a_silent_member_is_lost_and_an_idle_one_is_not(make, proxy):
+async def test_a_silent_member_is_lost_and_an_idle_one_is_not(new_member, proxy):
     options = {"limits": PeerLimits(connect_seconds=0.5), "election_timeout_seconds": 0}
-    a, b = await make(A, **options), await make(B, **options)
+    a, b = await new_member(A, **options), await new_member(B, **options)
     proxies = proxy(a), proxy(b)
     await joined(a, b)
     since, received = a.peers.connected_since(B), a.peers.traffic[B].received_bytes
@@ -184,8 +188,8 @@ async def test_a_silent_member_is_lost_and_an_idle_one_is_not(make, proxy):
 
 
 @pytest.mark.parametrize(("server", "ticks"), [("etcd-pinwheel", 7), ("", 11)])
-async def test_an_etcd_may_be_silent_for_five_seconds(make, server, ticks):
-    a = await make(A)
+async def test_an_etcd_may_be_silent_for_five_seconds(new_member, server, ticks):
+    a = await new_member(A)
     a.peers._ticking.cancel()
     head = f"HTTP/1.0 200 OK\r\nX-Etcd-Cluster-ID: c1\r\nServer: {server}\r\n\r\n".encode()
     async with answering(lambda _: head, stays=True) as url:
@@ -197,8 +201,8 @@ async def test_an_etcd_may_be_silent_for_five_seconds(make, server, ticks):
         assert not a.readers(B)[MESSAGES].is_open
 
 
-async def test_urls_change(make, proxy):
-    a, b = await make(A), await make(B)
+async def test_urls_change(new_member, proxy):
+    a, b = await new_member(A), await new_member(B)
     b.know(a)
     a.peers.set_members({B: [NOWHERE, b.url]})  # all are tried
     await eventually_async(lambda: all(a.readers(B).values()))
@@ -224,10 +228,10 @@ async def test_a_member_that_leaves_the_cluster_is_told_so(pair):
     assert a.receiver.lost == a.receiver.messages == []
 
 
-async def test_members_that_start_one_by_one_connect_at_once(make):
+async def test_members_that_start_one_by_one_connect_at_once(new_member):
     """The last to start calls the others, and they call it without a pause."""
     limits = PeerLimits(min_backoff_seconds=1000, max_backoff_seconds=1000)
-    a, b = await make(A, limits=limits), await make(B, limits=limits)
+    a, b = await new_member(A, limits=limits), await new_member(B, limits=limits)
     b.peers._listener.close()  # not yet up
     a.know(b)
     await eventually_async(lambda: a.peers.traffic[B].connection_failures == 2)
@@ -235,12 +239,12 @@ async def test_members_that_start_one_by_one_connect_at_once(make):
     await joined(a, b)
 
 
-async def test_a_restarted_member_replaces_its_old_streams(pair, make):
+async def test_a_restarted_member_replaces_its_old_streams(pair, new_member):
     a, b = pair
     older = [each.connection for each in a.writers(B).values()]
     for reader in b.peers._peers[A]._readers.values():
         reader._task.cancel()  # as in a power failure, no connection is closed
-    other = await make(B)
+    other = await new_member(B)
     other.know(a)
     await asyncio.gather(*(each.wait_closed() for each in older))
     a.peers.send([heartbeat(A, B)])
@@ -255,9 +259,9 @@ async def test_close_sends_queued_messages(pair):
     assert a.receiver.lost == []
 
 
-async def test_members_talk_over_unix_sockets(make, tmp_path, monkeypatch):
+async def test_members_talk_over_unix_sockets(new_member, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    a, b = await make(A), await make(B)
+    a, b = await new_member(A), await new_member(B)
     a.url, b.url = "unix://a:1", f"unix://{tmp_path}/b.sock"
     for each in (a, b):
         await each.peers.listen([each.url])

@@ -73,18 +73,18 @@ async def test_renewals_share_requests_and_those_that_wait_hold_up_no_other(pair
     [(b"{}", 77), (b'{"anew": true, "exact": true}', 77), (b'{"anew": true}', 78)],
     ids=["etcd", "bundled", "legacy"],
 )
-async def test_only_a_legacy_member_gets_the_legacy_hash(make, body, expected):
+async def test_only_a_legacy_member_gets_the_legacy_hash(new_member, body, expected):
     async def hash_kv(revision, *, recompute):
         return KVHash(77, -1, revision, 12, legacy_hash=78)
 
-    a = await make(A)
+    a = await new_member(A)
     a.receiver.hash_kv = hash_kv
     _, response = await by_hand(a, request("GET /members/hashkv", body=body))
     assert json.loads(response)["hash"] == expected
 
 
-async def test_an_etcd_asks_in_its_own_way(make):
-    a = await make(A)
+async def test_an_etcd_asks_in_its_own_way(new_member):
+    a = await new_member(A)
     versions = {"etcdserver": "3.7.4", "etcdcluster": "3.6.0", "storage": "3.6.0"}
     assert json.loads((await by_hand(a, request("GET /version")))[1]) == versions
     probed = json.loads((await by_hand(a, request("GET /raft/probing")))[1])
@@ -130,8 +130,8 @@ async def test_a_question_that_times_out_ends_on_the_other_side(pair):
     await eventually_async(lambda: not hanging.open)
 
 
-async def test_questions_end_when_the_member_is_lost(make):
-    a, b = await joined(await make(A, limits=PeerLimits(max_calls=2)), await make(B))
+async def test_questions_end_when_the_member_is_lost(new_member):
+    a, b = await joined(await new_member(A, limits=PeerLimits(max_calls=2)), await new_member(B))
     hanging = b.receiver.answering = Hanging()
     asked = [asyncio.create_task(a.peers.ask(B).renew_lease(1, 1000)) for _ in range(4)]
     await eventually_async(lambda: hanging.open == 2)
@@ -145,8 +145,8 @@ async def test_questions_end_when_the_member_is_lost(make):
         a.peers.ask(C)
 
 
-async def test_too_many_questions_are_refused_and_raft_is_not(make):
-    a, b = await make(A), await make(B, limits=PeerLimits(max_callers=4))
+async def test_too_many_questions_are_refused_and_raft_is_not(new_member):
+    a, b = await new_member(A), await new_member(B, limits=PeerLimits(max_callers=4))
     hanging = b.receiver.answering = Hanging()
     asked = [asyncio.create_task(by_hand(b, request("POST /leases"))) for _ in range(4)]
     await eventually_async(lambda: hanging.open == 4)

@@ -35,8 +35,8 @@ def posted(message, **changes):
     return request("POST /raft", of_etcd(**changes), b"".join(Encoder().encode(message)))
 
 
-async def still_works(a, make):
-    _, c = await joined(a, await make(C))
+async def still_works(a, new_member):
+    _, c = await joined(a, await new_member(C))
     c.peers.send([heartbeat(C, A)])
     await a.receiver.until(lambda: a.receiver.messages == [heartbeat(C, A)])
 
@@ -56,8 +56,8 @@ async def still_works(a, make):
     ],
     ids=["gRPC", "TLS", "random", "long head", "long body", "earlier version"],
 )
-async def test_other_protocols_are_refused_at_once(make, garbage, text, caplog):
-    a = await make(A)
+async def test_other_protocols_are_refused_at_once(new_member, garbage, text, caplog):
+    a = await new_member(A)
     for _ in range(5):
         async with calling(a) as (reader, writer):
             writer.write(garbage)
@@ -65,7 +65,7 @@ async def test_other_protocols_are_refused_at_once(make, garbage, text, caplog):
     (line,) = warnings(caplog)
     assert "rejected connection on peer endpoint: " in line
     assert text in line
-    await still_works(a, make)
+    await still_works(a, new_member)
 
 
 @pytest.mark.parametrize(
@@ -96,9 +96,9 @@ async def test_other_protocols_are_refused_at_once(make, garbage, text, caplog):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-async def test_wrong_requests_are_answered_and_refused(make, asked, status, text, caplog):
+async def test_wrong_requests_are_answered_and_refused(new_member, asked, status, text, caplog):
     """Never with 403, for which an etcd stops."""
-    a = await make(A)
+    a = await new_member(A)
     a.receiver.removed_ids.add(0xDEAD)
     a.peers.set_members({B: []})
     for _ in range(3):
@@ -118,26 +118,26 @@ async def test_wrong_requests_are_answered_and_refused(make, asked, status, text
     ],
     ids=["a new member", "a page", "a stream", "an id", "a check of the port"],
 )
-async def test_what_may_be_normal_is_not_logged(make, asked, text, caplog):
-    a = await make(A)
+async def test_what_may_be_normal_is_not_logged(new_member, asked, text, caplog):
+    a = await new_member(A)
     if asked:
         assert await by_hand(a, asked) == (404, text)
     async with calling(a):
         pass
-    await still_works(a, make)
+    await still_works(a, new_member)
     assert warnings(caplog) == []
 
 
 @pytest.mark.parametrize("sent", [b"GET /ver", request("POST /leases", body=b"abc")[:-1]])
-async def test_a_slow_caller_is_disconnected(make, sent):
-    a = await make(A, limits=PeerLimits(handshake_seconds=0.05, stalled_seconds=0.05))
+async def test_a_slow_caller_is_disconnected(new_member, sent):
+    a = await new_member(A, limits=PeerLimits(handshake_seconds=0.05, stalled_seconds=0.05))
     async with calling(a) as (reader, writer):
         writer.write(sent)
         assert await ended(reader) == b""
 
 
-async def test_the_limit_of_connections_without_a_request(make):
-    a = await make(A, limits=PeerLimits(max_pending=3))
+async def test_the_limit_of_connections_without_a_request(new_member):
+    a = await new_member(A, limits=PeerLimits(max_pending=3))
     async with AsyncExitStack() as stack:
         streams = [await stack.enter_async_context(calling(a)) for _ in range(8)]
         for reader, _ in streams[:5]:
@@ -146,8 +146,8 @@ async def test_the_limit_of_connections_without_a_request(make):
         assert (await ended(streams[-1][0])).startswith(b"HTTP/1.1 200")
 
 
-async def test_a_caller_that_waits_for_an_answer_does_not_fill_the_memory(make):
-    a = await make(A)
+async def test_a_caller_that_waits_for_an_answer_does_not_fill_the_memory(new_member):
+    a = await new_member(A)
     a.receiver.answering = asyncio.Event().wait
     async with calling(a) as (_, writer):
         writer.write(request("POST /leases", {"Connection": "keep-alive"}) + bytes(64 << 20))
@@ -158,17 +158,17 @@ async def test_a_caller_that_waits_for_an_answer_does_not_fill_the_memory(make):
         assert len(connection._http.trailing_data[0]) <= 1 << 20
 
 
-async def test_the_limit_of_unknown_members(make):
+async def test_the_limit_of_unknown_members(new_member):
     """Some are served, because their addition may not be applied here yet."""
-    a = await make(A, limits=PeerLimits(max_unknown_members=2))
+    a = await new_member(A, limits=PeerLimits(max_unknown_members=2))
     senders = (0x21, 0x22, 0x23, 0x21)
     found = [await by_hand(a, posted(heartbeat(each, A), sender=each)) for each in senders]
     assert [status for status, _ in found] == [204, 204, 503, 204]
 
 
 @pytest.mark.parametrize("seed", range(3))
-async def test_a_member_survives_damaged_requests(make, seed, caplog):
-    a, rng = await make(A, limits=PeerLimits(rejection_delay_seconds=0)), random.Random(seed)
+async def test_a_member_survives_damaged_requests(new_member, seed, caplog):
+    a, rng = await new_member(A, limits=PeerLimits(rejection_delay_seconds=0)), random.Random(seed)
     whole = b"".join(Encoder().encode(snapshot(B, A)))
     good = [
         posted(heartbeat(B, A)),
@@ -190,7 +190,7 @@ async def test_a_member_survives_damaged_requests(make, seed, caplog):
     assert [each for each in caplog.records if each.levelname == "ERROR"] == []
     a.receiver.messages.clear()
     a.peers._context.limits = PeerLimits(max_unknown_members=1000)
-    await still_works(a, make)
+    await still_works(a, new_member)
 
 
 def http(status, cluster="c1", text=""):
@@ -208,8 +208,8 @@ def http(status, cluster="c1", text=""):
         (http(412, text="to field mismatch\n"), "unexpected response: 412 to field mismatch"),
     ],
 )
-async def test_another_server_at_a_members_port(make, answer, text, caplog):
-    a = await make(A)
+async def test_another_server_at_a_members_port(new_member, answer, text, caplog):
+    a = await new_member(A)
     async with answering(lambda _: answer) as url:
         a.peers.set_members({B: [url]})
         await eventually_async(lambda: a.peers.traffic[B].connection_failures >= 6)
@@ -219,8 +219,8 @@ async def test_another_server_at_a_members_port(make, answer, text, caplog):
     assert a.receiver.removed_calls == 0
 
 
-async def test_a_member_of_an_earlier_version_that_is_called_is_named(make, caplog):
-    a = await make(A)
+async def test_a_member_of_an_earlier_version_that_is_called_is_named(new_member, caplog):
+    a = await new_member(A)
     async with answering(lambda data: FORMER_GREETING * data.startswith(b"PINWHEEL")) as url:
         a.peers.set_members({B: [url]})
         await eventually_async(
@@ -230,8 +230,8 @@ async def test_a_member_of_an_earlier_version_that_is_called_is_named(make, capl
             await fetch_cluster([url], None, 20)
 
 
-async def test_a_member_of_this_version_is_not_taken_for_an_earlier_one(make, caplog):
+async def test_a_member_of_this_version_is_not_taken_for_an_earlier_one(new_member, caplog):
     """As when a proxy has closed the first connection, just before the member started."""
-    a, b = await make(A), await make(B)
+    a, b = await new_member(A), await new_member(B)
     assert not await a.peers._context.dialer._speaks_legacy_protocol(b.url)
     assert warnings(caplog) == []

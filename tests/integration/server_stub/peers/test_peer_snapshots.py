@@ -74,8 +74,8 @@ async def test_a_snapshot_arrives_complete(pair, database, size):
 
 
 @pytest.mark.timing
-async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(make, small_database):
-    a, b = await joined(await make(A, limits=QUICK), await make(B))
+async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(new_member, small_database):
+    a, b = await joined(await new_member(A, limits=QUICK), await new_member(B))
     held = Held(b)
     sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
     await eventually_async(lambda: held.waiting)
@@ -89,8 +89,8 @@ async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(make, small_da
 
 
 @pytest.mark.timing
-async def test_a_receiver_that_falls_silent_is_given_up(make, proxy, small_database):
-    a, b = await make(A, limits=QUICK, election_timeout_seconds=0), await make(B)
+async def test_a_receiver_that_falls_silent_is_given_up(new_member, proxy, small_database):
+    a, b = await new_member(A, limits=QUICK, election_timeout_seconds=0), await new_member(B)
     proxies, held = (proxy(a), proxy(b)), Held(b)
     await joined(a, b)
     sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
@@ -100,9 +100,9 @@ async def test_a_receiver_that_falls_silent_is_given_up(make, proxy, small_datab
     assert await sending is False
 
 
-async def test_a_refusal_is_held_back_and_says_why(make, small_database, caplog):
+async def test_a_refusal_is_held_back_and_says_why(new_member, small_database, caplog):
     a, b = await joined(
-        await make(A), await make(B, limits=PeerLimits(rejection_delay_seconds=1000))
+        await new_member(A), await new_member(B, limits=PeerLimits(rejection_delay_seconds=1000))
     )
 
     async def fail(*_):
@@ -133,9 +133,9 @@ async def test_a_snapshot_that_cannot_be_sent_or_stored(pair, database):
 
 
 @pytest.mark.parametrize("fault", ["cut", "stall", "shrink", "change"])
-async def test_an_interrupted_transfer(make, proxy, database, monkeypatch, fault):
+async def test_an_interrupted_transfer(new_member, proxy, database, monkeypatch, fault):
     limits = replace(QUICK, stalled_seconds=4)  # also applies to the transfer that must succeed
-    a, b = await make(A, limits=limits), await make(B, limits=limits)
+    a, b = await new_member(A, limits=limits), await new_member(B, limits=limits)
     before = proxy(b)
     await joined(a, b)
     faults = {
@@ -178,8 +178,8 @@ def upload(message, data=b"data"):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-async def test_snapshots_of_etcd(make, asked, reason):
-    a = await make(A)
+async def test_snapshots_of_etcd(new_member, asked, reason):
+    a = await new_member(A)
     status, text = await by_hand(a, asked)
     assert status == 400
     assert reason in text
@@ -187,9 +187,13 @@ async def test_snapshots_of_etcd(make, asked, reason):
     assert [contents for _, _, contents in a.receiver.snapshots] == [b"data"]
 
 
-async def test_concurrent_transfers_are_limited(make, database):
+async def test_concurrent_transfers_are_limited(new_member, database):
     limits = PeerLimits(max_snapshots=2, rejection_delay_seconds=0)
-    a, b, c = await make(A, limits=limits), await make(B, limits=limits), await make(C)
+    a, b, c = (
+        await new_member(A, limits=limits),
+        await new_member(B, limits=limits),
+        await new_member(C),
+    )
     a.know(b, c)
     c.know(b)
     held = Held(b)
@@ -220,8 +224,8 @@ async def test_a_receiver_that_closes_leaves_nothing(pair, database):
     assert (await sending, files(b)) == (False, [])
 
 
-async def test_what_an_earlier_process_has_left_is_deleted(make, tmp_path):
+async def test_what_an_earlier_process_has_left_is_deleted(new_member, tmp_path):
     (tmp_path / "b" / "tmp1.snap.db.partial").mkdir(parents=True)
     for name in ("tmp1.snap.db.partial/bbolt", "01.snap.db.partial", "02.snap.db"):
         (tmp_path / "b" / name).write_text("data")
-    assert files(await make(B)) == ["02.snap.db"]
+    assert files(await new_member(B)) == ["02.snap.db"]

@@ -16,7 +16,7 @@ from etcd_pinwheel.server_stub.storage.backend import BackendError, LmdbBackend
 from etcd_pinwheel.server_stub.storage.large_entries import LargeEntries
 from etcd_pinwheel.server_stub.storage.snapshot import SnapshotFiles
 from etcd_pinwheel.server_stub.storage.wal import Wal
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Stream
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS, Stream
 from tests.support.server_stub.inprocess.simulated import (
     SHORT_LOG,
     ServedCluster,
@@ -46,7 +46,7 @@ async def test_any_member_takes_writes_and_all_read_them(cluster: ServedCluster)
 
 
 async def test_many_writers_at_once(cluster: ServedCluster) -> None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         revisions = await asyncio.gather(
             *(cluster.all[n % 3].put(b"k%d" % n, b"v" * 100) for n in range(600))
         )
@@ -250,10 +250,10 @@ async def test_a_watch_goes_on_through_an_installed_state(cluster: ServedCluster
 async def test_leadership_is_transferred_to_the_requested_voter(cluster: ServedCluster) -> None:
     leader = await cluster.settled()
     target = cluster.followers[0]
-    await leader.run(leader.member.leader_transfer.transfer(target.member.id, PATIENCE_SECONDS))
+    await leader.run(leader.member.leader_transfer.transfer(target.member.id, WAIT_SECONDS))
     assert await cluster.settled() == target
     with pytest.raises(Refused) as caught:
-        await target.run(target.member.leader_transfer.transfer(77, PATIENCE_SECONDS))
+        await target.run(target.member.leader_transfer.transfer(77, WAIT_SECONDS))
     assert caught.value.refusal is BAD_LEADER_TRANSFEREE
 
 
@@ -261,14 +261,12 @@ async def test_writes_go_on_during_leader_transfers(cluster: ServedCluster) -> N
     async def write(served: ServedMember, count: int) -> list[int]:
         return [await served.put(b"k") for _ in range(count)]
 
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         writers = [asyncio.create_task(write(served, 100)) for served in cluster.all]
         for _ in range(3):
             leader = await cluster.settled()
             target = cluster.followers[0]
-            await leader.run(
-                leader.member.leader_transfer.transfer(target.member.id, PATIENCE_SECONDS)
-            )
+            await leader.run(leader.member.leader_transfer.transfer(target.member.id, WAIT_SECONDS))
         revisions = [each for writer in writers for each in await writer]
     assert len(revisions) == len(set(revisions)) == 300
 

@@ -10,13 +10,13 @@ from etcd_pinwheel.server_stub.local import LocalCluster, LocalMemberError
 from tests.support.faults.bad_disk import change_a_value
 from tests.support.waiting import eventually, wait_for_output
 
-PATIENCE_SECONDS = 30.0
+WAIT_SECONDS = 30.0
 
 
 @pytest.mark.process
 def test_a_member_with_another_store_does_not_start() -> None:
     with LocalCluster("--initial-corrupt-check", size=3, processes=True) as cluster:
-        with Client(cluster.endpoints, timeout=PATIENCE_SECONDS) as etcd:
+        with Client(cluster.endpoints, timeout=WAIT_SECONDS) as etcd:
             etcd.put("balance", "100")
         member = cluster[2]
         member.stop()
@@ -31,17 +31,17 @@ def test_a_member_with_another_store_does_not_start() -> None:
 def test_a_running_member_with_another_store_is_named_by_an_alarm() -> None:
     with (
         LocalCluster("--corrupt-check-time=200ms", size=3, processes=True) as cluster,
-        Client(cluster.endpoints, timeout=PATIENCE_SECONDS) as etcd,
+        Client(cluster.endpoints, timeout=WAIT_SECONDS) as etcd,
     ):
         etcd.put("balance", "100")
         member = next(each for each in cluster if each is not cluster.wait_for_leader())
-        with Client(member.endpoint, timeout=PATIENCE_SECONDS) as there:
+        with Client(member.endpoint, timeout=WAIT_SECONDS) as there:
             there.get("balance")  # waits until this member has applied the put
         member.stop()
         change_a_value(member)
         member.restart()
-        alarms = eventually(etcd.maintenance.alarms, PATIENCE_SECONDS)
-        wrong = member.status(PATIENCE_SECONDS).member_id
+        alarms = eventually(etcd.maintenance.alarms, WAIT_SECONDS)
+        wrong = member.status(WAIT_SECONDS).member_id
         assert [(each.type, each.member_id) for each in alarms] == [(AlarmType.CORRUPT, wrong)]
         with pytest.raises(RefusedCall, match="corrupt"):
             etcd.put("balance", "200")

@@ -4,6 +4,7 @@ import pytest
 
 from etcd_pinwheel import TimedOut
 from tests.support.faults.kinds import KILL, PARTITION, PAUSE
+from tests.support.faults.live_cluster import PINNED
 from tests.support.faults.simulated import (
     PROMPT,
     assign_role,
@@ -18,7 +19,6 @@ from tests.support.faults.simulated import (
     view_of,
     warm,
 )
-from tests.support.faults.staging import PINNED
 
 pytestmark = simulated
 

@@ -8,8 +8,8 @@ import pytest
 from etcd_pinwheel import ConnectionLost, TimedOut
 from etcd_pinwheel.client.streams.server_stream import MIN_BEGIN_SECONDS
 from tests.support.faults.kinds import BLACK_HOLE, KILL, PAUSE, SILENT_FAULTS
+from tests.support.faults.live_cluster import PINNED
 from tests.support.faults.simulated import PROMPT, inject, pinned, simulated, warm
-from tests.support.faults.staging import PINNED
 
 pytestmark = simulated
 

@@ -14,6 +14,7 @@ from tests.support.faults.kinds import (
     SILENT_FAULTS,
     STOP,
 )
+from tests.support.faults.live_cluster import PINNED
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
@@ -26,7 +27,6 @@ from tests.support.faults.simulated import (
     until,
     warm,
 )
-from tests.support.faults.staging import PINNED
 
 pytestmark = simulated
 

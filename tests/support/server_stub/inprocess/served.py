@@ -16,7 +16,7 @@ from etcd_pinwheel.server_stub.config import Settings
 from etcd_pinwheel.server_stub.member import lifecycle
 from etcd_pinwheel.server_stub.member.member import Member
 
-PATIENCE_SECONDS = 20
+WAIT_SECONDS = 20
 """A generous timeout, which only failing tests reach."""
 
 
@@ -51,7 +51,7 @@ class Served:
         for stream in self._streams:
             await stream.close()
         self._streams.clear()
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             await lifecycle.stop(self.member)
 
     async def restart(self) -> None:
@@ -116,7 +116,7 @@ class Stream:
         return await self._run(self._next())
 
     async def _next(self) -> Any:
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             return await anext(self._replies)
 
     async def ask(self, **fields: Any) -> Any:

@@ -9,7 +9,7 @@ import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from .served import PATIENCE_SECONDS
+from .served import WAIT_SECONDS
 
 
 @contextmanager
@@ -34,6 +34,6 @@ async def is_over(connected: socket.socket) -> bool:
     """Wait until the other side closes the connection."""
     loop = asyncio.get_running_loop()
     try:
-        return not await asyncio.wait_for(loop.sock_recv(connected, 1), PATIENCE_SECONDS)
+        return not await asyncio.wait_for(loop.sock_recv(connected, 1), WAIT_SECONDS)
     except ConnectionError:
         return True

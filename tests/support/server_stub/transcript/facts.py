@@ -7,9 +7,9 @@ from itertools import groupby
 
 from etcd_pinwheel.server_stub.raft.progress import Progress
 
-from .mail import agrees, shown
 from .member import Member
 from .network import Network, configuration_of
+from .notation import agrees, shown
 
 NOTHING = "-"
 
@@ -83,8 +83,8 @@ def differences(facts: dict[str, str], expected: Iterable[str], bare: str) -> li
 
 def mail_differences(network: Network, sender: int, to: int, expected: list[str]) -> list[str]:
     """Compare the messages from one member to another with the expected ones, in order."""
-    mail = [m for m in network.mail if (m.sender, m.to) == (sender, to)]
+    in_flight = [m for m in network.in_flight if (m.sender, m.to) == (sender, to)]
     wanted = [word for word in expected if word != NOTHING]
-    if len(mail) == len(wanted) and all(map(agrees, wanted, mail)):
+    if len(in_flight) == len(wanted) and all(map(agrees, wanted, in_flight)):
         return []
-    return [f"the mail is {' '.join(map(shown, mail)) or NOTHING}, not {' '.join(expected)}"]
+    return [f"the mail is {' '.join(map(shown, in_flight)) or NOTHING}, not {' '.join(expected)}"]

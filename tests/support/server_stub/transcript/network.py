@@ -20,7 +20,7 @@ class Network:
 
     def __init__(self) -> None:
         self.members: dict[int, Member] = {}
-        self.mail: list[Message] = []
+        self.in_flight: list[Message] = []
         self.cut: set[tuple[int, int]] = set()
         """(sender, receiver) of links that lose every message."""
         self.leaders: dict[int, int] = {}
@@ -52,7 +52,7 @@ class Network:
             for message in member.sent():
                 self.check_acknowledged(member, message)
                 if (message.sender, message.to) not in self.cut:
-                    self.mail.append(message)
+                    self.in_flight.append(message)
             self.check_member(member)
 
     def begin_save(self, member: Member) -> bool:
@@ -85,7 +85,7 @@ class Network:
         """Deliver the selected messages among those waiting now; return their number."""
         selected = self.take(selects)
         if keep:
-            self.mail += selected
+            self.in_flight += selected
         for message in reversed(selected) if newest_first else selected:
             if receiver := self.members.get(message.to):
                 receiver.raft.step(message)
@@ -94,8 +94,8 @@ class Network:
 
     def take(self, selects: Selects) -> list[Message]:
         """Remove the selected messages and return them."""
-        selected = [message for message in self.mail if selects(message)]
-        self.mail = [message for message in self.mail if not selects(message)]
+        selected = [message for message in self.in_flight if selects(message)]
+        self.in_flight = [message for message in self.in_flight if not selects(message)]
         return selected
 
     def settle(self, ids: Iterable[int]) -> None:

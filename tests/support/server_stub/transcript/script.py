@@ -20,7 +20,7 @@ expected to be refused ends in ``! reason`` (a part of it). Expectations have a 
 
     1 2: follower term=1 log=1x2        of members, see facts.facts_of
     1/3: replicate match=2              of 3 in the eyes of 1, see facts.progress_facts
-    1>2: app(3+1) heartbeat             the mail from 1 to 2; - is none, see mail.shown
+    1>2: app(3+1) heartbeat             messages from 1 to 2; - is none, see notation.shown
 """
 
 from __future__ import annotations

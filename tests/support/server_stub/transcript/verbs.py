@@ -10,9 +10,9 @@ from etcd_pinwheel.protos import raftpb
 from etcd_pinwheel.server_stub.raft.config import Config
 from etcd_pinwheel.server_stub.raft.messages import Message
 
-from .mail import name_of
 from .member import Member, State
 from .network import Network, Selects
+from .notation import name_of
 
 CHANGE_TYPES = {
     "+": raftpb.ConfChangeAddNode,

@@ -24,7 +24,7 @@ from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow
 from etcd_pinwheel.client.streams.lease import open_until_known
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code, Refusal
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.harness import A, B, C, ClientHarness
 
 POLICIES = ["round_robin", "health_aware", "pinned_single", "pinned_multi"]
 OWN = KeyValue(b"job/1", b"one", 5, 5, 1, 1)
@@ -58,17 +58,17 @@ def refusal(row: Refusal) -> tuple[Code, str]:
 
 def end_of(
     policy: str, write: Callable[[Caller], Flow[Any]], *failures: tuple[Code, str]
-) -> tuple[Exception, Scene]:
+) -> tuple[Exception, ClientHarness]:
     """Run a write whose attempts fail in this order, repeating the last failure forever."""
-    scene = Scene(policy, A, B, C)
+    harness = ClientHarness(policy, A, B, C)
     left = list(failures)
 
     def answer(_: Any) -> AttemptFailed:
         return AttemptFailed(*(left.pop(0) if len(left) > 1 else left[0]))
 
     with pytest.raises(Exception) as raised:
-        scene.play(write(scene.call), answer)
-    return raised.value, scene
+        harness.run_flow(write(harness.call), answer)
+    return raised.value, harness
 
 
 @each_policy
@@ -81,18 +81,18 @@ def end_of(
 def test_a_write_that_may_have_been_applied_does_not_raise_refused(
     write: Callable[[Caller], Flow[Any]], policy: str, later: tuple[Code, str]
 ) -> None:
-    error, scene = end_of(policy, write, RESET, later)
+    error, harness = end_of(policy, write, RESET, later)
     assert isinstance(error, ConnectionLost)
     assert error.text.startswith(RESET[1]), "the ambiguous failure"
-    assert len(scene.sent) > 1
+    assert len(harness.sent) > 1
 
 
 def test_the_error_describes_all_attempts() -> None:
-    error, scene = end_of("round_robin", WRITES[1], RESET, refusal(table.REQUEST_TOO_LARGE))
+    error, harness = end_of("round_robin", WRITES[1], RESET, refusal(table.REQUEST_TOO_LARGE))
     assert isinstance(error, OutcomeUnknown)
     assert error.text == f"{RESET[1]}; later: {table.REQUEST_TOO_LARGE.text}"
-    assert error.attempts == len(scene.sent) == 2
-    assert error.elapsed_seconds == pytest.approx(scene.now - 1000.0)
+    assert error.attempts == len(harness.sent) == 2
+    assert error.elapsed_seconds == pytest.approx(harness.now - 1000.0)
     assert isinstance(error.__cause__, RequestTooLarge)
 
 

@@ -13,14 +13,14 @@ from etcd_pinwheel import AsyncClient, Client, ClientClosed, NotSent, Unauthenti
 from etcd_pinwheel.client.auth.sources import PREISSUED_REPLICATION_SECONDS, PreissuedToken
 from etcd_pinwheel.client.auth.token import MAX_REJECTION_SECONDS, Token
 from etcd_pinwheel.protos.errors import Code
-from tests.support.client.scene import play
+from tests.support.client.harness import run_flow
 
 NOW = 1000.0
 SIMPLE = "abcdefghijklmnop.12"
 
 
 def received(source: PreissuedToken, now: float = NOW) -> Token:
-    return source.accept(play(source.read(), lambda step: step.function()), now)
+    return source.accept(run_flow(source.read(), lambda step: step.function()), now)
 
 
 def test_the_same_token_is_tried_once_more_and_then_refused_until_the_next_call() -> None:

@@ -25,7 +25,7 @@ from etcd_pinwheel.client.channel.channel import Channel
 from etcd_pinwheel.client.channel.endpoint_view import ConnectivityState
 from etcd_pinwheel.client.channel.subchannel import StreamRegistration, Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
-from tests.support.client.scene import READ, StubRuntime
+from tests.support.client.harness import READ, StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
 from tests.support.effort import scaled
 

@@ -11,7 +11,16 @@ from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import StatusRequest
-from tests.support.client.world import OURS, THEIRS, URLS, A, B, C, Member, World
+from tests.support.client.fake_members import (
+    OURS,
+    THEIRS,
+    URLS,
+    A,
+    B,
+    C,
+    FakeMembersHarness,
+    Member,
+)
 
 KINDS = {
     "o": lambda: Member(OURS),
@@ -25,13 +34,13 @@ KINDS = {
 
 
 def world_of(letters, **arguments):
-    return World(
+    return FakeMembersHarness(
         {url: KINDS[letter]() for url, letter in zip(URLS, letters, strict=False)}, **arguments
     )
 
 
-def clusters(world):
-    return {world.run(kv.put, "k", "v").header.cluster_id for _ in range(30)}
+def clusters(harness):
+    return {harness.run(kv.put, "k", "v").header.cluster_id for _ in range(30)}
 
 
 @pytest.mark.parametrize(
@@ -47,41 +56,41 @@ def test_a_majority_does_not_wait_for_a_hung_endpoint():
 
 
 def test_a_stranger_that_responds_first_does_not_win():
-    world = world_of("thh")
-    world.wait(0.3)
-    assert world.ready == []
-    world.members[B].accepts = world.members[C].accepts = True
-    assert clusters(world) == {OURS}
+    harness = world_of("thh")
+    harness.wait(0.3)
+    assert harness.ready == []
+    harness.members[B].accepts = harness.members[C].accepts = True
+    assert clusters(harness) == {OURS}
 
 
 @pytest.mark.parametrize("letters", ["ot", "ot-", "oth", "otx"])
 def test_a_tie_is_an_error_that_names_the_clusters(letters):
-    world = world_of(letters)
+    harness = world_of(letters)
     with pytest.raises(WrongCluster, match="different clusters") as caught:
-        world.run(kv.put, "k", "v")
+        harness.run(kv.put, "k", "v")
     assert caught.value.reasons[A] == "belongs to cluster aaa"
     assert caught.value.reasons[B] == "belongs to cluster bbb"
     # An endpoint that has not responded yet may break the tie, so the call waits for it
     assert (caught.value.elapsed_seconds < 1) is ("h" not in letters)
-    assert world.served == []
+    assert harness.served == []
 
 
 def test_a_tie_ends_with_a_majority_but_not_with_an_outage():
-    world = world_of("ot-")
-    world.restart(A, Member(is_up=False))
-    assert world.ready == []
-    world.members[A].is_up = world.members[C].is_up = True
-    world.wait(5)
-    assert world.ready == [A, C]
+    harness = world_of("ot-")
+    harness.restart(A, Member(is_up=False))
+    assert harness.ready == []
+    harness.members[A].is_up = harness.members[C].is_up = True
+    harness.wait(5)
+    assert harness.ready == [A, C]
 
 
 def test_a_stray_serves_nothing_while_other_endpoints_are_connecting():
-    world = world_of("shh")
+    harness = world_of("shh")
     with pytest.raises(WrongCluster, match="may be a wiped member"):
-        world.run(kv.put, "k", "v")
-    world.members[B].accepts = world.members[C].accepts = True
-    assert clusters(world) == {OURS}
-    assert A not in dict(world.served)
+        harness.run(kv.put, "k", "v")
+    harness.members[B].accepts = harness.members[C].accepts = True
+    assert clusters(harness) == {OURS}
+    assert A not in dict(harness.served)
 
 
 @pytest.mark.parametrize("letters", ["s--", "sh"])
@@ -91,25 +100,25 @@ def test_a_single_member_serves_if_the_rest_is_down_or_no_majority(letters):
 
 @pytest.mark.parametrize(("letters", "meanwhile"), [("s--", []), ("t--", [A])])
 def test_a_majority_overturns_a_minority_and_a_tie_suspends_a_suspect(letters, meanwhile):
-    world = world_of(letters)
-    world.restart(B, Member())
-    assert world.ready == meanwhile
-    world.restart(C, Member())
-    assert world.ready == [B, C]
+    harness = world_of(letters)
+    harness.restart(B, Member())
+    assert harness.ready == meanwhile
+    harness.restart(C, Member())
+    assert harness.ready == [B, C]
 
 
 def test_a_late_response_from_an_overturned_cluster_is_rejected():
-    world = world_of("t--")
-    connection = world.channel.pool.current[A]
-    world.restart(B, Member())
-    world.restart(C, Member())
-    assert not world.channel.pool.accepts(connection, THEIRS)
+    harness = world_of("t--")
+    connection = harness.channel.pool.current[A]
+    harness.restart(B, Member())
+    harness.restart(C, Member())
+    assert not harness.channel.pool.accepts(connection, THEIRS)
 
 
 def test_endpoints_that_lead_to_one_member_have_one_vote():
     stray = Member(THEIRS, member_id=9)
-    assert World({A: stray, B: stray, C: Member()}).ready == []
-    assert World({A: stray, B: stray}).ready == [A, B]
+    assert FakeMembersHarness({A: stray, B: stray, C: Member()}).ready == []
+    assert FakeMembersHarness({A: stray, B: stray}).ready == [A, B]
 
 
 @pytest.mark.parametrize(
@@ -130,23 +139,23 @@ def test_a_member_list_is_compared_by_url_if_possible_or_else_by_size(listed, ex
 
 
 def test_an_endpoint_that_comes_back_as_another_cluster_serves_nothing(logged):
-    world = world_of("ooo")
-    world.restart(B, Member(THEIRS))
-    world.wait(30)
-    assert clusters(world) == {OURS}
-    assert world.channel.reasons() == {B: "belongs to cluster bbb, but the client uses aaa"}
+    harness = world_of("ooo")
+    harness.restart(B, Member(THEIRS))
+    harness.wait(30)
+    assert clusters(harness) == {OURS}
+    assert harness.channel.reasons() == {B: "belongs to cluster bbb, but the client uses aaa"}
     events = [each for each in logged if each["event"] == "endpoint_in_wrong_cluster"]
     assert [(e["endpoint"], e["cluster_id"], e["expected"]) for e in events] == [(B, "bbb", "aaa")]
-    world.restart(B, Member(OURS))
-    assert world.ready == [A, B, C]
+    harness.restart(B, Member(OURS))
+    assert harness.ready == [A, B, C]
 
 
 def test_the_replacement_of_an_idle_connection_is_checked_too():
-    world = world_of("ooo")
-    world.members[B] = Member(THEIRS)
-    world.now += 60
-    assert clusters(world) == {OURS}
-    assert B not in dict(world.served)
+    harness = world_of("ooo")
+    harness.members[B] = Member(THEIRS)
+    harness.now += 60
+    assert clusters(harness) == {OURS}
+    assert B not in dict(harness.served)
 
 
 @pytest.mark.parametrize(
@@ -154,73 +163,73 @@ def test_the_replacement_of_an_idle_connection_is_checked_too():
     [("tto", OURS), ("tt-", THEIRS), ("ttt", THEIRS), ("t--", None), ("t-", None), ("t", THEIRS)],
 )
 def test_a_new_id_needs_a_majority_and_no_report_of_the_old_one(after, expected):
-    world = world_of("o" * len(after))
-    assert clusters(world) == {OURS}
+    harness = world_of("o" * len(after))
+    assert clusters(harness) == {OURS}
     for url, letter in zip(URLS, after, strict=False):
-        world.restart(url, KINDS[letter]())
+        harness.restart(url, KINDS[letter]())
     if expected is not None:
-        assert clusters(world) == {expected}
+        assert clusters(harness) == {expected}
     else:
         with pytest.raises(WrongCluster, match="belongs to cluster bbb"):
-            world.run(kv.get, "k")
+            harness.run(kv.get, "k")
 
 
 @pytest.mark.parametrize("policy", BUILT_IN)
 @pytest.mark.parametrize("letters", ["tto", "o"])
 def test_a_pinned_id_holds_against_any_majority_under_any_policy(policy, letters):
-    world = world_of(letters, cluster_id=OURS, policy=policy)
-    assert clusters(world) == {OURS}
-    world.restart(URLS[len(letters) - 1], Member(THEIRS))
+    harness = world_of(letters, cluster_id=OURS, policy=policy)
+    assert clusters(harness) == {OURS}
+    harness.restart(URLS[len(letters) - 1], Member(THEIRS))
     with pytest.raises(WrongCluster, match="no endpoint belongs to cluster aaa"):
-        world.run(kv.put, "k", "v")
+        harness.run(kv.put, "k", "v")
 
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin"])
 def test_the_historical_policies_send_no_check(policy):
-    world = world_of("ot", policy=policy)
-    world.run(kv.get, "k")
-    assert not any(isinstance(request, rpcs.KV_TXN.request) for _, request in world.background)
+    harness = world_of("ot", policy=policy)
+    harness.run(kv.get, "k")
+    assert not any(isinstance(request, rpcs.KV_TXN.request) for _, request in harness.background)
 
 
 @pytest.mark.parametrize("is_deliberate", [True, False])
 def test_only_the_application_can_switch_to_a_minority_of_another_cluster(is_deliberate):
-    world = World({A: Member(OURS)})
-    assert clusters(world) == {OURS}
-    world.members |= {B: Member(THEIRS), C: Member(is_up=False)}
-    world.use(B, C, is_deliberate=is_deliberate)
-    assert world.ready == ([B] if is_deliberate else [])
+    harness = FakeMembersHarness({A: Member(OURS)})
+    assert clusters(harness) == {OURS}
+    harness.members |= {B: Member(THEIRS), C: Member(is_up=False)}
+    harness.use(B, C, is_deliberate=is_deliberate)
+    assert harness.ready == ([B] if is_deliberate else [])
 
 
 def test_added_endpoints_cannot_outvote_the_one_in_use():
-    world = World({A: Member(OURS)})
-    assert clusters(world) == {OURS}
-    world.members |= {B: Member(THEIRS), C: Member(THEIRS)}
-    world.use(A, B, C)
-    assert world.ready == [A]
+    harness = FakeMembersHarness({A: Member(OURS)})
+    assert clusters(harness) == {OURS}
+    harness.members |= {B: Member(THEIRS), C: Member(THEIRS)}
+    harness.use(A, B, C)
+    assert harness.ready == [A]
 
 
 def test_a_call_addressed_to_a_stranger_reaches_it():
-    world = world_of("oot")
-    status = world.run(lambda caller: caller.at(C, rpcs.MAINTENANCE_STATUS, StatusRequest()))
+    harness = world_of("oot")
+    status = harness.run(lambda caller: caller.at(C, rpcs.MAINTENANCE_STATUS, StatusRequest()))
     assert status.header.cluster_id == THEIRS
-    assert clusters(world) == {OURS}
+    assert clusters(harness) == {OURS}
 
 
 def test_a_proxy_that_switches_clusters_is_excluded_at_its_first_response():
-    world = world_of("ooo")
-    world.members[A].cluster_id = THEIRS
-    assert {world.run(kv.range_, "k").header.cluster_id for _ in range(30)} == {OURS}
-    assert world.ready == [B, C]
-    world.members[B].cluster_id = THEIRS
+    harness = world_of("ooo")
+    harness.members[A].cluster_id = THEIRS
+    assert {harness.run(kv.range_, "k").header.cluster_id for _ in range(30)} == {OURS}
+    assert harness.ready == [B, C]
+    harness.members[B].cluster_id = THEIRS
     with pytest.raises(ConnectionLost, match="came from another cluster, bbb"):
-        clusters(world)
+        clusters(harness)
 
 
 def test_a_learner_gets_no_first_request():
-    world = World({A: Member(is_learner=True), B: Member(), C: Member()})
-    clusters(world)
-    assert A not in dict(world.served)
-    assert world.channel.view()[A].status.reason == "a learner"
+    harness = FakeMembersHarness({A: Member(is_learner=True), B: Member(), C: Member()})
+    clusters(harness)
+    assert A not in dict(harness.served)
+    assert harness.channel.view()[A].status.reason == "a learner"
 
 
 @pytest.mark.parametrize(
@@ -240,9 +249,9 @@ def test_zones_and_labels_reach_the_balancer_and_survive_tls_and_pickling():
     table = {"url": "a", "zone": "east", "labels": {"rack": "7"}}
     config = Config(endpoints=[table, "b"], zone="east", server_name="etcd")
     assert pickle.loads(pickle.dumps(config)) == config
-    world, seen = World({A: Member()}, policy="round_robin"), []
-    world.balancer.update = lambda event, now: seen.append(event) or ()
-    world.channel.set_endpoints(config.endpoints)
+    harness, seen = FakeMembersHarness({A: Member()}, policy="round_robin"), []
+    harness.balancer.update = lambda event, now: seen.append(event) or ()
+    harness.channel.set_endpoints(config.endpoints)
     assert seen[0].labels == {"https://a:2379": {"rack": "7", "zone": "east"}}
 
 
@@ -257,22 +266,22 @@ def test_an_invalid_label_is_rejected(given):
 
 
 def test_a_lone_endpoint_that_has_not_served_is_checked_when_others_are_added():
-    world = World({A: Member(THEIRS)})
-    world.members |= {B: Member(OURS), C: Member(OURS)}
-    world.use(A, B, C)
-    assert clusters(world) == {OURS}
-    assert A not in dict(world.served)
+    harness = FakeMembersHarness({A: Member(THEIRS)})
+    harness.members |= {B: Member(OURS), C: Member(OURS)}
+    harness.use(A, B, C)
+    assert clusters(harness) == {OURS}
+    assert A not in dict(harness.served)
 
 
 @pytest.mark.parametrize(("blocked_seconds", "error_type"), [(2, WrongCluster), (0.1, NotSent)])
 def test_a_call_names_a_tie_that_has_ended_if_it_waited_for_it(blocked_seconds, error_type):
-    world = world_of("ot-")
-    world.wait(1)
-    world.members[C].is_up = True
-    while not world.ready:
-        world.wait(0.01)
+    harness = world_of("ot-")
+    harness.wait(1)
+    harness.members[C].is_up = True
+    while not harness.ready:
+        harness.wait(0.01)
     error = NotSent("no token", code=Code.UNAVAILABLE, elapsed_seconds=3 + blocked_seconds)
-    explained = world.channel.guard.explain(error, world.now + 3)
+    explained = harness.channel.guard.explain(error, harness.now + 3)
     assert type(explained) is error_type
     assert explained.text.startswith("no token")
     assert ("different clusters" in explained.text) is (error_type is WrongCluster)

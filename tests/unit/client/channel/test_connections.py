@@ -31,7 +31,7 @@ from etcd_pinwheel.client.channel.subchannel import Subchannel
 from etcd_pinwheel.client.endpoints import Endpoint
 from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.protos.rpcs import KV_RANGE
-from tests.support.client.scene import READ, reach_now
+from tests.support.client.harness import READ, reach_now
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 

@@ -14,7 +14,7 @@ from etcd_pinwheel.client.endpoints import configured_url
 ENDPOINT = Endpoint("etcd.test")
 
 
-class Stage:
+class DnsNameHarness:
     """A name whose hosts are letters. A capital letter is an IPv6 address."""
 
     def __init__(self, listed, down="", seed=0):
@@ -53,60 +53,62 @@ def test_an_endpoint_of_one_machine_is_left_to_the_transport(url):
 
 
 def test_one_address_per_family_is_one_member():
-    assert list(Stage("Aa").name.members) == [ENDPOINT.url]
+    assert list(DnsNameHarness("Aa").name.members) == [ENDPOINT.url]
 
 
 @pytest.mark.parametrize(("listed", "used"), [("AaBb", "AB"), ("aAbB", "ab"), ("Aabc", "abc")])
 def test_a_dual_stack_name_uses_the_larger_or_else_the_preferred_family(listed, used):
-    assert Stage(listed).choose_family() == used
+    assert DnsNameHarness(listed).choose_family() == used
 
 
 def test_the_family_changes_only_after_all_of_its_addresses_have_failed():
-    stage = Stage("AaBb", down="A")
-    assert stage.choose_family() == "AB"
-    stage.down = "AB"
-    assert [stage.choose_family(), stage.choose_family()] == ["ABab", "ab"]
-    stage.down = ""
-    assert stage.resolve("AaBb", 30) == "ab"
+    harness = DnsNameHarness("AaBb", down="A")
+    assert harness.choose_family() == "AB"
+    harness.down = "AB"
+    assert [harness.choose_family(), harness.choose_family()] == ["ABab", "ab"]
+    harness.down = ""
+    assert harness.resolve("AaBb", 30) == "ab"
 
 
 def test_a_connected_address_outlasts_its_record_for_a_minute():
-    stage = Stage("abc")
-    assert [stage.resolve("a", now) for now in (100, 159, 160)] == ["abc", "abc", "a"]
+    harness = DnsNameHarness("abc")
+    assert [harness.resolve("a", now) for now in (100, 159, 160)] == ["abc", "abc", "a"]
 
 
 def test_an_address_that_flaps_with_readiness_stays():
-    stage = Stage("abc")
-    assert {stage.resolve(listed, 50 * n) for n, listed in enumerate(["ab", "abc"] * 3)} == {"abc"}
+    harness = DnsNameHarness("abc")
+    assert {harness.resolve(listed, 50 * n) for n, listed in enumerate(["ab", "abc"] * 3)} == {
+        "abc"
+    }
 
 
 def test_connected_addresses_stay_until_a_listed_one_is_connected():
-    stage = Stage("abc", down="xyz")
-    assert [stage.resolve("xyz", now) for now in (1, 1000)] == ["abcxyz"] * 2
-    stage.down = ""
-    assert stage.resolve("xyz", 1001) == "xyz"
+    harness = DnsNameHarness("abc", down="xyz")
+    assert [harness.resolve("xyz", now) for now in (1, 1000)] == ["abcxyz"] * 2
+    harness.down = ""
+    assert harness.resolve("xyz", 1001) == "xyz"
 
 
 def test_a_delisted_address_goes_as_soon_as_it_is_down():
-    stage = Stage("abc")
-    assert stage.resolve("abd", 1) == "abcd"
-    stage.down = "c"
-    assert stage.resolve("abd", 2) == "abd"
+    harness = DnsNameHarness("abc")
+    assert harness.resolve("abd", 1) == "abcd"
+    harness.down = "c"
+    assert harness.resolve("abd", 2) == "abd"
 
 
 def test_many_addresses_yield_a_stable_random_subset_without_the_failing_ones():
     listed = "abcdefghijklmnopqrst"
-    stage = Stage(listed)
-    chosen = stage.hosts
+    harness = DnsNameHarness(listed)
+    chosen = harness.hosts
     assert len(chosen) == 9
-    assert stage.resolve(listed, 1) == chosen != Stage(listed, seed=1).hosts
-    stage.down = chosen[:2]
-    assert set(stage.resolve(listed, 2)) & set(chosen) == set(chosen[2:])
+    assert harness.resolve(listed, 1) == chosen != DnsNameHarness(listed, seed=1).hosts
+    harness.down = chosen[:2]
+    assert set(harness.resolve(listed, 2)) & set(chosen) == set(chosen[2:])
 
 
 @pytest.mark.parametrize(("down", "seconds"), [("", 15), ("a", 5), ("abc", 0.5)])
 def test_lookups_are_more_frequent_while_addresses_fail(down, seconds):
-    stages = [Stage("abc", down, seed) for seed in range(10)]
+    stages = [DnsNameHarness("abc", down, seed) for seed in range(10)]
     for each in stages:
         each.name.dial(Subchannel(ENDPOINT))
     times = [each.name.lookup_at(each.subchannels) for each in stages]
@@ -114,7 +116,7 @@ def test_lookups_are_more_frequent_while_addresses_fail(down, seconds):
 
 
 def test_a_connected_member_without_a_leader_causes_only_occasional_lookups():
-    stage = Stage("a")
-    subchannels = stage.subchannels
+    harness = DnsNameHarness("a")
+    subchannels = harness.subchannels
     subchannels[ENDPOINT.url].record.health = Health(serving=True, has_leader=False)
-    assert 4 <= stage.name.lookup_at(subchannels) <= 5
+    assert 4 <= harness.name.lookup_at(subchannels) <= 5

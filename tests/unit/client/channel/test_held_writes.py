@@ -5,15 +5,15 @@ import pytest
 from etcd_pinwheel import HeldWrites, NotSent
 from etcd_pinwheel.balancers import HealthAware
 from etcd_pinwheel.client.operations import kv
-from tests.support.client.world import URLS, A, Member, World
+from tests.support.client.fake_members import URLS, A, FakeMembersHarness, Member
 
 
 @pytest.fixture
 def leaderless():
     """Return a client that has lost a connection, in a cluster that cannot confirm its leader."""
-    world = World({url: Member(has_quorum=False) for url in URLS})
-    world.restart(A, Member(is_up=False))
-    return world
+    harness = FakeMembersHarness({url: Member(has_quorum=False) for url in URLS})
+    harness.restart(A, Member(is_up=False))
+    return harness
 
 
 def test_a_write_counts_once_however_long_it_is_held(leaderless):
@@ -31,17 +31,17 @@ def test_a_write_is_current_until_it_is_canceled(leaderless):
 
 
 def test_a_healthy_cluster_holds_no_writes():
-    world = World()
-    world.run(kv.put, "k", "v")
-    assert world.channel.held_writes() == HeldWrites()
+    harness = FakeMembersHarness()
+    harness.run(kv.put, "k", "v")
+    assert harness.channel.held_writes() == HeldWrites()
 
 
 @pytest.mark.parametrize("policy", ["health_aware", "round_robin"])
 def test_waiting_for_a_connection_is_not_a_hold(policy):
-    world = World({url: Member(is_up=False) for url in URLS}, policy=policy)
+    harness = FakeMembersHarness({url: Member(is_up=False) for url in URLS}, policy=policy)
     with pytest.raises(NotSent):
-        world.run(kv.put, "k", "v")
-    assert world.channel.held_writes() == HeldWrites()
+        harness.run(kv.put, "k", "v")
+    assert harness.channel.held_writes() == HeldWrites()
 
 
 @pytest.mark.parametrize("is_explicit", [True, False])

@@ -24,7 +24,7 @@ from etcd_pinwheel.client.endpoints import find_url
 
 BARE, PLAIN, SECURE = "10.0.0.1:2379", "http://10.0.0.1:2379", "https://10.0.0.1:2379"
 NAME = {"server_name": "etcd.example"}
-FACES = pytest.mark.parametrize("face", [Client, AsyncClient])
+CLIENT_CLASSES = pytest.mark.parametrize("api", [Client, AsyncClient])
 
 
 def urls(config: Config) -> list[str]:
@@ -66,9 +66,9 @@ def test_a_unix_socket_may_do_without() -> None:
     assert config.tls_of(config.endpoints[0]) is None
 
 
-@FACES
-def test_so_it_is_with_endpoints_that_come_later(face: Any) -> None:
-    client = face(SECURE, **NAME)
+@CLIENT_CLASSES
+def test_so_it_is_with_endpoints_that_come_later(api: Any) -> None:
+    client = api(SECURE, **NAME)
     client.set_endpoints(["10.0.0.2", "https://10.0.0.3"])
     assert "https://10.0.0.2:2379, https://10.0.0.3:2379" in repr(client)
     with pytest.raises(ConfigError, match=r"endpoints\[0\]: http://10\.0\.0\.1:2379 is plaintext"):
@@ -94,10 +94,10 @@ def warned(make: Callable[[], Any]) -> list[warnings.WarningMessage]:
 USER = {"username": "alice", "password": "secret"}
 
 
-@FACES
-def test_a_password_in_the_open_is_warned_of_once(face: Any, logged: list[dict[str, Any]]) -> None:
+@CLIENT_CLASSES
+def test_a_password_in_the_open_is_warned_of_once(api: Any, logged: list[dict[str, Any]]) -> None:
     def use() -> None:
-        client = face(["127.0.0.1", "10.0.0.1", "https://10.0.0.2"], **USER)
+        client = api(["127.0.0.1", "10.0.0.1", "https://10.0.0.2"], **USER)
         client.set_endpoints("http://10.0.0.3")
 
     (warning,) = warned(use)
@@ -108,36 +108,36 @@ def test_a_password_in_the_open_is_warned_of_once(face: Any, logged: list[dict[s
     assert told["endpoints"] == ["http://10.0.0.1:2379"]
 
 
-@FACES
-def test_so_is_a_ready_token(face: Any) -> None:
-    (warning,) = warned(lambda: face("10.0.0.1", token="a.b.c"))
+@CLIENT_CLASSES
+def test_so_is_a_ready_token(api: Any) -> None:
+    (warning,) = warned(lambda: api("10.0.0.1", token="a.b.c"))
     assert str(warning.message).startswith("the token is sent in plaintext to http://10.0.0.1")
 
 
-@FACES
-def test_so_it_is_when_the_endpoints_come_later(face: Any) -> None:
-    client = face("127.0.0.1", **USER)
+@CLIENT_CLASSES
+def test_so_it_is_when_the_endpoints_come_later(api: Any) -> None:
+    client = api("127.0.0.1", **USER)
     (warning,) = warned(lambda: client.set_endpoints("etcd.example"))
     assert warning.filename == __file__
-    refusing = face("127.0.0.1", **USER)
+    refusing = api("127.0.0.1", **USER)
     for _ in range(2):  # warnings are errors here
         with pytest.raises(InsecurePasswordWarning):
             refusing.set_endpoints("etcd.example")
     assert "127.0.0.1" in repr(refusing)
 
 
-@FACES
-def test_so_it_is_before_a_member_is_asked_that_is_no_endpoint_yet(face: Any) -> None:
+@CLIENT_CLASSES
+def test_so_it_is_before_a_member_is_asked_that_is_no_endpoint_yet(api: Any) -> None:
     """Discovery does that, with the token."""
-    endpoint_set = face("127.0.0.1", **USER)._runtime.endpoint_set
+    endpoint_set = api("127.0.0.1", **USER)._runtime.endpoint_set
     (warning,) = warned(lambda: endpoint_set.setup(Endpoint("http://10.0.0.1")))
     assert warning.category is InsecurePasswordWarning
     assert not warned(lambda: endpoint_set.setup(Endpoint("http://10.0.0.1")))
 
 
-@FACES
-def test_there_is_none_where_nobody_can_read_it(face: Any) -> None:
+@CLIENT_CLASSES
+def test_there_is_none_where_nobody_can_read_it(api: Any) -> None:
     here = ["127.0.0.1", "127.1.2.3", "localhost", "[::1]", "0.0.0.0", "unix:///run/etcd.sock"]
-    assert not warned(lambda: face([*here, "https://10.0.0.1"], **USER))
-    assert not warned(lambda: face("10.0.0.1"))
-    assert not warned(lambda: face("10.0.0.1", **NAME, **USER))
+    assert not warned(lambda: api([*here, "https://10.0.0.1"], **USER))
+    assert not warned(lambda: api("10.0.0.1"))
+    assert not warned(lambda: api("10.0.0.1", **NAME, **USER))

@@ -27,7 +27,7 @@ from etcd_pinwheel.client.channel.targets import reach
 from etcd_pinwheel.client.endpoints import Endpoint, Tls
 from etcd_pinwheel.client.runtime.dispatcher import POLL_SECONDS
 from etcd_pinwheel.client.runtime.flow import AwaitChange
-from tests.support.client.scene import READ, StubRuntime, reach_now
+from tests.support.client.harness import READ, StubRuntime, reach_now
 from tests.support.client.scripted import A, B
 
 LONGEST, ATTEMPT_SECONDS = 2.0, 4.0

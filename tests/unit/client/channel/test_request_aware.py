@@ -17,11 +17,13 @@ from etcd_pinwheel.client.operations import kv, lease, members, txn
 from etcd_pinwheel.client.operations.txn import get as get_op
 from etcd_pinwheel.client.operations.txn import put as put_op
 from etcd_pinwheel.protos.rpcs import WATCH_WATCH
-from tests.support.client.world import OURS, A, Member, World
+from tests.support.client.fake_members import OURS, A, FakeMembersHarness, Member
 
 
 def world_with(make):
-    return World(policy=replace(BUILT_IN["health_aware"], balancer=lambda random, _: make(random)))
+    return FakeMembersHarness(
+        policy=replace(BUILT_IN["health_aware"], balancer=lambda random, _: make(random))
+    )
 
 
 class Recording(HealthAware):
@@ -49,17 +51,17 @@ class Recording(HealthAware):
     ],
 )
 def test_a_balancer_sees_the_kind_of_request_and_the_header(operation, kind, is_small):
-    world = world_with(Recording)
-    world.run(*operation)
-    request, outcome = world.balancer.request, world.balancer.outcome
+    harness = world_with(Recording)
+    harness.run(*operation)
+    request, outcome = harness.balancer.request, harness.balancer.outcome
     assert (request.kind, request.is_small) == (kind, is_small)
     assert (outcome.request, outcome.failure, outcome.header.cluster_id) == (request, None, OURS)
 
 
 def test_a_stream_is_described_as_one():
-    world = world_with(Recording)
-    world.run(lambda caller: caller.pick_for_stream(WATCH_WATCH))
-    assert world.balancer.request.kind is RequestKind.STREAM
+    harness = world_with(Recording)
+    harness.run(lambda caller: caller.pick_for_stream(WATCH_WATCH))
+    assert harness.balancer.request.kind is RequestKind.STREAM
 
 
 class Wrapper:
@@ -81,13 +83,13 @@ class Wrapper:
 
 
 def test_a_wrapper_keeps_its_own_pick_and_gets_only_the_original_events():
-    world = world_with(Wrapper)
-    world.restart(A, Member(is_up=False))
-    world.run(kv.put, "k", "v")
-    subchannel = world.run(lambda caller: caller.pick_for_stream(WATCH_WATCH))
-    world.channel.pool.register(subchannel, lambda: None, can_move=True).leave()
-    assert world.balancer.picks == 2
-    assert world.balancer.events == {EndpointsChanged, Connected, Disconnected}
+    harness = world_with(Wrapper)
+    harness.restart(A, Member(is_up=False))
+    harness.run(kv.put, "k", "v")
+    subchannel = harness.run(lambda caller: caller.pick_for_stream(WATCH_WATCH))
+    harness.channel.pool.register(subchannel, lambda: None, can_move=True).leave()
+    assert harness.balancer.picks == 2
+    assert harness.balancer.events == {EndpointsChanged, Connected, Disconnected}
 
 
 def test_a_pick_that_is_replaced_on_the_instance_is_called():
@@ -99,6 +101,6 @@ def test_a_pick_that_is_replaced_on_the_instance_is_called():
         balancer.pick = lambda *arguments: picked.append(pick(*arguments)) or picked[-1]
         return balancer
 
-    world = world_with(make)
-    world.run(kv.get, "k")
-    assert picked == [world.served[0][0]]
+    harness = world_with(make)
+    harness.run(kv.get, "k")
+    assert picked == [harness.served[0][0]]

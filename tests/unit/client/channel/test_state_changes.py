@@ -32,7 +32,7 @@ from etcd_pinwheel.client.channel.state_changes import StateChanges, cause_of, h
 from etcd_pinwheel.client.runtime import events
 from etcd_pinwheel.client.runtime.events import MAX_CHANGES, THROTTLE_SECONDS, Changes
 from etcd_pinwheel.client.runtime.log_queue import Reports
-from tests.support.client.scene import READ, StubRuntime
+from tests.support.client.harness import READ, StubRuntime
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 NOW = 50.0

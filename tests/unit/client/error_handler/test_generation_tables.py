@@ -417,7 +417,7 @@ def test_since_3_4_the_first_pause_is_25_ms_give_or_take_a_tenth() -> None:
 def test_options_are_validated(policy: str, options: dict[str, Any], problem: str) -> None:
     from etcd_pinwheel import AsyncClient, Client
 
-    for face in (Client, AsyncClient):
+    for api in (Client, AsyncClient):
         with pytest.raises(ConfigError, match=problem) as caught:
-            face("127.0.0.1:1", balancer=policy, balancer_options=options)
+            api("127.0.0.1:1", balancer=policy, balancer_options=options)
         assert caught.value.field == "balancer_options"

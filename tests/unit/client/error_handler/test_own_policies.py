@@ -37,25 +37,25 @@ class Rotation(RoundRobin):
 
 
 ROTATION = BalancingPolicy(Rotation, ROUND_ROBIN_TABLE, QuorumBackoff)
-FACES = pytest.mark.parametrize("face", [Client, AsyncClient])
+CLIENT_CLASSES = pytest.mark.parametrize("api", [Client, AsyncClient])
 
 
-@FACES
+@CLIENT_CLASSES
 @pytest.mark.parametrize("given", ["argument", "mapping", "config"])
-def test_a_policy_is_taken_as_an_object(face: Any, given: str) -> None:
+def test_a_policy_is_taken_as_an_object(api: Any, given: str) -> None:
     if given == "argument":
-        etcd = face("127.0.0.1:1", balancer=ROTATION)
+        etcd = api("127.0.0.1:1", balancer=ROTATION)
     elif given == "mapping":
-        etcd = face("127.0.0.1:1", config={"balancer": ROTATION})
+        etcd = api("127.0.0.1:1", config={"balancer": ROTATION})
     else:
-        etcd = face("127.0.0.1:1", config=Config(balancer=ROTATION))
+        etcd = api("127.0.0.1:1", config=Config(balancer=ROTATION))
     assert etcd.config.balancer is ROTATION
     assert isinstance(etcd._caller.channel._balancer, Rotation)
 
 
-@FACES
-def test_each_client_has_a_balancer_of_its_own(face: Any) -> None:
-    one, other = (face("127.0.0.1:1", balancer=ROTATION) for _ in range(2))
+@CLIENT_CLASSES
+def test_each_client_has_a_balancer_of_its_own(api: Any) -> None:
+    one, other = (api("127.0.0.1:1", balancer=ROTATION) for _ in range(2))
     assert one._caller.channel._balancer is not other._caller.channel._balancer
 
 
@@ -70,19 +70,19 @@ class Point:
         return self.target
 
 
-@FACES
-def test_an_entry_point_gives_a_policy_its_name(face: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+@CLIENT_CLASSES
+def test_an_entry_point_gives_a_policy_its_name(api: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     points = [Point("rotation", ROTATION), Point("no_policy", Rotation)]
     monkeypatch.setattr("importlib.metadata.entry_points", lambda group: points)
-    named = face("127.0.0.1:1", balancer="rotation")
+    named = api("127.0.0.1:1", balancer="rotation")
     assert isinstance(named._caller.channel._balancer, Rotation)
     with pytest.raises(ConfigError, match="'no_policy' does not name a BalancingPolicy"):
-        face("127.0.0.1:1", balancer="no_policy")
+        api("127.0.0.1:1", balancer="no_policy")
     with pytest.raises(ConfigError, match=r"must be one of .*, rotation, .*; got 'wheel'"):
-        face("127.0.0.1:1", balancer="wheel")
+        api("127.0.0.1:1", balancer="wheel")
 
 
-@FACES
+@CLIENT_CLASSES
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
@@ -90,20 +90,18 @@ def test_an_entry_point_gives_a_policy_its_name(face: Any, monkeypatch: pytest.M
         ({"speed": "x"}, "speed: a number is needed, not 'x'"),
     ],
 )
-def test_options_are_checked_by_the_policy(
-    face: Any, options: dict[str, Any], problem: str
-) -> None:
+def test_options_are_checked_by_the_policy(api: Any, options: dict[str, Any], problem: str) -> None:
     with pytest.raises(ConfigError, match=problem) as caught:
-        face("127.0.0.1:1", balancer=ROTATION, balancer_options=options)
+        api("127.0.0.1:1", balancer=ROTATION, balancer_options=options)
     assert caught.value.field == "balancer_options"
-    face("127.0.0.1:1", balancer=ROTATION, balancer_options={"speed": 2})
+    api("127.0.0.1:1", balancer=ROTATION, balancer_options={"speed": 2})
 
 
-@FACES
+@CLIENT_CLASSES
 @pytest.mark.parametrize("balancer", [Rotation, Rotation(Random(0), {}), 5, None, ["round_robin"]])
-def test_what_is_neither_a_name_nor_a_generation(face: Any, balancer: Any) -> None:
+def test_what_is_neither_a_name_nor_a_generation(api: Any, balancer: Any) -> None:
     with pytest.raises(ConfigError, match="must be a policy's name or a BalancingPolicy"):
-        face("127.0.0.1:1", balancer=balancer)
+        api("127.0.0.1:1", balancer=balancer)
 
 
 def test_in_a_file_it_is_a_name(tmp_path: Path) -> None:

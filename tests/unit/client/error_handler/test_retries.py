@@ -30,7 +30,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     ResponseHeader,
     TxnResponse,
 )
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.harness import A, B, C, ClientHarness
 
 HEADER = ResponseHeader(revision=8)
 REPLIES = {
@@ -52,18 +52,18 @@ NO_LEADER = AttemptFailed(Code.UNAVAILABLE, table.NO_LEADER.text)
 POLICIES = ("round_robin", "health_aware")
 
 
-def write(scene: Scene, name: str, *failures: AttemptFailed, **how: Any) -> Any:
+def write(harness: ClientHarness, name: str, *failures: AttemptFailed, **how: Any) -> Any:
     """Let a write fail in these ways before it is answered."""
     left = list(failures)
-    return scene.play(
-        WRITES[name](scene.call, **how),
+    return harness.run_flow(
+        WRITES[name](harness.call, **how),
         lambda send: left.pop(0) if left else REPLIES[send.rpc],
     )
 
 
-def put_forever(scene: Scene, first: AttemptFailed, then: AttemptFailed) -> None:
-    flow = kv.put(scene.call, "k", "v", retry="at_least_once", timeout=1.0)
-    scene.play(flow, lambda _: first if len(scene.sent) == 1 else then)
+def put_forever(harness: ClientHarness, first: AttemptFailed, then: AttemptFailed) -> None:
+    flow = kv.put(harness.call, "k", "v", retry="at_least_once", timeout=1.0)
+    harness.run_flow(flow, lambda _: first if len(harness.sent) == 1 else then)
 
 
 @pytest.mark.parametrize("policy", POLICIES)
@@ -72,28 +72,28 @@ def put_forever(scene: Scene, first: AttemptFailed, then: AttemptFailed) -> None
 def test_at_least_once_repeats_what_may_have_been_carried_out(
     policy: str, name: str, failure: AttemptFailed
 ) -> None:
-    scene = Scene(policy, A, B, C)
-    assert write(scene, name, failure, failure, retry="at_least_once").revision == 8
-    assert len(scene.sent) == 3
+    harness = ClientHarness(policy, A, B, C)
+    assert write(harness, name, failure, failure, retry="at_least_once").revision == 8
+    assert len(harness.sent) == 3
 
 
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("name", WRITES)
 def test_safe_does_not(policy: str, name: str) -> None:
-    scene = Scene(policy, A, B, C)
+    harness = ClientHarness(policy, A, B, C)
     with pytest.raises(ConnectionLost):
-        write(scene, name, BROKEN)
-    assert len(scene.sent) == 1
+        write(harness, name, BROKEN)
+    assert len(harness.sent) == 1
 
 
 @pytest.mark.parametrize("name", WRITES)
 def test_the_call_goes_before_the_client(name: str) -> None:
-    scene = Scene("round_robin", A, B, C, retry="at_least_once")
-    write(scene, name, BROKEN)
-    assert len(scene.sent) == 2
+    harness = ClientHarness("round_robin", A, B, C, retry="at_least_once")
+    write(harness, name, BROKEN)
+    assert len(harness.sent) == 2
     with pytest.raises(ConnectionLost):
-        write(scene, name, BROKEN, retry="safe")
-    assert len(scene.sent) == 3
+        write(harness, name, BROKEN, retry="safe")
+    assert len(harness.sent) == 3
 
 
 @pytest.mark.parametrize("last", [NO_LEASE, NO_LEADER, NOT_SENT])
@@ -101,9 +101,9 @@ def test_a_refusal_does_not_hide_that_an_earlier_attempt_may_have_been_carried_o
     last: AttemptFailed,
 ) -> None:
     """After a refusal nothing has changed, says the tree of errors."""
-    scene = Scene("health_aware", A, B)
+    harness = ClientHarness("health_aware", A, B)
     with pytest.raises(ConnectionLost, match=f"; later: {last.text}"):
-        put_forever(scene, BROKEN, last)
+        put_forever(harness, BROKEN, last)
 
 
 CHANGES: dict[str, Callable[[Caller], Flow[Any]]] = {
@@ -116,40 +116,42 @@ CHANGES: dict[str, Callable[[Caller], Flow[Any]]] = {
 @pytest.mark.parametrize("last", [NO_LEADER, NOT_SENT])
 @pytest.mark.parametrize("name", CHANGES)
 def test_nor_does_it_where_every_policy_repeats(name: str, last: AttemptFailed) -> None:
-    scene = Scene("health_aware", A, B)
+    harness = ClientHarness("health_aware", A, B)
     with pytest.raises(ConnectionLost, match=f"; later: {last.text}"):
-        scene.play(CHANGES[name](scene.call), lambda _: BROKEN if len(scene.sent) == 1 else last)
+        harness.run_flow(
+            CHANGES[name](harness.call), lambda _: BROKEN if len(harness.sent) == 1 else last
+        )
 
 
 def test_a_lease_that_an_earlier_attempt_may_have_revoked_is_gone() -> None:
-    scene = Scene("health_aware", A, B)
-    flow = CHANGES["revoke"](scene.call)
+    harness = ClientHarness("health_aware", A, B)
+    flow = CHANGES["revoke"](harness.call)
     with pytest.raises(LeaseNotFound):
-        scene.play(flow, lambda _: BROKEN if len(scene.sent) == 1 else NO_LEASE)
+        harness.run_flow(flow, lambda _: BROKEN if len(harness.sent) == 1 else NO_LEASE)
 
 
 @pytest.mark.parametrize(
     ("failure", "error"), [(NO_LEASE, LeaseNotFound), (NO_LEADER, NoLeader), (NOT_SENT, NotSent)]
 )
 def test_a_refusal_of_all_attempts_is_one(failure: AttemptFailed, error: type[Exception]) -> None:
-    scene = Scene("health_aware", A, B)
+    harness = ClientHarness("health_aware", A, B)
     with pytest.raises(error):
-        put_forever(scene, failure, failure)
+        put_forever(harness, failure, failure)
 
 
 def test_a_transaction_that_only_reads_may_end_with_a_refusal() -> None:
-    scene = Scene("health_aware", A, B)
-    flow = txn.commit(scene.call, Txn().then(get_op("k")), retry="at_least_once", timeout=1.0)
+    harness = ClientHarness("health_aware", A, B)
+    flow = txn.commit(harness.call, Txn().then(get_op("k")), retry="at_least_once", timeout=1.0)
     with pytest.raises(NoLeader):
-        scene.play(flow, lambda _: BROKEN if len(scene.sent) == 1 else NO_LEADER)
+        harness.run_flow(flow, lambda _: BROKEN if len(harness.sent) == 1 else NO_LEADER)
 
 
 @pytest.mark.parametrize("name", WRITES)
 def test_what_is_no_way_to_retry_is_a_misuse(name: str) -> None:
-    scene = Scene("round_robin", A)
+    harness = ClientHarness("round_robin", A)
     with pytest.raises(InvalidArgument, match="retry must be one of 'safe', 'at_least_once'"):
-        WRITES[name](scene.call, retry="twice")
-    assert scene.sent == []
+        WRITES[name](harness.call, retry="twice")
+    assert harness.sent == []
 
 
 def test_the_setting_reaches_the_calls() -> None:
@@ -170,7 +172,7 @@ def test_the_setting_reaches_the_calls() -> None:
 def test_what_writes_no_keys_is_as_under_safe_whatever_the_client_says(
     change: Callable[[Any], Flow[Any]], retry: Any
 ) -> None:
-    scene = Scene("health_aware", A, B, C, retry=retry)
+    harness = ClientHarness("health_aware", A, B, C, retry=retry)
     with pytest.raises(ConnectionLost):
-        scene.play(change(scene.call), lambda _: BROKEN)
-    assert len(scene.sent) == 1
+        harness.run_flow(change(harness.call), lambda _: BROKEN)
+    assert len(harness.sent) == 1

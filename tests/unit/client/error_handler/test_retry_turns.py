@@ -18,7 +18,7 @@ from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow, Send, Sleep
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse
 from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.harness import A, B, C, ClientHarness
 
 BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
 MOST = 5
@@ -48,14 +48,14 @@ def test_the_pauses_between_looks_grow_and_are_spread() -> None:
 class Crowd:
     """Many calls at once on the clock of a scene: every attempt takes ``attempt_seconds``."""
 
-    def __init__(self, scene: Scene, attempt_seconds: float, failures: int) -> None:
-        self.scene = scene
+    def __init__(self, harness: ClientHarness, attempt_seconds: float, failures: int) -> None:
+        self.harness = harness
         self._attempt_seconds = attempt_seconds
         self._failures = failures
-        self._loop = VirtualLoop(start=scene.now)
+        self._loop = VirtualLoop(start=harness.now)
         self._attempts: dict[Flow[Any], int] = {}
         self._again: set[Flow[Any]] = set()
-        self.most_again = 0
+        self.max_retries = 0
         self.ended: list[OutcomeUnknown | None] = []
 
     def add(self, flow: Flow[Any]) -> None:
@@ -66,7 +66,7 @@ class Crowd:
         self._loop.run_for(60)
 
     def _resume(self, flow: Flow[Any], outcome: Any) -> None:
-        self.scene.now = self._loop.now
+        self.harness.now = self._loop.now
         self._again.discard(flow)
         try:
             step = flow.throw(outcome) if isinstance(outcome, AttemptFailed) else flow.send(outcome)
@@ -85,7 +85,7 @@ class Crowd:
         self._attempts[flow] += 1
         if self._attempts[flow] > 1:
             self._again.add(flow)
-            self.most_again = max(self.most_again, len(self._again))
+            self.max_retries = max(self.max_retries, len(self._again))
         fails = self._attempts[flow] <= self._failures
         outcome = AttemptFailed(BROKEN.code, BROKEN.text) if fails else RangeResponse()
         if step.timeout_seconds is not None and step.timeout_seconds < self._attempt_seconds:
@@ -100,24 +100,24 @@ class Crowd:
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 def test_those_beyond_wait_for_their_turn_and_do_not_fail_for_it(policy: str) -> None:
-    scene = Scene(policy, A, B, C, retry_limiter=RetryLimiter(MOST, Random(1)))
-    crowd = Crowd(scene, attempt_seconds=0.01, failures=2)
+    harness = ClientHarness(policy, A, B, C, retry_limiter=RetryLimiter(MOST, Random(1)))
+    crowd = Crowd(harness, attempt_seconds=0.01, failures=2)
     for _ in range(200):
-        crowd.add(kv.get(scene.call, "k"))
+        crowd.add(kv.get(harness.call, "k"))
     crowd.run()
-    assert crowd.most_again == MOST
+    assert crowd.max_retries == MOST
     assert crowd.ended == [None] * 200
 
 
 def test_who_gets_no_turn_in_time_says_how_its_last_attempt_ended() -> None:
     turns = RetryLimiter(MOST, Random(1))
-    scene = Scene("round_robin", A, B, C, retry_limiter=turns)
-    crowd = Crowd(scene, attempt_seconds=0.6, failures=1)
-    started = scene.now
+    harness = ClientHarness("round_robin", A, B, C, retry_limiter=turns)
+    crowd = Crowd(harness, attempt_seconds=0.6, failures=1)
+    started = harness.now
     for _ in range(20):
-        crowd.add(kv.get(scene.call, "k", timeout=1.0))
+        crowd.add(kv.get(harness.call, "k", timeout=1.0))
     crowd.run()
-    assert scene.now - started <= 1.0
+    assert harness.now - started <= 1.0
     seen = [(type(error), error.attempts) for error in crowd.ended if error is not None]
     assert seen.count((TimedOut, 2)) == MOST
     assert seen.count((ConnectionLost, 1)) == 20 - MOST
@@ -127,15 +127,15 @@ def test_who_gets_no_turn_in_time_says_how_its_last_attempt_ended() -> None:
 def test_first_attempts_need_no_turn() -> None:
     turns = RetryLimiter(1, Random(0))
     assert turns.try_acquire()
-    scene = Scene("round_robin", A, retry_limiter=turns)
-    assert scene.play(kv.get(scene.call, "k"), lambda _: RangeResponse()) is None
+    harness = ClientHarness("round_robin", A, retry_limiter=turns)
+    assert harness.run_flow(kv.get(harness.call, "k"), lambda _: RangeResponse()) is None
 
 
 @pytest.mark.parametrize("end", ["close", "interrupt"])
 def test_a_turn_is_given_back_however_the_call_ends(end: str) -> None:
     turns = RetryLimiter(1, Random(0))
-    scene = Scene("round_robin", A, B, retry_limiter=turns)
-    flow = kv.get(scene.call, "k")
+    harness = ClientHarness("round_robin", A, B, retry_limiter=turns)
+    flow = kv.get(harness.call, "k")
     assert isinstance(next(flow), Send)
     assert isinstance(flow.throw(BROKEN), Send)
     assert not turns.try_acquire()

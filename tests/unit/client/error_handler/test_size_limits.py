@@ -8,7 +8,7 @@ from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
 from etcd_pinwheel.protos.rpcs import KV_PUT, KV_TXN
-from tests.support.client.scene import A, Scene
+from tests.support.client.harness import A, ClientHarness
 
 SIZE = PutRequest(key=b"k", value=b"v" * 100).ByteSize()
 EITHER_WAY = [
@@ -22,9 +22,9 @@ EITHER_WAY = [
 
 
 def error_of_put(text, code=Code.RESOURCE_EXHAUSTED):
-    scene = Scene("health_aware", A)
+    harness = ClientHarness("health_aware", A)
     with pytest.raises((OutcomeUnknown, RequestTooLarge)) as raised:
-        scene.script(kv.put(scene.call, "k", "v" * 100), AttemptFailed(code, text))
+        harness.script(kv.put(harness.call, "k", "v" * 100), AttemptFailed(code, text))
     return type(raised.value)
 
 
@@ -74,7 +74,7 @@ REPLACE = pb.PutRequest(key=b"k", value=PUT.value, prev_kv=True)
 def test_a_read_tests_the_limit_if_the_response_may_have_the_requests_size(
     rpc, write, outcome, expected
 ):
-    scene, sent = Scene("health_aware", A), []
+    harness, sent = ClientHarness("health_aware", A), []
     too_large = AttemptFailed(Code.RESOURCE_EXHAUSTED, EITHER_WAY[0].format(write.ByteSize()))
 
     def respond(send):
@@ -82,7 +82,7 @@ def test_a_read_tests_the_limit_if_the_response_may_have_the_requests_size(
         return too_large if len(sent) == 1 or outcome is None else outcome
 
     with pytest.raises(expected):
-        scene.play(scene.call.invoke(rpc, write), respond)
+        harness.run_flow(harness.call.invoke(rpc, write), respond)
     _, read = sent
     assert read.ByteSize() == write.ByteSize()
     assert [*read.success, *read.failure] == []

@@ -17,7 +17,7 @@ from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.runtime.flow import AttemptFailed, Flow
 from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
-from tests.support.client.scene import A, Scene
+from tests.support.client.harness import A, ClientHarness
 
 LATE = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
 BROKEN = AttemptFailed(Code.UNAVAILABLE, "Socket closed")
@@ -41,10 +41,10 @@ READS = ("get", "reading transaction")
 
 def error_of(name: str, failure: AttemptFailed) -> CallError:
     """Return the error of a call all of whose attempts end so, at the end of its time."""
-    scene = Scene("health_aware", A)
-    scene.attempt_seconds = 1.0
+    harness = ClientHarness("health_aware", A)
+    harness.attempt_seconds = 1.0
     with pytest.raises(CallError) as caught:
-        scene.play(CALLS[name](scene.call), lambda _: failure)
+        harness.run_flow(CALLS[name](harness.call), lambda _: failure)
     return caught.value
 
 
@@ -70,11 +70,11 @@ def test_what_a_failed_call_says(
 
 
 def test_a_write_that_was_never_sent_for_its_marker_did_not_happen() -> None:
-    scene = Scene("health_aware", A)
-    scene.attempt_seconds = 1.0
-    flow = kv.put(scene.call, "k", "v", retry="exactly_once", timeout=1.0)
+    harness = ClientHarness("health_aware", A)
+    harness.attempt_seconds = 1.0
+    flow = kv.put(harness.call, "k", "v", retry="exactly_once", timeout=1.0)
     with pytest.raises(CallError, match="the write was not sent") as caught:
-        scene.play(flow, lambda _: LATE)
+        harness.run_flow(flow, lambda _: LATE)
     assert caught.value.advice == ASK_DOCTOR
 
 

@@ -27,7 +27,7 @@ from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import NOSPACE, AlarmMember, AlarmResponse
 from etcd_pinwheel.protos.rpc import Rpc
-from tests.support.client.scene import A, Scene
+from tests.support.client.harness import A, ClientHarness
 
 BROKEN = AttemptFailed(Code.UNAVAILABLE, "Socket closed")
 UNSENT = AttemptFailed(Code.UNAVAILABLE, "failed to connect to all addresses")
@@ -64,6 +64,6 @@ def test_no_refusal_hides_that_an_earlier_attempt_may_have_been_carried_out(
 def test_alarms_count_as_disarmed_though_the_first_answer_was_lost() -> None:
     raised = AlarmMember(memberID=7, alarm=NOSPACE)
     answers = [AlarmResponse(alarms=[raised]), BROKEN, AlarmResponse()]
-    scene = Scene("round_robin", A)
-    disarmed = scene.play(maintenance.disarm(scene.call), lambda _: answers.pop(0))
+    harness = ClientHarness("round_robin", A)
+    disarmed = harness.run_flow(maintenance.disarm(harness.call), lambda _: answers.pop(0))
     assert disarmed == (Alarm(7, AlarmType.NOSPACE),)

@@ -16,20 +16,20 @@ from etcd_pinwheel.protos.etcdserverpb import (
     RangeResponse,
     TxnResponse,
 )
-from tests.support.client.call_stage import BROKEN, DONE, NOT_SENT, OK
+from tests.support.client.harness import A, B, C, ClientHarness
 from tests.support.client.interceptors import interceptor, raising
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.scripted_call import BROKEN, DONE, NOT_SENT, OK
 from tests.support.client.unreliable_store import Fate, UnreliableStore
 
 both_levels = pytest.mark.parametrize("per_attempt", [False, True], ids=["call", "attempt"])
 
 
 def scene_with(*interceptors, policy="round_robin", **settings):
-    return Scene(policy, A, B, C, interceptors=interceptors, **settings)
+    return ClientHarness(policy, A, B, C, interceptors=interceptors, **settings)
 
 
-def read(scene, *outcomes):
-    return scene.script(scene.call.invoke(rpcs.KV_RANGE, RangeRequest(key=b"k")), *outcomes)
+def read(harness, *outcomes):
+    return harness.script(harness.call.invoke(rpcs.KV_RANGE, RangeRequest(key=b"k")), *outcomes)
 
 
 def logging_to(log, name, *, per_attempt=False):
@@ -42,13 +42,13 @@ def logging_to(log, name, *, per_attempt=False):
 
 def test_per_call_interceptors_surround_all_attempts():
     log = []
-    scene = scene_with(
+    harness = scene_with(
         logging_to(log, "x", per_attempt=True),
         logging_to(log, "a"),
         logging_to(log, "y", per_attempt=True),
         logging_to(log, "b"),
     )
-    assert read(scene, NOT_SENT, OK) == OK
+    assert read(harness, NOT_SENT, OK) == OK
     assert " ".join(log) == ">a >b >x >y <y <x >x >y <y <x <b <a"
 
 
@@ -60,12 +60,12 @@ def test_each_level_sees_the_endpoint_and_the_outcome():
             (call.endpoint, call.attempt, response, type(error))
         )
 
-    scene = scene_with(
+    harness = scene_with(
         interceptor(after=recorder(calls)), interceptor(after=recorder(attempts), per_attempt=True)
     )
     with pytest.raises(ConnectionLost):
-        scene.script(kv.put(scene.call, "k"), NOT_SENT, BROKEN)
-    first, second = (send.subchannel.url for send in scene.sent)
+        harness.script(kv.put(harness.call, "k"), NOT_SENT, BROKEN)
+    first, second = (send.subchannel.url for send in harness.sent)
     assert attempts == [(first, 1, None, AttemptFailed), (second, 2, None, AttemptFailed)]
     assert calls == [(second, 2, None, ConnectionLost)]
 
@@ -76,19 +76,19 @@ def test_changes_are_sent_and_do_not_add_up(per_attempt):
         call.request.key += b"!"
         call.metadata["X-Count"] = call.metadata.get("x-count", "") + "1"
 
-    scene = scene_with(interceptor(before=before, per_attempt=per_attempt))
+    harness = scene_with(interceptor(before=before, per_attempt=per_attempt))
     request = RangeRequest(key=b"k")
-    scene.script(scene.call.invoke(rpcs.KV_RANGE, request), NOT_SENT, OK)
-    assert [(s.request.key, s.metadata) for s in scene.sent] == [(b"k!", (("x-count", "1"),))] * 2
+    harness.script(harness.call.invoke(rpcs.KV_RANGE, request), NOT_SENT, OK)
+    assert [(s.request.key, s.metadata) for s in harness.sent] == [(b"k!", (("x-count", "1"),))] * 2
     assert request.key == b"k"
 
 
 @both_levels
 def test_an_interceptor_can_respond_without_sending(per_attempt):
-    scene = scene_with(interceptor(before=lambda call: OK, per_attempt=per_attempt))
-    assert read(scene) == OK
-    assert scene.sent == []
-    assert [scene.channel.pool.current[url].in_flight for url in (A, B, C)] == [0, 0, 0]
+    harness = scene_with(interceptor(before=lambda call: OK, per_attempt=per_attempt))
+    assert read(harness) == OK
+    assert harness.sent == []
+    assert [harness.channel.pool.current[url].in_flight for url in (A, B, C)] == [0, 0, 0]
 
 
 def test_an_interceptor_can_replace_an_error_with_a_response():
@@ -112,19 +112,19 @@ def sleeping(seconds, per_attempt):
 
 @both_levels
 def test_a_wait_counts_toward_the_timeout(per_attempt):
-    scene = scene_with(sleeping(2, per_attempt))
-    scene.script(kv.put(scene.call, "k"), DONE)
-    assert [send.timeout_seconds for send in scene.sent] == [pytest.approx(3)]
+    harness = scene_with(sleeping(2, per_attempt))
+    harness.script(kv.put(harness.call, "k"), DONE)
+    assert [send.timeout_seconds for send in harness.sent] == [pytest.approx(3)]
 
 
 @both_levels
 @pytest.mark.parametrize("seconds", [5, math.inf])
 def test_a_wait_beyond_the_timeout_fails_at_once(per_attempt, seconds):
-    scene = scene_with(sleeping(seconds, per_attempt))
-    started = scene.now
+    harness = scene_with(sleeping(seconds, per_attempt))
+    started = harness.now
     with pytest.raises(NotSent, match="exceeds the timeout"):
-        read(scene)
-    assert (scene.now, scene.sent) == (started, [])
+        read(harness)
+    assert (harness.now, harness.sent) == (started, [])
 
 
 def test_an_injected_failure_is_retried_like_a_real_one():
@@ -132,9 +132,9 @@ def test_an_injected_failure_is_retried_like_a_real_one():
         if call.attempt <= 2:
             raise AttemptFailed(Code.UNAVAILABLE, "injected", Delivery.NOT_SENT)
 
-    scene = scene_with(interceptor(before=before, per_attempt=True))
-    assert scene.script(kv.put(scene.call, "k"), DONE).revision == DONE.header.revision
-    assert len(scene.sent) == 1
+    harness = scene_with(interceptor(before=before, per_attempt=True))
+    assert harness.script(kv.put(harness.call, "k"), DONE).revision == DONE.header.revision
+    assert len(harness.sent) == 1
 
 
 @pytest.mark.parametrize(
@@ -151,20 +151,20 @@ def test_a_failure_injected_per_call_is_final(delivery, expected):
 @pytest.mark.parametrize("hook", ["before", "after", "intercept"])
 def test_an_exception_reaches_the_caller_and_is_not_retried(per_attempt, hook):
     bug = KeyError("bug")
-    scene = scene_with(interceptor(per_attempt=per_attempt, **{hook: raising(bug)}))
+    harness = scene_with(interceptor(per_attempt=per_attempt, **{hook: raising(bug)}))
     with pytest.raises(KeyError) as caught:
-        read(scene, OK)
+        read(harness, OK)
     assert caught.value is bug
     assert not hasattr(bug, "__notes__")
-    assert len(scene.sent) == (hook == "after")
-    assert [scene.channel.pool.current[url].in_flight for url in (A, B, C)] == [0, 0, 0]
+    assert len(harness.sent) == (hook == "after")
+    assert [harness.channel.pool.current[url].in_flight for url in (A, B, C)] == [0, 0, 0]
 
 
 def test_after_sees_an_interrupt():
     seen = []
-    scene = scene_with(interceptor(after=lambda call, response, error: seen.append(type(error))))
+    harness = scene_with(interceptor(after=lambda call, response, error: seen.append(type(error))))
     with pytest.raises(KeyboardInterrupt):
-        read(scene, KeyboardInterrupt())
+        read(harness, KeyboardInterrupt())
     assert seen == [KeyboardInterrupt]
 
 
@@ -206,8 +206,8 @@ def test_invalid_interceptors_are_rejected(value, message):
 
 def test_interceptors_see_the_full_keys_of_a_namespace():
     keys = []
-    scene = scene_with(interceptor(before=lambda call: keys.append(call.request.key)))
-    scene.script(kv.put(scene.call.within(b"ns/"), "k"), DONE)
+    harness = scene_with(interceptor(before=lambda call: keys.append(call.request.key)))
+    harness.script(kv.put(harness.call.within(b"ns/"), "k"), DONE)
     assert keys == [b"ns/k"]
 
 
@@ -218,14 +218,14 @@ def test_an_exactly_once_write_is_one_call_with_several_attempts():
         calls.append(call.rpc.name)
         call.metadata["x-tenant"] = "acme"
 
-    scene = scene_with(
+    harness = scene_with(
         interceptor(before=before),
         interceptor(before=lambda call: attempts.append(call.rpc.name), per_attempt=True),
     )
-    flow = kv.put(scene.call, "k", retry="exactly_once")
-    scene.play(flow, lambda send: store.serve(send, Fate.ANSWERED))
+    flow = kv.put(harness.call, "k", retry="exactly_once")
+    harness.run_flow(flow, lambda send: store.serve(send, Fate.ANSWERED))
     assert (calls, attempts) == (["Put"], ["LeaseGrant", "Txn", "Txn"])
-    assert {send.metadata for send in scene.sent} == {(("x-tenant", "acme"),)}
+    assert {send.metadata for send in harness.sent} == {(("x-tenant", "acme"),)}
 
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware", "pinned_single", "pinned_multi"])
@@ -233,12 +233,12 @@ def test_an_exactly_once_write_is_one_call_with_several_attempts():
 @pytest.mark.parametrize("failure", [NOT_SENT, BROKEN])
 def test_an_observer_changes_no_decision(policy, retry, failure):
     def run(*interceptors):
-        scene = scene_with(*interceptors, policy=policy, retry=retry)
+        harness = scene_with(*interceptors, policy=policy, retry=retry)
         try:
-            scene.script(txn.commit(scene.call, Txn().then(get("k"))), failure, TxnResponse())
+            harness.script(txn.commit(harness.call, Txn().then(get("k"))), failure, TxnResponse())
             outcome = None
         except (NotSent, ConnectionLost) as error:
             outcome = str(error)
-        return outcome, [(send.subchannel.url, send.timeout_seconds) for send in scene.sent]
+        return outcome, [(send.subchannel.url, send.timeout_seconds) for send in harness.sent]
 
     assert run(interceptor(), interceptor(per_attempt=True)) == run()

@@ -43,7 +43,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     PutRequest,
     TxnRequest,
 )
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.harness import A, B, C, ClientHarness
 from tests.support.client.unreliable_store import Fate, UnreliableStore
 from tests.support.effort import scaled
 
@@ -55,20 +55,20 @@ class Site:
     """A client of the store; each attempt has the next fate that was said, and then answers."""
 
     def __init__(self, policy: str = "health_aware", seed: int = 0) -> None:
-        slots = IdempotencyKeys(SLOTS, Random(seed), clock=lambda: self.scene.now)
-        self.scene = Scene(policy, A, B, C, seed=seed, idempotency_keys=slots)
+        slots = IdempotencyKeys(SLOTS, Random(seed), clock=lambda: self.harness.now)
+        self.harness = ClientHarness(policy, A, B, C, seed=seed, idempotency_keys=slots)
         self.store = UnreliableStore()
         self.fates: list[Fate | Callable[[], Fate]] = []
         self.draw: Callable[[], Fate] = lambda: Fate.ANSWERED
 
     def do(self, operation: Callable[..., Flow[Any]], *args: Any, **how: Any) -> Any:
-        flow = operation(self.scene.call, *args, **{"retry": "exactly_once", **how})
-        return self.scene.play(flow, self._answer)
+        flow = operation(self.harness.call, *args, **{"retry": "exactly_once", **how})
+        return self.harness.run_flow(flow, self._answer)
 
     def warm_up(self) -> None:
         """Make the first slot, so that the next attempt is a write."""
         self.do(kv.put, "warm", "up")
-        self.scene.sent.clear()
+        self.harness.sent.clear()
 
     def commit_others(self, **request: Any) -> Any:
         return self.store.apply(InternalRaftRequest(**request))
@@ -79,7 +79,7 @@ class Site:
             fate = fate()
         heard = self.store.serve(send, fate)
         if fate in (Fate.DONE_AND_LATE, Fate.LOST_AND_LATE):
-            return self.scene.time_out(send, heard)
+            return self.harness.time_out(send, heard)
         return heard
 
 
@@ -307,20 +307,20 @@ def test_what_cannot_be_found_out(action: Txn, why: str) -> None:
 def test_one_request_a_write_once_there_is_a_slot() -> None:
     site = Site()
     site.do(kv.put, "k", "v")
-    assert [send.rpc for send in site.scene.sent] == [
+    assert [send.rpc for send in site.harness.sent] == [
         rpcs.LEASE_LEASE_GRANT,
         rpcs.KV_TXN,
         rpcs.KV_TXN,
     ]
     for _ in range(3):
         site.do(kv.put, "k", "v")
-    assert len(site.scene.sent) == 6
+    assert len(site.harness.sent) == 6
     assert len(site.store.store.range(SLOTS, b"`").kvs) == 1
 
 
 def test_calls_at_once_have_a_slot_each_and_one_lease() -> None:
     site = Site()
-    flows = [kv.put(site.scene.call, "k", "v", retry="exactly_once") for _ in range(5)]
+    flows = [kv.put(site.harness.call, "k", "v", retry="exactly_once") for _ in range(5)]
     steps: list[Any] = [next(flow) for flow in flows]
     assert {type(step.request) for step in steps} == {LeaseGrantRequest}
     results = []
@@ -353,7 +353,7 @@ def test_a_lease_for_slots_may_have_been_granted_by_a_lost_attempt() -> None:
 def test_a_transaction_that_only_reads_needs_no_slot() -> None:
     site = Site()
     site.do(txn.commit, Txn().then(get("k")))
-    assert [send.rpc for send in site.scene.sent] == [rpcs.KV_TXN]
+    assert [send.rpc for send in site.harness.sent] == [rpcs.KV_TXN]
 
 
 def test_a_slot_that_somebody_takes_away_costs_another_one() -> None:
@@ -384,7 +384,7 @@ def test_with_the_slot_gone_and_an_attempt_in_doubt_it_is_not_known() -> None:
     site.fates = [Fate.LOST, leases_end]
     with pytest.raises(OutcomeUnknown, match="the write's marker is gone") as raised:
         site.do(kv.put, "k", "v")
-    assert raised.value.endpoint == site.scene.sent[-1].subchannel.url
+    assert raised.value.endpoint == site.harness.sent[-1].subchannel.url
     assert raised.value.elapsed_seconds > 0
     site.do(kv.put, "k", "v")
     assert times(site.store, "k") == 1
@@ -424,7 +424,7 @@ def test_a_refusal_without_doubt_is_raised_and_the_slot_is_used_again() -> None:
     with pytest.raises(LeaseNotFound):
         site.do(kv.put, "k", "v", lease=99)
     site.do(kv.put, "k", "v")
-    assert len(site.scene.sent) == 2
+    assert len(site.harness.sent) == 2
 
 
 # A full store, which says the same whether a write was refused or carried out
@@ -492,14 +492,14 @@ def test_nothing_was_sent_when_no_slot_could_be_made() -> None:
     site.draw = lambda: Fate.LOST
     with pytest.raises(NotSent, match="its marker request failed"):
         site.do(kv.put, "k", "v", timeout=0.5)
-    txns = [send.request for send in site.scene.sent if send.rpc is not rpcs.LEASE_LEASE_GRANT]
+    txns = [send.request for send in site.harness.sent if send.rpc is not rpcs.LEASE_LEASE_GRANT]
     assert all(op.request_put.key.startswith(SLOTS) for txn in txns for op in txn.success)
 
 
 def test_an_interrupted_write_does_not_give_its_slot_to_the_next() -> None:
     site = Site()
     site.warm_up()
-    flow = kv.put(site.scene.call, "k", "v", retry="exactly_once")
+    flow = kv.put(site.harness.call, "k", "v", retry="exactly_once")
     step = next(flow)
     assert isinstance(step, Send)
     flow.close()
@@ -538,7 +538,7 @@ def test_a_sweeping_deletion_spares_the_slots() -> None:
 def test_what_changes_the_slots_is_a_misuse(misuse: Callable[..., Flow[Any]]) -> None:
     site = Site()
     with pytest.raises(InvalidArgument, match="cannot write keys that start with"):
-        site.scene.play(misuse(site.scene.call), lambda _: pytest.fail("sent"))
+        site.harness.run_flow(misuse(site.harness.call), lambda _: pytest.fail("sent"))
 
 
 def test_how_many_operations_fit() -> None:
@@ -556,7 +556,7 @@ def test_a_write_whose_answer_is_late_is_soon_sent_again() -> None:
     site.warm_up()
     site.fates = [Fate.LOST_AND_LATE]
     site.do(kv.put, "k", "v", timeout=10.0)
-    first, second = site.scene.sent
+    first, second = site.harness.sent
     assert first.timeout_seconds - second.timeout_seconds < 2 * EARLY_SECONDS
     assert isinstance(second.request, TxnRequest)
     assert first.request == second.request

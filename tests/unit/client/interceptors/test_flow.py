@@ -76,10 +76,10 @@ def test_a_traceback_names_the_operation() -> None:
     assert "breaks" in [entry.name for entry in caught.traceback]
 
 
-def public_methods(face: type) -> dict[str, Any]:
+def public_methods(api: type) -> dict[str, Any]:
     return {
         name: method
-        for name, method in vars(face).items()
+        for name, method in vars(api).items()
         if callable(method) and not name.startswith("_")
     }
 

@@ -10,30 +10,30 @@ from etcd_pinwheel.client.error_handler.hedge_policy import HedgePolicy
 from etcd_pinwheel.client.operations import kv, lease, txn
 from etcd_pinwheel.client.operations.txn import get as get_op
 from etcd_pinwheel.client.operations.txn import put as put_op
-from tests.support.client.world import A, B, C, Member, World
+from tests.support.client.fake_members import A, B, C, FakeMembersHarness, Member
 
 READ = RequestKind.LINEARIZABLE_READ
 
 
 def warm(**arguments):
-    world = World(**arguments)
+    harness = FakeMembersHarness(**arguments)
     for _ in range(100):
-        world.run(kv.get, "k")
-        world.run(kv.get, "k", serializable=True)
-    world.background.clear()
-    return world
+        harness.run(kv.get, "k")
+        harness.run(kv.get, "k", serializable=True)
+    harness.background.clear()
+    return harness
 
 
-def slowest(world, *operation, **arguments):
+def slowest(harness, *operation, **arguments):
     """Return the longest duration of several calls, one of whose members stalls for 0.15 s."""
-    world.members[A].seconds = 0.15
-    world.served.clear()
+    harness.members[A].seconds = 0.15
+    harness.served.clear()
     durations = []
     for _ in range(20):
-        began = world.now
-        world.run(*operation, **arguments)
-        durations.append(world.now - began)
-    assert A in dict(world.served)
+        began = harness.now
+        harness.run(*operation, **arguments)
+        durations.append(harness.now - began)
+    assert A in dict(harness.served)
     return max(durations)
 
 
@@ -64,17 +64,17 @@ def test_some_clients_never_hedge(arguments):
 
 
 def test_a_hedge_that_wins_leaves_no_call_in_flight_and_counts_as_no_failure():
-    world = warm()
-    slowest(world, kv.get, "k")
-    assert world.channel.is_idle
-    assert [view.failures for view in world.channel.view().values()] == [0, 0, 0]
+    harness = warm()
+    slowest(harness, kv.get, "k")
+    assert harness.channel.is_idle
+    assert [view.failures for view in harness.channel.view().values()] == [0, 0, 0]
 
 
 def test_a_failed_hedge_does_not_fail_the_call():
-    world = warm()
-    world.members[B].has_quorum = world.members[C].has_quorum = False
-    world.members[A].seconds = 0.15
-    assert [world.run(kv.range_, "k").header.member_id for _ in range(10)] == [1] * 10
+    harness = warm()
+    harness.members[B].has_quorum = harness.members[C].has_quorum = False
+    harness.members[A].seconds = 0.15
+    assert [harness.run(kv.range_, "k").header.member_id for _ in range(10)] == [1] * 10
 
 
 def test_a_client_with_a_per_attempt_interceptor_hedges():
@@ -90,14 +90,14 @@ def test_a_read_is_not_hedged_on_an_expired_latency():
 
 @pytest.mark.parametrize("seed", range(3))
 def test_hedges_and_their_checks_add_at_most_five_percent(seed):
-    world, random = World(), Random(seed)
-    world.background.clear()
+    harness, random = FakeMembersHarness(), Random(seed)
+    harness.background.clear()
     for number in range(1, 1001):
-        for member in world.members.values():
+        for member in harness.members.values():
             member.seconds = 0.02 if random.random() < 0.3 else 0.001
-        world.run(kv.get, "k")
-        assert len(world.background) + len(world.served) - number <= 0.05 * number + 1
-    assert len(world.background) + len(world.served) - 1000 > 25
+        harness.run(kv.get, "k")
+        assert len(harness.background) + len(harness.served) - number <= 0.05 * number + 1
+    assert len(harness.background) + len(harness.served) - 1000 > 25
 
 
 @pytest.mark.parametrize(("latency", "delay"), [(0.0005, 0.01), (0.1, 0.3)])
@@ -114,13 +114,13 @@ def test_the_delay_follows_the_latency_but_not_one_stall(latency, delay):
 
 @pytest.mark.parametrize("endpoint_timeout", [0.01, 60])
 def test_a_held_write_waits_for_its_whole_timeout_and_is_not_sent(endpoint_timeout):
-    world = World()
-    world.members[B].has_quorum = False
+    harness = FakeMembersHarness()
+    harness.members[B].has_quorum = False
     for url in (A, C):
-        world.restart(url, Member(is_up=False))
-    world.call.options = world.call.options._replace(endpoint_timeout=endpoint_timeout)
+        harness.restart(url, Member(is_up=False))
+    harness.call.options = harness.call.options._replace(endpoint_timeout=endpoint_timeout)
     with pytest.raises(NotSent, match="held because no member confirmed a leader") as caught:
-        world.run(kv.put, "k", "v")
+        harness.run(kv.put, "k", "v")
     assert caught.value.is_held
     assert caught.value.elapsed_seconds == pytest.approx(5, abs=0.1)
-    assert world.served == []
+    assert harness.served == []

@@ -18,18 +18,18 @@ from tenacity import (
 from etcd_pinwheel import ConnectionLost, InvalidArgument, NotSent, OutcomeUnknown, RetryPolicy
 from etcd_pinwheel.client.interceptors import Code
 from etcd_pinwheel.client.operations import kv
-from tests.support.client.call_stage import BROKEN, NOT_SENT
+from tests.support.client.harness import A, B, C, ClientHarness
 from tests.support.client.interceptors import raising
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.scripted_call import BROKEN, NOT_SENT
 
 
 def send_times(policy, expected=ConnectionLost, operation=kv.get, **settings):
     """Return when each attempt is sent, if every attempt fails at once."""
-    scene = Scene("round_robin", A, B, C, retry_policy=policy, **settings)
-    scene.attempt_seconds, started, times = 0, scene.now, []
+    harness = ClientHarness("round_robin", A, B, C, retry_policy=policy, **settings)
+    harness.attempt_seconds, started, times = 0, harness.now, []
     with pytest.raises(expected):
-        scene.play(
-            operation(scene.call, "k"), lambda _: times.append(scene.now - started) or BROKEN
+        harness.run_flow(
+            operation(harness.call, "k"), lambda _: times.append(harness.now - started) or BROKEN
         )
     return times
 
@@ -109,9 +109,9 @@ def test_a_strategy_cannot_deny_a_write():
 
 @pytest.mark.parametrize("delay", [-1, float("nan")])
 def test_an_invalid_delay_is_reported(delay):
-    scene = Scene("round_robin", A, retry_policy=RetryPolicy(wait=lambda _: delay))
+    harness = ClientHarness("round_robin", A, retry_policy=RetryPolicy(wait=lambda _: delay))
     with pytest.raises(ValueError, match="must return 0 or more seconds"):
-        scene.script(kv.get(scene.call, "k"), NOT_SENT)
+        harness.script(kv.get(harness.call, "k"), NOT_SENT)
 
 
 async def asynchronous(state): ...

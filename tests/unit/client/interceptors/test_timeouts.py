@@ -20,14 +20,14 @@ from etcd_pinwheel.client.transport.grpcio.channels import channel_setup
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import Code
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.harness import A, B, C, ClientHarness
 
 LATE = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
 FOREVER_MS = 2**31 - 1
 """What is never to grpc."""
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
+@pytest.mark.parametrize("api", [Client, AsyncClient])
 @pytest.mark.parametrize(
     ("setting", "option"),
     [
@@ -36,9 +36,9 @@ FOREVER_MS = 2**31 - 1
         ("keepalive_timeout", "grpc.keepalive_timeout_ms"),
     ],
 )
-def test_a_setting_without_an_end(face: Any, setting: str, option: str) -> None:
+def test_a_setting_without_an_end(api: Any, setting: str, option: str) -> None:
     settings: Any = {setting: math.inf}
-    face("127.0.0.1:1", **settings)
+    api("127.0.0.1:1", **settings)
     setup = channel_setup(Config(**settings), Endpoint("127.0.0.1:1"))
     assert dict(setup.options)[option] == FOREVER_MS
 
@@ -55,46 +55,48 @@ def test_waiting_for_a_loss_that_may_never_come(signal: Any, seconds: float | No
     told.join()
 
 
-def hanging(scene: Scene, answers: dict[str, Any]) -> Callable[[Send], Any]:
+def hanging(harness: ClientHarness, answers: dict[str, Any]) -> Callable[[Send], Any]:
     """Have some endpoints answer, and calls to the others take all the time they may."""
 
     def answer(step: Send) -> Any:
         if (known := answers.get(step.subchannel.url)) is not None:
             return known[step.rpc]
         assert step.timeout_seconds is not None
-        scene.now += step.timeout_seconds
+        harness.now += step.timeout_seconds
         return LATE
 
     return answer
 
 
 def test_looking_for_the_leader_takes_no_longer_than_handing_over_may() -> None:
-    scene = Scene("round_robin", A, B, C)
-    scene.attempt_seconds = 0.0
+    harness = ClientHarness("round_robin", A, B, C)
+    harness.attempt_seconds = 0.0
     with pytest.raises(TimedOut):
-        scene.play(maintenance.move_leader(scene.call, 5, timeout=3.0), hanging(scene, {}))
-    assert scene.now == pytest.approx(1003.0, abs=0.01)
-    assert [step.subchannel.url for step in scene.sent] == [A, B, C]
+        harness.run_flow(
+            maintenance.move_leader(harness.call, 5, timeout=3.0), hanging(harness, {})
+        )
+    assert harness.now == pytest.approx(1003.0, abs=0.01)
+    assert [step.subchannel.url for step in harness.sent] == [A, B, C]
 
 
 def test_a_member_that_hangs_leaves_time_to_find_the_leader_behind_it() -> None:
-    scene = Scene("round_robin", A, B, C)
+    harness = ClientHarness("round_robin", A, B, C)
     leader = {
         rpcs.MAINTENANCE_STATUS: pb.StatusResponse(header=pb.ResponseHeader(member_id=7), leader=7),
         rpcs.MAINTENANCE_MOVE_LEADER: pb.MoveLeaderResponse(),
     }
-    flow = maintenance.move_leader(scene.call, 5, timeout=3.0)
-    scene.play(flow, hanging(scene, {B: leader}))
-    assert [step.subchannel.url for step in scene.sent] == [A, B, B]
-    assert scene.now < 1002.0
+    flow = maintenance.move_leader(harness.call, 5, timeout=3.0)
+    harness.run_flow(flow, hanging(harness, {B: leader}))
+    assert [step.subchannel.url for step in harness.sent] == [A, B, B]
+    assert harness.now < 1002.0
 
 
 def test_all_alarms_are_disarmed_within_one_timeout() -> None:
-    scene = Scene("round_robin", A)
+    harness = ClientHarness("round_robin", A)
     raised = pb.AlarmResponse(
         alarms=[pb.AlarmMember(memberID=each, alarm=pb.NOSPACE) for each in (1, 2, 3)]
     )
-    scene.attempt_seconds = 1.0
-    flow = maintenance.disarm(scene.call, timeout=10.0)
-    scene.play(flow, lambda _: raised)
-    assert [step.timeout_seconds for step in scene.sent] == pytest.approx([10.0, 9.0, 8.0, 7.0])
+    harness.attempt_seconds = 1.0
+    flow = maintenance.disarm(harness.call, timeout=10.0)
+    harness.run_flow(flow, lambda _: raised)
+    assert [step.timeout_seconds for step in harness.sent] == pytest.approx([10.0, 9.0, 8.0, 7.0])

@@ -39,7 +39,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     StatusResponse,
 )
 from etcd_pinwheel.protos.rpc import Rpc
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.harness import A, B, C, ClientHarness
 
 ALL = tuple(BUILT_IN)
 OK = PutResponse()
@@ -58,7 +58,7 @@ BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
 LEARNER = AttemptFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text)
 
 
-class Stage(Scene):
+class LoginHarness(ClientHarness):
     """A client's inside, and servers that hand out the tokens t1, t2, ...
 
     ``logins`` are the outcomes of the next Authenticates, ``outcomes`` of other calls; after them
@@ -109,15 +109,15 @@ class Stage(Scene):
             raise AttemptFailed(OLD.code, OLD.text)
         return outcome or OK
 
-    def play(self, flow: Flow[Any]) -> Any:
-        return super().play(flow, self.answer)
+    def run_flow(self, flow: Flow[Any]) -> Any:
+        return super().run_flow(flow, self.answer)
 
 
 class Crowd:
     """Calls under way at the same time; each is at its last step."""
 
-    def __init__(self, stage: Stage, flows: list[Flow[Any]]) -> None:
-        self.stage = stage
+    def __init__(self, harness: LoginHarness, flows: list[Flow[Any]]) -> None:
+        self.harness = harness
         self.steps: dict[Generator[Step, Any, Any], Step] = {}
         self.ends: list[Any] = []
         for flow in flows:
@@ -136,7 +136,7 @@ class Crowd:
         for flow in flows:
             step = self.steps.pop(flow)
             try:
-                outcome = self.stage.answer(step) if isinstance(step, Send) else None
+                outcome = self.harness.answer(step) if isinstance(step, Send) else None
             except AttemptFailed as failed:
                 self._go(flow, lambda flow=flow, failed=failed: flow.throw(failed))
             else:
@@ -156,20 +156,20 @@ class Crowd:
 
 
 def test_the_first_call_gets_a_token_and_the_next_ones_have_it() -> None:
-    stage = Stage()
+    harness = LoginHarness()
     for _ in range(3):
-        stage.play(stage.put())
-    assert stage.tokens == ["login", "t1", "t1", "t1"]
+        harness.run_flow(harness.put())
+    assert harness.tokens == ["login", "t1", "t1", "t1"]
 
 
 @pytest.mark.parametrize("policy", ALL)
 def test_a_write_whose_token_is_refused_is_sent_again_with_a_new_one(policy: str) -> None:
-    stage = Stage(policy)
-    stage.play(stage.put())
-    stage.idle()
-    stage.outcomes.append(OLD)
-    assert stage.play(stage.put()) is OK
-    assert stage.tokens == ["login", "t1", "t1", "login", "t2"]
+    harness = LoginHarness(policy)
+    harness.run_flow(harness.put())
+    harness.idle()
+    harness.outcomes.append(OLD)
+    assert harness.run_flow(harness.put()) is OK
+    assert harness.tokens == ["login", "t1", "t1", "login", "t2"]
 
 
 @pytest.mark.parametrize(
@@ -184,28 +184,28 @@ def test_a_new_token_that_a_member_does_not_know_yet_is_sent_again(
     policy: str, row: Refusal
 ) -> None:
     """Members learn of it one after the other: etcd since 3.5.16."""
-    stage = Stage(policy)
-    stage.outcomes.extend([refused(row)] * 4)
-    assert stage.play(stage.put()) is OK
-    assert stage.tokens == ["login", *["t1"] * 5]
+    harness = LoginHarness(policy)
+    harness.outcomes.extend([refused(row)] * 4)
+    assert harness.run_flow(harness.put()) is OK
+    assert harness.tokens == ["login", *["t1"] * 5]
     if policy in ("round_robin", "health_aware"):
-        assert stage.at[1] != stage.at[2]  # the member that issued it knows it
+        assert harness.at[1] != harness.at[2]  # the member that issued it knows it
 
 
 @pytest.mark.parametrize("seed", range(20))
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 def test_the_member_that_issued_a_token_is_found_soon(policy: str, seed: int) -> None:
     """However long the others take to learn of it."""
-    stage = Stage(policy, A, B, C, seed=seed)
-    stage.play(stage.put())
+    harness = LoginHarness(policy, A, B, C, seed=seed)
+    harness.run_flow(harness.put())
     for _ in range(5):
-        stage.idle()
-        stage.tokens.clear()
-        stage.at.clear()
-        stage.only_issuers_know = True
-        assert stage.play(stage.put()) is OK
-        assert stage.tokens.count("login") <= 1
-        assert len(stage.tokens) <= 5
+        harness.idle()
+        harness.tokens.clear()
+        harness.at.clear()
+        harness.only_issuers_know = True
+        assert harness.run_flow(harness.put()) is OK
+        assert harness.tokens.count("login") <= 1
+        assert len(harness.tokens) <= 5
 
 
 @pytest.mark.parametrize("policy", ALL)
@@ -216,33 +216,35 @@ def test_the_member_that_issued_a_token_is_found_soon(policy: str, seed: int) ->
 def test_a_call_that_is_always_refused_ends_in_time(
     policy: str, is_directed: bool, timeout: float | None, most: float
 ) -> None:
-    stage = Stage(policy)
-    stage.outcomes.extend([OLD] * 1000)
+    harness = LoginHarness(policy)
+    harness.outcomes.extend([OLD] * 1000)
     request = PutRequest(key=b"k")
-    flow = stage.call.at(A, rpcs.KV_PUT, request, timeout) if is_directed else stage.put(timeout)
-    started = stage.now
+    flow = (
+        harness.call.at(A, rpcs.KV_PUT, request, timeout) if is_directed else harness.put(timeout)
+    )
+    started = harness.now
     with pytest.raises(Unauthenticated) as caught:
-        stage.play(flow)
-    assert most - 1.0 < stage.now - started <= most
-    assert caught.value.attempts == len(stage.tokens) - stage.tokens.count("login") < 60
+        harness.run_flow(flow)
+    assert most - 1.0 < harness.now - started <= most
+    assert caught.value.attempts == len(harness.tokens) - harness.tokens.count("login") < 60
     assert caught.value.text == table.INVALID_AUTH_TOKEN.text
-    assert 1 < stage.tokens.count("login") < 10
-    stage.idle()
-    stage.outcomes.clear()
-    assert stage.play(stage.put()) is OK
+    assert 1 < harness.tokens.count("login") < 10
+    harness.idle()
+    harness.outcomes.clear()
+    assert harness.run_flow(harness.put()) is OK
 
 
 @pytest.mark.parametrize("policy", ALL)
 @pytest.mark.parametrize("row", [table.AUTH_OLD_REVISION, table.USER_EMPTY])
 def test_other_words_for_it_are_known_since_3_4(policy: str, row: Refusal) -> None:
-    stage = Stage(policy)
-    stage.outcomes.append(refused(row))
+    harness = LoginHarness(policy)
+    harness.outcomes.append(refused(row))
     if policy.startswith("pinned"):
         with pytest.raises(Unauthenticated):
-            stage.play(stage.put())
+            harness.run_flow(harness.put())
     else:
-        assert stage.play(stage.put()) is OK
-        assert stage.tokens == ["login", "t1", "login", "t2"]
+        assert harness.run_flow(harness.put()) is OK
+        assert harness.tokens == ["login", "t1", "login", "t2"]
 
 
 @pytest.mark.parametrize(
@@ -251,18 +253,18 @@ def test_other_words_for_it_are_known_since_3_4(policy: str, row: Refusal) -> No
 )
 def test_maintenance_calls_refresh_where_the_generation_did(policy: str, refreshes: bool) -> None:
     for row in (table.INVALID_AUTH_TOKEN, table.STORE_INVALID_AUTH_TOKEN):
-        stage = Stage(policy)
-        stage.play(stage.put())
-        stage.idle()
-        stage.outcomes.append(refused(row))
-        flow = stage.call.at(A, rpcs.MAINTENANCE_HASH_KV, HashKVRequest())
+        harness = LoginHarness(policy)
+        harness.run_flow(harness.put())
+        harness.idle()
+        harness.outcomes.append(refused(row))
+        flow = harness.call.at(A, rpcs.MAINTENANCE_HASH_KV, HashKVRequest())
         if refreshes:
-            stage.play(flow)
-            assert stage.tokens == ["login", "t1", "t1", "login", "t2"]
-            assert [stage.at[2], stage.at[4]] == [A, A]
+            harness.run_flow(flow)
+            assert harness.tokens == ["login", "t1", "t1", "login", "t2"]
+            assert [harness.at[2], harness.at[4]] == [A, A]
         else:
             with pytest.raises(Unauthenticated):
-                stage.play(flow)
+                harness.run_flow(flow)
 
 
 @pytest.mark.parametrize("policy", ALL)
@@ -271,67 +273,67 @@ def test_a_status_does_not_wait_for_a_token_but_gets_one_where_it_is_needed(
     policy: str, is_directed: bool
 ) -> None:
     """It is asked of members of clusters that are too ill to hand out tokens."""
-    stage = Stage(policy)
+    harness = LoginHarness(policy)
 
     def status() -> Any:
         if is_directed:
-            return stage.play(stage.call.at(A, rpcs.MAINTENANCE_STATUS, StatusRequest()))
-        return stage.play(stage.call.invoke(rpcs.MAINTENANCE_STATUS, StatusRequest()))
+            return harness.run_flow(harness.call.at(A, rpcs.MAINTENANCE_STATUS, StatusRequest()))
+        return harness.run_flow(harness.call.invoke(rpcs.MAINTENANCE_STATUS, StatusRequest()))
 
     status()
-    assert stage.tokens == [""]
-    stage.outcomes.extend([refused(table.USER_EMPTY), StatusResponse(leader=7)])
+    assert harness.tokens == [""]
+    harness.outcomes.extend([refused(table.USER_EMPTY), StatusResponse(leader=7)])
     assert status().leader == 7
-    assert stage.tokens == ["", "", "login", "t1"]
+    assert harness.tokens == ["", "", "login", "t1"]
 
 
 def test_permission_denied_is_nothing_that_a_token_would_help() -> None:
-    stage = Stage()
-    stage.outcomes.append(refused(table.PERMISSION_DENIED))
+    harness = LoginHarness()
+    harness.outcomes.append(refused(table.PERMISSION_DENIED))
     with pytest.raises(PermissionDenied):
-        stage.play(stage.put())
-    assert stage.tokens == ["login", "t1"]
+        harness.run_flow(harness.put())
+    assert harness.tokens == ["login", "t1"]
 
 
 # Servers that do not ask
 
 
 def test_without_authentication_on_the_server_no_token_is_sent() -> None:
-    stage = Stage()
-    stage.logins.append(NOT_ENABLED)
+    harness = LoginHarness()
+    harness.logins.append(NOT_ENABLED)
     for _ in range(3):
-        stage.play(stage.put())
-    assert stage.tokens == ["login", "", "", ""]
+        harness.run_flow(harness.put())
+    assert harness.tokens == ["login", "", "", ""]
 
 
 def test_when_it_is_enabled_later_a_token_is_asked_for() -> None:
-    stage = Stage()
-    stage.logins.append(NOT_ENABLED)
-    stage.play(stage.put())
-    stage.outcomes.append(refused(table.USER_EMPTY))
-    assert stage.play(stage.put()) is OK
-    assert stage.tokens == ["login", "", "", "login", "t1"]
+    harness = LoginHarness()
+    harness.logins.append(NOT_ENABLED)
+    harness.run_flow(harness.put())
+    harness.outcomes.append(refused(table.USER_EMPTY))
+    assert harness.run_flow(harness.put()) is OK
+    assert harness.tokens == ["login", "", "", "login", "t1"]
 
 
 def test_when_it_is_disabled_later_the_token_is_dropped() -> None:
     """etcd 3.5 refuses tokens that it does not know also when it asks for none."""
-    stage = Stage()
-    stage.play(stage.put())
-    stage.idle()
-    stage.outcomes.append(OLD)
-    stage.logins.append(NOT_ENABLED)
-    assert stage.play(stage.put()) is OK
-    assert stage.tokens == ["login", "t1", "t1", "login", ""]
+    harness = LoginHarness()
+    harness.run_flow(harness.put())
+    harness.idle()
+    harness.outcomes.append(OLD)
+    harness.logins.append(NOT_ENABLED)
+    assert harness.run_flow(harness.put()) is OK
+    assert harness.tokens == ["login", "t1", "t1", "login", ""]
 
 
 def test_a_server_that_knows_no_authentication_is_told_as_it_is() -> None:
     """The bundled server."""
-    stage = Stage()
+    harness = LoginHarness()
     text = "etcdserver: authentication is not supported by this server"
-    stage.logins.append(AttemptFailed(Code.UNIMPLEMENTED, text))
+    harness.logins.append(AttemptFailed(Code.UNIMPLEMENTED, text))
     with pytest.raises(NotEtcd, match="not supported by this server"):
-        stage.play(stage.put())
-    assert stage.tokens == ["login"]
+        harness.run_flow(harness.put())
+    assert harness.tokens == ["login"]
 
 
 # When there is no token
@@ -340,11 +342,11 @@ def test_a_server_that_knows_no_authentication_is_told_as_it_is() -> None:
 @pytest.mark.parametrize("policy", ALL)
 @pytest.mark.parametrize("row", [table.AUTH_FAILED, table.NO_PASSWORD_USER])
 def test_a_wrong_password_is_told_at_once_in_the_servers_words(policy: str, row: Refusal) -> None:
-    stage = Stage(policy)
-    stage.logins.append(refused(row))
+    harness = LoginHarness(policy)
+    harness.logins.append(refused(row))
     with pytest.raises(Unauthenticated) as caught:
-        stage.play(stage.put())
-    assert stage.tokens == ["login"]
+        harness.run_flow(harness.put())
+    assert harness.tokens == ["login"]
     assert caught.value.text == row.text
     assert caught.value.rpc == rpcs.AUTH_AUTHENTICATE.path
     assert "secret" not in str(caught.value)
@@ -354,36 +356,36 @@ def test_a_wrong_password_is_told_at_once_in_the_servers_words(policy: str, row:
 @pytest.mark.parametrize("failure", [UNSENT, BROKEN, NO_LEADER, LEARNER])
 def test_an_authenticate_that_fails_goes_elsewhere(policy: str, failure: AttemptFailed) -> None:
     """Also if it may have been carried out: a second token does no harm."""
-    stage = Stage(policy)
+    harness = LoginHarness(policy)
     if policy == "pinned_single":
-        stage.logins.append(failure)
-        flow = stage.put()
+        harness.logins.append(failure)
+        flow = harness.put()
         step = next(flow)
         assert isinstance(step, Send)
         first = step.subchannel.endpoint.url
         step = flow.throw(AttemptFailed(failure.code, failure.text))
         while not isinstance(step, Send):
             for url in (A, B):
-                stage.channel.pool.subchannel_changed(
-                    stage.channel.pool.current[url], ConnectivityState.READY, ""
+                harness.channel.pool.subchannel_changed(
+                    harness.channel.pool.current[url], ConnectivityState.READY, ""
                 )
             step = flow.send(None)
         assert step.rpc is rpcs.AUTH_AUTHENTICATE
         assert step.subchannel.endpoint.url != first
         return
-    stage.logins.append(failure)
-    assert stage.play(stage.put()) is OK
-    assert stage.tokens == ["login", "login", "t1"]
-    assert stage.at[0] != stage.at[1]
+    harness.logins.append(failure)
+    assert harness.run_flow(harness.put()) is OK
+    assert harness.tokens == ["login", "login", "t1"]
+    assert harness.at[0] != harness.at[1]
 
 
 def test_without_a_token_in_time_a_write_was_not_sent_whatever_became_of_the_authenticate() -> None:
-    stage = Stage("round_robin", A)
-    stage.runtime.spawn = Mock()
-    stage.logins.extend([BROKEN] * 1000)
+    harness = LoginHarness("round_robin", A)
+    harness.runtime.spawn = Mock()
+    harness.logins.extend([BROKEN] * 1000)
     with pytest.raises(NotSent, match=r"nothing was sent: no token: Stream removed") as caught:
-        stage.play(stage.put(timeout=1.0))
-    assert set(stage.tokens) == {"login"}
+        harness.run_flow(harness.put(timeout=1.0))
+    assert set(harness.tokens) == {"login"}
     assert caught.value.rpc == rpcs.KV_PUT.path
     assert caught.value.__cause__ is not None
     assert caught.value.elapsed_seconds <= 1.0
@@ -393,8 +395,8 @@ def test_without_a_token_in_time_a_write_was_not_sent_whatever_became_of_the_aut
 
 
 def test_of_a_hundred_calls_one_authenticates_and_the_others_wait() -> None:
-    stage = Stage()
-    crowd = Crowd(stage, [stage.put() for _ in range(100)])
+    harness = LoginHarness()
+    crowd = Crowd(harness, [harness.put() for _ in range(100)])
     (first,) = crowd.at(Send)
     assert len(crowd.at(AwaitChange)) == 99
     crowd.go(first)
@@ -402,61 +404,61 @@ def test_of_a_hundred_calls_one_authenticates_and_the_others_wait() -> None:
     assert len(crowd.at(Send, rpcs.KV_PUT)) == 100
     crowd.go(*crowd.at(Send))
     assert crowd.ends == [OK] * 100
-    assert stage.tokens == ["login", *["t1"] * 100]
+    assert harness.tokens == ["login", *["t1"] * 100]
 
 
 def test_of_a_hundred_calls_whose_token_is_refused_one_authenticates() -> None:
-    stage = Stage()
-    stage.play(stage.put())
-    stage.idle()
-    crowd = Crowd(stage, [stage.put() for _ in range(100)])
-    stage.outcomes.extend([OLD] * 100)
+    harness = LoginHarness()
+    harness.run_flow(harness.put())
+    harness.idle()
+    crowd = Crowd(harness, [harness.put() for _ in range(100)])
+    harness.outcomes.extend([OLD] * 100)
     crowd.go(*crowd.at(Send))
     (first,) = crowd.at(Send, rpcs.AUTH_AUTHENTICATE)
     crowd.go(first)
     crowd.go(*crowd.at(AwaitChange))
     crowd.go(*crowd.at(Send))
     assert crowd.ends == [OK] * 100
-    assert stage.tokens.count("login") == 2
-    assert stage.tokens.count("t2") == 100
+    assert harness.tokens.count("login") == 2
+    assert harness.tokens.count("t2") == 100
 
 
 def test_a_call_that_learns_late_of_an_old_token_uses_the_new_one() -> None:
-    stage = Stage()
-    stage.play(stage.put())
-    stage.idle()
-    crowd = Crowd(stage, [stage.put(), stage.put()])
+    harness = LoginHarness()
+    harness.run_flow(harness.put())
+    harness.idle()
+    crowd = Crowd(harness, [harness.put(), harness.put()])
     early, late = crowd.at(Send)
-    stage.outcomes.append(OLD)
+    harness.outcomes.append(OLD)
     crowd.go(early)
     crowd.go(early)  # its Authenticate
     crowd.go(early)
-    stage.outcomes.append(OLD)
+    harness.outcomes.append(OLD)
     crowd.go(late)
     crowd.go(late)
     assert crowd.ends == [OK, OK]
-    assert stage.tokens == ["login", "t1", "t1", "login", "t2", "t1", "t2"]
+    assert harness.tokens == ["login", "t1", "t1", "login", "t2", "t1", "t2"]
 
 
 def test_a_wrong_password_is_told_to_all_who_wait() -> None:
-    stage = Stage()
-    crowd = Crowd(stage, [stage.put() for _ in range(100)])
-    stage.logins.append(WRONG)
+    harness = LoginHarness()
+    crowd = Crowd(harness, [harness.put() for _ in range(100)])
+    harness.logins.append(WRONG)
     crowd.go(*crowd.at(Send))
     crowd.go(*crowd.at(AwaitChange))
     assert [type(end) for end in crowd.ends] == [Unauthenticated] * 100
     assert len(set(map(id, crowd.ends))) == 100  # each has a traceback of its own
-    assert stage.tokens == ["login"]
+    assert harness.tokens == ["login"]
 
 
 def test_who_waits_waits_within_his_own_time() -> None:
-    stage = Stage()
-    crowd = Crowd(stage, [stage.put(timeout=3.0), stage.put(timeout=0.5)])
+    harness = LoginHarness()
+    crowd = Crowd(harness, [harness.put(timeout=3.0), harness.put(timeout=0.5)])
     (patient,), (hasty,) = crowd.at(Send), crowd.at(AwaitChange)
     step = crowd.steps[hasty]
     assert isinstance(step, AwaitChange)
     assert step.seconds == pytest.approx(0.5)
-    stage.now += 0.5
+    harness.now += 0.5
     crowd.go(hasty)
     (error,) = crowd.ends
     assert isinstance(error, NotSent)
@@ -467,51 +469,51 @@ def test_who_waits_waits_within_his_own_time() -> None:
 
 
 def test_a_login_continues_in_the_background_if_its_call_is_interrupted():
-    stage, spawned = Stage(), []
-    stage.runtime.spawn = lambda flow, _: spawned.append(flow)
-    crowd = Crowd(stage, [stage.put() for _ in range(3)])
+    harness, spawned = LoginHarness(), []
+    harness.runtime.spawn = lambda flow, _: spawned.append(flow)
+    crowd = Crowd(harness, [harness.put() for _ in range(3)])
     crowd.throw(*crowd.at(Send), error := KeyboardInterrupt())
-    stage.play(*spawned)
+    harness.run_flow(*spawned)
     crowd.go(*crowd.at(AwaitChange))
     crowd.go(*crowd.at(Send))
     assert crowd.ends == [error, OK, OK]
-    assert stage.tokens == ["login", "t1", "t1"]
+    assert harness.tokens == ["login", "t1", "t1"]
 
 
 def test_the_next_call_logs_in_if_no_thread_can_continue_the_login():
-    stage = Stage()
-    stage.runtime.spawn = Mock(side_effect=RuntimeError("can't start new thread"))
-    crowd = Crowd(stage, [stage.put()])
+    harness = LoginHarness()
+    harness.runtime.spawn = Mock(side_effect=RuntimeError("can't start new thread"))
+    crowd = Crowd(harness, [harness.put()])
     crowd.throw(*crowd.at(Send), KeyboardInterrupt())
-    assert stage.play(stage.put()) is OK
+    assert harness.run_flow(harness.put()) is OK
 
 
 @pytest.mark.parametrize("policy", ALL)
 @pytest.mark.parametrize("timeout", [0.01, 0.03, 0.5])
 def test_a_token_rejected_at_the_deadline_is_not_reported_as_wrong_credentials(policy, timeout):
-    stage = Stage(policy)
-    stage.play(stage.put())
-    stage.idle()
-    stage.outcomes.extend([OLD] * 100)
+    harness = LoginHarness(policy)
+    harness.run_flow(harness.put())
+    harness.idle()
+    harness.outcomes.extend([OLD] * 100)
     with pytest.raises(NotSent, match="no token") as caught:
-        stage.play(stage.put(timeout))
+        harness.run_flow(harness.put(timeout))
     assert caught.value.code is Code.DEADLINE_EXCEEDED
 
 
 def test_a_flow_that_is_dropped_while_it_authenticates_holds_up_nobody() -> None:
-    stage = Stage()
-    flow = stage.put()
+    harness = LoginHarness()
+    flow = harness.put()
     next(flow)
     flow.close()
-    assert stage.play(stage.put()) is OK
-    assert stage.tokens == ["login", "t1"]
+    assert harness.run_flow(harness.put()) is OK
+    assert harness.tokens == ["login", "t1"]
 
 
 def test_closing_the_client_ends_those_who_wait_for_a_token() -> None:
-    stage = Stage()
-    crowd = Crowd(stage, [stage.put(), stage.put()])
+    harness = LoginHarness()
+    crowd = Crowd(harness, [harness.put(), harness.put()])
     (waiting,) = crowd.at(AwaitChange)
-    stage.channel.close()
+    harness.channel.close()
     crowd.go(waiting)
     (error,) = crowd.ends
     assert isinstance(error, ClientClosed)

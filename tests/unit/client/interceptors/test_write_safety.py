@@ -20,9 +20,9 @@ from etcd_pinwheel.client.interceptors import AttemptFailed, Code, Delivery
 from etcd_pinwheel.client.operations import kv, txn
 from etcd_pinwheel.protos import errors
 from etcd_pinwheel.protos.etcdserverpb import PutRequest
-from tests.support.client.call_stage import BROKEN, DONE, NOT_SENT
+from tests.support.client.harness import A, B, C, ClientHarness
 from tests.support.client.interceptors import interceptor, raising
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.scripted_call import BROKEN, DONE, NOT_SENT
 from tests.support.client.unreliable_store import NO_LEADER, Fate, UnreliableStore
 from tests.support.effort import scaled
 
@@ -31,11 +31,11 @@ both_levels = pytest.mark.parametrize("per_attempt", [False, True], ids=["call",
 
 
 def scene_with(*interceptors, policy="health_aware", **settings):
-    return Scene(policy, A, B, C, interceptors=interceptors, **settings)
+    return ClientHarness(policy, A, B, C, interceptors=interceptors, **settings)
 
 
-def write(scene, *outcomes):
-    return scene.script(kv.put(scene.call, "k"), *outcomes)
+def write(harness, *outcomes):
+    return harness.script(kv.put(harness.call, "k"), *outcomes)
 
 
 def not_sent():
@@ -60,10 +60,10 @@ SENT = {
 @pytest.mark.parametrize("outcome", SENT)
 @pytest.mark.parametrize("denial", DENIALS)
 def test_a_sent_write_cannot_be_denied(per_attempt, outcome, denial):
-    scene = scene_with(interceptor(after=raising(DENIALS[denial]()), per_attempt=per_attempt))
+    harness = scene_with(interceptor(after=raising(DENIALS[denial]()), per_attempt=per_attempt))
     with pytest.raises(OutcomeUnknown, match=MAY_HAVE_BEEN_APPLIED):
-        write(scene, SENT[outcome]())
-    assert len(scene.sent) == 1
+        write(harness, SENT[outcome]())
+    assert len(harness.sent) == 1
 
 
 @pytest.mark.parametrize("policy", POLICIES)
@@ -74,20 +74,22 @@ def test_no_injected_failure_gets_a_sent_write_resent(policy, outcome):
     for number, row in enumerate(errors.BY_TEXT.values()):
         for delivery in scaled([deliveries[number % len(deliveries)]], deliveries):
             failure = AttemptFailed(row.wire_code, row.text, delivery)
-            scene = scene_with(interceptor(after=raising(failure), per_attempt=True), policy=policy)
+            harness = scene_with(
+                interceptor(after=raising(failure), per_attempt=True), policy=policy
+            )
             with pytest.raises(OutcomeUnknown):
-                write(scene, outcome)
-            assert len(scene.sent) == 1, (row.text, delivery)
+                write(harness, outcome)
+            assert len(harness.sent) == 1, (row.text, delivery)
 
 
 def test_changing_the_failure_in_place_does_not_help():
     def after(call, response, error):
         error.delivery = Delivery.NOT_SENT
 
-    scene = scene_with(interceptor(after=after, per_attempt=True))
+    harness = scene_with(interceptor(after=after, per_attempt=True))
     with pytest.raises(ConnectionLost):
-        write(scene, BROKEN)
-    assert len(scene.sent) == 1
+        write(harness, BROKEN)
+    assert len(harness.sent) == 1
 
 
 @both_levels
@@ -97,9 +99,9 @@ def test_a_rejected_second_try_does_not_hide_the_first(per_attempt):
             return (yield from proceed(call))
         return (yield from proceed(call))
 
-    scene = scene_with(interceptor(intercept=intercept, per_attempt=per_attempt))
+    harness = scene_with(interceptor(intercept=intercept, per_attempt=per_attempt))
     with pytest.raises(OutcomeUnknown):
-        write(scene, BROKEN, AttemptFailed(Code.NOT_FOUND, errors.LEASE_NOT_FOUND.text))
+        write(harness, BROKEN, AttemptFailed(Code.NOT_FOUND, errors.LEASE_NOT_FOUND.text))
 
 
 @both_levels
@@ -109,13 +111,13 @@ def test_one_interceptor_cannot_mislead_another(per_attempt):
             return (yield from proceed(call))
         return (yield from proceed(call))
 
-    scene = scene_with(
+    harness = scene_with(
         interceptor(intercept=retry_if_not_sent, per_attempt=per_attempt),
         interceptor(after=raising(not_sent()), per_attempt=per_attempt),
     )
     with pytest.raises(OutcomeUnknown):
-        write(scene, DONE)
-    assert len(scene.sent) == 1
+        write(harness, DONE)
+    assert len(harness.sent) == 1
 
 
 def test_a_denial_before_a_retry_does_not_hide_an_earlier_attempt():
@@ -123,9 +125,9 @@ def test_a_denial_before_a_retry_does_not_hide_an_earlier_attempt():
         if call.attempt > 1:
             raise not_sent()
 
-    scene = scene_with(interceptor(before=before, per_attempt=True), retry="at_least_once")
+    harness = scene_with(interceptor(before=before, per_attempt=True), retry="at_least_once")
     with pytest.raises(OutcomeUnknown) as caught:
-        write(scene, BROKEN)
+        write(harness, BROKEN)
     assert isinstance(caught.value.__cause__, NotSent)
 
 
@@ -144,12 +146,12 @@ def test_an_exactly_once_write_cannot_be_denied_after_a_bug_in_an_attempt():
         if store.get(b"k"):
             raise KeyError("bug")
 
-    scene = scene_with(
+    harness = scene_with(
         interceptor(after=raising(not_sent())), interceptor(after=after, per_attempt=True)
     )
     with pytest.raises(OutcomeUnknown):
-        scene.play(
-            kv.put(scene.call, "k", retry="exactly_once"),
+        harness.run_flow(
+            kv.put(harness.call, "k", retry="exactly_once"),
             lambda send: store.serve(send, Fate.ANSWERED),
         )
 
@@ -166,10 +168,10 @@ def test_an_exactly_once_write_cannot_be_denied_in_a_follow_up_request(denial):
         if store.get(b"k"):
             raise AttemptFailed(Code.UNAVAILABLE, "lost", Delivery.UNKNOWN)
 
-    scene = scene_with(interceptor(before=before, after=after, per_attempt=True))
+    harness = scene_with(interceptor(before=before, after=after, per_attempt=True))
     with pytest.raises(OutcomeUnknown):
-        scene.play(
-            kv.put(scene.call, "k", retry="exactly_once"),
+        harness.run_flow(
+            kv.put(harness.call, "k", retry="exactly_once"),
             lambda send: store.serve(send, Fate.ANSWERED),
         )
 
@@ -179,9 +181,9 @@ def test_a_frozen_exception_gets_the_note():
     class Frozen(Exception):
         pass
 
-    scene = scene_with(interceptor(after=raising(Frozen())))
+    harness = scene_with(interceptor(after=raising(Frozen())))
     with pytest.raises(Frozen, match=MAY_HAVE_BEEN_APPLIED):
-        scene.script(kv.put(scene.call, "k"), BROKEN)
+        harness.script(kv.put(harness.call, "k"), BROKEN)
 
 
 def add_put(call):
@@ -192,10 +194,10 @@ def add_put(call):
     ("per_attempt", "retry"), [(False, "safe"), (True, "safe"), (True, "exactly_once")]
 )
 def test_a_read_that_was_turned_into_a_write_is_not_retried(per_attempt, retry):
-    scene = scene_with(interceptor(before=add_put, per_attempt=per_attempt), retry=retry)
+    harness = scene_with(interceptor(before=add_put, per_attempt=per_attempt), retry=retry)
     with pytest.raises(ConnectionLost, match=MAY_HAVE_BEEN_APPLIED):
-        scene.script(txn.commit(scene.call, Txn().then(get("k"))), BROKEN)
-    assert len(scene.sent) == 1
+        harness.script(txn.commit(harness.call, Txn().then(get("k"))), BROKEN)
+    assert len(harness.sent) == 1
 
 
 @both_levels

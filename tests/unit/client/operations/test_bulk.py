@@ -36,7 +36,7 @@ from etcd_pinwheel.protos import errors as table
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import TxnResponse
 from etcd_pinwheel.protos.rpcs import KV_TXN
-from tests.support.client.scene import A, B, Scene
+from tests.support.client.harness import A, B, ClientHarness
 
 DEFAULTS = {
     GetMany: {"revision": 0, "serializable": False},
@@ -56,12 +56,12 @@ class Model:
         self.snapshots = [{}, dict(contents)]
         self.compacted = 0
         self.limits = max_ops, max_bytes, max_receive_bytes
-        self.scene = Scene("round_robin", A, B)
-        self.most_in_flight = 0
+        self.harness = ClientHarness("round_robin", A, B)
+        self.max_in_flight = 0
 
     @property
     def requests(self):
-        return [step.request for step in self.scene.sent]
+        return [step.request for step in self.harness.sent]
 
     def compact(self):
         """Change every value, and discard the earlier revisions."""
@@ -96,13 +96,13 @@ class Model:
 
     def start(self, kind, given, caller=None, **options):
         common = {"batch_size": None, "concurrency": 4, "timeout": None}
-        bulk = kind(caller or self.scene.call, given, **common | DEFAULTS[kind] | options)
+        bulk = kind(caller or self.harness.call, given, **common | DEFAULTS[kind] | options)
         bulk.input.open(allow_async=False)
         return bulk
 
     def send(self, operation, caller=None):
         try:
-            return self.scene.play(operation(caller or self.scene.call), self.respond)
+            return self.harness.run_flow(operation(caller or self.harness.call), self.respond)
         except Exception as error:
             return error
 
@@ -113,7 +113,7 @@ class Model:
             if bulk.needs_input:
                 bulk.input.fill()
             in_flight += iter(bulk.take, None)
-            self.most_in_flight = max(self.most_in_flight, len(in_flight))
+            self.max_in_flight = max(self.max_in_flight, len(in_flight))
             if bulk.must_wait:
                 batch, operation = in_flight.pop(random.randrange(len(in_flight)))
                 bulk.settle(batch, fault(batch) or self.send(operation, caller))
@@ -128,7 +128,7 @@ def test_batches_fill_the_default_limit_and_overlap():
     model = Model()
     result = model.run(PutMany, iter(pairs(700)))
     assert sorted(len(request.success) for request in model.requests) == [60, *[128] * 5]
-    assert (model.most_in_flight, result.count, result.revision) == (4, 700, 7)
+    assert (model.max_in_flight, result.count, result.revision) == (4, 700, 7)
 
 
 def test_exactly_once_leaves_room_for_the_marker():
@@ -138,7 +138,7 @@ def test_exactly_once_leaves_room_for_the_marker():
 
 def test_batch_size_includes_the_namespace_prefix():
     model = Model(max_bytes=MAX_BATCH_BYTES)
-    model.run(PutMany, pairs(30), caller=model.scene.call.within(b"p" * 100_000))
+    model.run(PutMany, pairs(30), caller=model.harness.call.within(b"p" * 100_000))
     assert max(len(request.success) for request in model.requests) == 10
 
 
@@ -164,7 +164,7 @@ def test_last_value_wins_in_any_order_of_responses(seed):
     items = [(b"%d" % random.randrange(30), b"%d" % number) for number in range(60)]
     assert model.run(PutMany, iter(items), seed=seed, batch_size=8).count == 60
     assert model.snapshots[-1] == dict(items)
-    assert model.most_in_flight > 1
+    assert model.max_in_flight > 1
 
 
 @pytest.mark.parametrize(
@@ -253,9 +253,9 @@ def test_values_are_released_once_written():
 
 def test_each_batch_has_its_own_timeout():
     model = Model()
-    model.scene.attempt_seconds = 1.5
+    model.harness.attempt_seconds = 1.5
     model.run(PutMany, pairs(3), batch_size=1, timeout=2.0)
-    assert [step.timeout_seconds for step in model.scene.sent] == [2.0] * 3
+    assert [step.timeout_seconds for step in model.harness.sent] == [2.0] * 3
 
 
 @pytest.mark.parametrize(
@@ -292,25 +292,25 @@ class Link:
 
     def __init__(self, bytes_per_second, contents=()):
         self.model = Model(contents)
-        self.model.scene.attempt_seconds = 0
+        self.model.harness.attempt_seconds = 0
         self.bytes_per_second = bytes_per_second
-        self.timeouts = self.most_bytes = 0
+        self.timeouts = self.max_bytes = 0
 
     def run(self, kind, given, **options):
-        scene, transfers = self.model.scene, []
+        harness, transfers = self.model.harness, []
         bulk = self.model.start(kind, given, concurrency=8, **options)
         while not bulk.is_finished:
             for batch, operation in iter(bulk.take, None):
-                flow = operation(scene.call)
+                flow = operation(harness.call)
                 step = next(flow)
                 response = self.model.respond(step)
                 size = step.request.ByteSize() + response.ByteSize()
-                transfers.append([size, scene.now + 5, batch, flow, response])
-            self.most_bytes = max(self.most_bytes, sum(each[0] for each in transfers))
+                transfers.append([size, harness.now + 5, batch, flow, response])
+            self.max_bytes = max(self.max_bytes, sum(each[0] for each in transfers))
             rate = self.bytes_per_second / len(transfers)
-            ends = [min(size / rate, deadline - scene.now) for size, deadline, *_ in transfers]
+            ends = [min(size / rate, deadline - harness.now) for size, deadline, *_ in transfers]
             seconds = min(ends)
-            scene.now += seconds
+            harness.now += seconds
             for each in transfers:
                 each[0] -= seconds * rate
             left, _, batch, flow, response = transfers.pop(ends.index(seconds))
@@ -345,7 +345,7 @@ def test_no_batch_times_out_on_a_slow_link(kind, bytes_per_second):
 def test_the_window_opens_on_a_fast_link():
     link = Link(10**9)
     link.run(PutMany, pairs(60, bytes(500_000)))
-    assert link.most_bytes > 7 * 10**6
+    assert link.max_bytes > 7 * 10**6
 
 
 def test_the_window_shrinks_when_the_link_slows_down():

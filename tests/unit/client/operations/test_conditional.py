@@ -10,7 +10,7 @@ from etcd_pinwheel.client.config import EXACTLY_ONCE_PREFIX
 from etcd_pinwheel.client.interceptors.idempotency_keys import IdempotencyKeys
 from etcd_pinwheel.client.operations import kv
 from etcd_pinwheel.client.operations.conditional import compare_and_swap
-from tests.support.client.scene import A, B, C, Scene
+from tests.support.client.harness import A, B, C, ClientHarness
 from tests.support.client.unreliable_store import Fate, UnreliableStore
 
 
@@ -19,17 +19,19 @@ class Site:
 
     def __init__(self):
         prefix = EXACTLY_ONCE_PREFIX.encode()
-        slots = IdempotencyKeys(prefix, Random(0), clock=lambda: self.scene.now)
-        self.scene = Scene("health_aware", A, B, C, idempotency_keys=slots)
+        slots = IdempotencyKeys(prefix, Random(0), clock=lambda: self.harness.now)
+        self.harness = ClientHarness("health_aware", A, B, C, idempotency_keys=slots)
         self.store = UnreliableStore()
         self._fates = []
-        self.scene.play(kv.put(self.scene.call, "taken", "v", retry="exactly_once"), self._answer)
+        self.harness.run_flow(
+            kv.put(self.harness.call, "taken", "v", retry="exactly_once"), self._answer
+        )
 
     def create(self, key, fate, **options):
         """Create a key, with this fate for the first attempt."""
         self._fates = [fate]
-        flow = compare_and_swap(self.scene.call, key, None, "v", **options)
-        return self.scene.play(flow, self._answer)
+        flow = compare_and_swap(self.harness.call, key, None, "v", **options)
+        return self.harness.run_flow(flow, self._answer)
 
     def _answer(self, send):
         fate = self._fates.pop() if self._fates else Fate.ANSWERED
@@ -45,8 +47,8 @@ def test_a_lost_response_is_never_reported_as_a_failure(retry):
 
 
 def test_a_creation_has_the_only_form_that_kine_accepts():
-    scene = Scene("round_robin", A)
-    request = next(compare_and_swap(scene.call, "k", None, "v")).request
+    harness = ClientHarness("round_robin", A)
+    request = next(compare_and_swap(harness.call, "k", None, "v")).request
     assert list(request.compare) == [(mod_revision("k") == 0).to_pb()]
     operations = [op.WhichOneof("request") for op in (*request.success, *request.failure)]
     assert operations == ["request_put", "request_range"]
@@ -54,12 +56,12 @@ def test_a_creation_has_the_only_form_that_kine_accepts():
 
 def test_an_ambiguous_retry_reports_its_endpoint_and_duration():
     site = Site()
-    started = site.scene.now
+    started = site.harness.now
     with pytest.raises(OutcomeUnknown, match="a retry failed its condition") as raised:
         site.create("k", Fate.DONE_AND_BROKEN, retry="at_least_once")
     error = raised.value
-    assert (error.endpoint, error.attempts) == (site.scene.sent[-1].subchannel.url, 2)
-    assert error.elapsed_seconds == site.scene.now - started > 0
+    assert (error.endpoint, error.attempts) == (site.harness.sent[-1].subchannel.url, 2)
+    assert error.elapsed_seconds == site.harness.now - started > 0
 
 
 @pytest.mark.parametrize("fate", [Fate.DONE_AND_BROKEN, Fate.LOST])

@@ -165,7 +165,7 @@ def test_without_dnspython_the_error_says_what_to_install(monkeypatch: pytest.Mo
 # The discovery flow, driven step by step
 
 
-class Stage:
+class DiscoveryHarness:
     """A Discovery with a fake clock."""
 
     def __init__(self, **settings: Any) -> None:
@@ -184,21 +184,23 @@ ONE_URL, TWO_URL = "https://one.example:1", "http://two.example:2"
 
 
 def test_dns_is_queried_until_it_has_records_and_then_at_intervals() -> None:
-    stage = Stage(discovery_srv="example.com", sync_interval=60, reconnect_backoff_max=1.0)
-    assert "discovered yet" in stage.channel.reasons()["discovery_srv"]
-    flow = stage.discovery.in_background()
+    harness = DiscoveryHarness(
+        discovery_srv="example.com", sync_interval=60, reconnect_backoff_max=1.0
+    )
+    assert "discovered yet" in harness.channel.reasons()["discovery_srv"]
+    flow = harness.discovery.in_background()
     step = next(flow)
     rests = []
     for _ in range(4):
         assert isinstance(step, LookUp)
         step = flow.throw(OSError("no network"))
-        assert "no network" in stage.channel.reasons()["discovery_srv"]
+        assert "no network" in harness.channel.reasons()["discovery_srv"]
         assert isinstance(step, AwaitChange)
         assert step.seconds is not None
         rests.append(step.seconds)
-        stage.now += step.seconds / 2
+        harness.now += step.seconds / 2
         assert isinstance(flow.send(None), AwaitChange)  # something else has changed
-        stage.now += step.seconds
+        harness.now += step.seconds
         step = flow.send(None)
     assert rests == [pytest.approx(each, rel=0.11) for each in (0.25, 0.5, 1, 1)]
     assert step == LookUp(step.resolver, "_etcd-client-ssl._tcp.example.com")
@@ -206,8 +208,8 @@ def test_dns_is_queried_until_it_has_records_and_then_at_intervals() -> None:
     step = flow.send([TWO])
     assert isinstance(step, AwaitChange)
     assert step.seconds == pytest.approx(60, rel=0.1)
-    assert list(stage.channel.view()) == [ONE_URL, TWO_URL]
-    stage.channel.close()
+    assert list(harness.channel.view()) == [ONE_URL, TWO_URL]
+    harness.channel.close()
     with pytest.raises(StopIteration):
         flow.send(None)
 
@@ -220,14 +222,14 @@ def respond(flow: Any, responses: Iterable[Any]) -> None:
 
 
 def test_a_failed_lookup_and_an_empty_response_change_nothing() -> None:
-    stage = Stage(discovery_srv="example.com")
-    stage.endpoint_set.change("a:1", "set")
+    harness = DiscoveryHarness(discovery_srv="example.com")
+    harness.endpoint_set.change("a:1", "set")
     for responses in (([ONE], OSError("timeout")), (OSError("timeout"), []), ([], [])):
         with pytest.raises(
             DiscoveryFailed, match=r"could not be looked up: timeout|no SRV records"
         ):
-            respond(stage.discovery.once(), responses)
-        assert str(stage.endpoint_set) == "http://a:1"
+            respond(harness.discovery.once(), responses)
+        assert str(harness.endpoint_set) == "http://a:1"
 
 
 @pytest.mark.parametrize(
@@ -243,25 +245,25 @@ def test_a_failed_lookup_and_an_empty_response_change_nothing() -> None:
     ],
 )
 def test_an_invalid_record_fails_discovery_and_dns_is_queried_again(record: Any) -> None:
-    stage = Stage(discovery_srv="example.com")
+    harness = DiscoveryHarness(discovery_srv="example.com")
     with pytest.raises(
         DiscoveryFailed, match=r"ssl.* could not be looked up: .* not a valid SrvRecord"
     ):
-        respond(stage.discovery.once(), [[ONE, record]])
-    flow = stage.discovery.in_background()
+        respond(harness.discovery.once(), [[ONE, record]])
+    flow = harness.discovery.in_background()
     next(flow)
     step = flow.send([record])
-    assert "not a valid SrvRecord" in stage.channel.reasons()["discovery_srv"]
+    assert "not a valid SrvRecord" in harness.channel.reasons()["discovery_srv"]
     assert isinstance(step, AwaitChange)
-    stage.now += 1
+    harness.now += 1
     assert isinstance(flow.send(None), LookUp)
 
 
 def test_a_bug_in_the_background_is_reported_and_does_not_end_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    stage = Stage(discovery_srv="example.com")
-    flow = stage.discovery.in_background()
+    harness = DiscoveryHarness(discovery_srv="example.com")
+    flow = harness.discovery.in_background()
     next(flow)
     flow.send([])
 
@@ -269,25 +271,25 @@ def test_a_bug_in_the_background_is_reported_and_does_not_end_it(
         raise RuntimeError("can't start new thread")
 
     with monkeypatch.context() as patch:
-        patch.setattr(stage.endpoint_set, "change", no_thread)
+        patch.setattr(harness.endpoint_set, "change", no_thread)
         assert isinstance(flow.send([TWO]), AwaitChange)
-    assert "can't start new thread" in stage.channel.reasons()["discovery_srv"]
-    stage.now += 1
+    assert "can't start new thread" in harness.channel.reasons()["discovery_srv"]
+    harness.now += 1
     assert isinstance(flow.send(None), LookUp)
     flow.send([])
     with pytest.raises(StopIteration):
         flow.send([TWO])
-    assert list(stage.channel.view()) == [TWO_URL]
+    assert list(harness.channel.view()) == [TWO_URL]
 
 
-def start_check(stage: Stage) -> tuple[Any, Send]:
+def start_check(harness: DiscoveryHarness) -> tuple[Any, Send]:
     """Run discovery on a connected client until it checks the first address from DNS."""
-    stage.endpoint_set.change("a:1", "set")
-    stage.channel.pool.subchannel_changed(
-        stage.channel.pool.current["http://a:1"], ConnectivityState.READY, ""
+    harness.endpoint_set.change("a:1", "set")
+    harness.channel.pool.subchannel_changed(
+        harness.channel.pool.current["http://a:1"], ConnectivityState.READY, ""
     )
-    stage.runtime.did.clear()
-    flow = stage.discovery.once(timeout=2)
+    harness.runtime.did.clear()
+    flow = harness.discovery.once(timeout=2)
     next(flow)
     flow.send([ONE])
     step = flow.send([TWO])
@@ -300,8 +302,8 @@ UNREACHABLE = AttemptFailed(Code.UNAVAILABLE, "connection refused")
 
 
 def test_a_connected_client_moves_only_to_reachable_endpoints() -> None:
-    stage = Stage(discovery_srv="example.com")
-    flow, step = start_check(stage)
+    harness = DiscoveryHarness(discovery_srv="example.com")
+    flow, step = start_check(harness)
     assert step.subchannel.url == ONE_URL
     assert flow.throw(UNREACHABLE).subchannel.url == TWO_URL
     with pytest.raises(DiscoveryFailed) as caught:
@@ -309,33 +311,33 @@ def test_a_connected_client_moves_only_to_reachable_endpoints() -> None:
     assert str(caught.value).endswith(
         f"{ONE_URL}: connection refused; {TWO_URL}: DEADLINE_EXCEEDED"
     )
-    assert str(stage.endpoint_set) == "http://a:1"
-    assert stage.runtime.did == [
+    assert str(harness.endpoint_set) == "http://a:1"
+    assert harness.runtime.did == [
         (act, url) for url in (ONE_URL, TWO_URL) for act in ("open", "close")
     ]
 
 
 @pytest.mark.parametrize("outcome", [StatusResponse(), AttemptFailed(Code.PERMISSION_DENIED, "")])
 def test_one_reachable_endpoint_is_enough(outcome: Any) -> None:
-    stage = Stage(discovery_srv="example.com")
-    flow, _ = start_check(stage)
+    harness = DiscoveryHarness(discovery_srv="example.com")
+    flow, _ = start_check(harness)
     flow.throw(UNREACHABLE)
     with pytest.raises(StopIteration):
         flow.throw(outcome) if isinstance(outcome, AttemptFailed) else flow.send(outcome)
-    assert str(stage.endpoint_set) == f"{ONE_URL}, {TWO_URL}"
+    assert str(harness.endpoint_set) == f"{ONE_URL}, {TWO_URL}"
 
 
 def test_closing_the_client_ends_discovery() -> None:
-    stage = Stage(discovery_srv="example.com")
-    flow, _ = start_check(stage)
-    stage.channel.close()
+    harness = DiscoveryHarness(discovery_srv="example.com")
+    flow, _ = start_check(harness)
+    harness.channel.close()
     with pytest.raises(ClientClosed):
         flow.throw(UNREACHABLE)
 
 
 def test_a_client_with_tls_settings_looks_up_only_the_tls_records() -> None:
-    stage = Stage(discovery_srv="example.com", server_name="example.com")
-    flow = stage.discovery.once()
+    harness = DiscoveryHarness(discovery_srv="example.com", server_name="example.com")
+    flow = harness.discovery.once()
     next(flow)
     with pytest.raises(StopIteration) as stop:
         flow.send([ONE])
@@ -343,7 +345,7 @@ def test_a_client_with_tls_settings_looks_up_only_the_tls_records() -> None:
 
 
 def test_without_an_interval_dns_is_queried_once() -> None:
-    flow = Stage(discovery_srv="example.com").discovery.in_background()
+    flow = DiscoveryHarness(discovery_srv="example.com").discovery.in_background()
     next(flow)
     flow.send([])
     with pytest.raises(StopIteration):
@@ -351,6 +353,6 @@ def test_without_an_interval_dns_is_queried_once() -> None:
 
 
 def test_nothing_runs_in_the_background_unless_configured() -> None:
-    assert not Stage().discovery.runs_in_background
-    assert Stage(sync_interval=1).discovery.runs_in_background
-    assert Stage(discovery_srv="example.com").discovery.runs_in_background
+    assert not DiscoveryHarness().discovery.runs_in_background
+    assert DiscoveryHarness(sync_interval=1).discovery.runs_in_background
+    assert DiscoveryHarness(discovery_srv="example.com").discovery.runs_in_background

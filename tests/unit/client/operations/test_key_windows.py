@@ -12,7 +12,7 @@ from etcd_pinwheel import CallError
 from etcd_pinwheel.client.operations import key_windows
 from etcd_pinwheel.client.streams import scan
 from etcd_pinwheel.protos.etcdserverpb import RangeResponse
-from tests.support.client.scene import A, Scene
+from tests.support.client.harness import A, ClientHarness
 from tests.support.effort import scaled
 
 
@@ -37,8 +37,8 @@ SHAPES = {
 
 def read(keys, page_size, seconds=0.001, *, is_text=False):
     """Page through sorted keys and check the pages. Return what the server counted per request."""
-    scene, counts = Scene("round_robin", A), []
-    scene.attempt_seconds = seconds
+    harness, counts = ClientHarness("round_robin", A), []
+    harness.attempt_seconds = seconds
 
     def respond(step):
         request = step.request
@@ -55,10 +55,10 @@ def read(keys, page_size, seconds=0.001, *, is_text=False):
             header={"revision": 7, "cluster_id": 1}, kvs=kvs, count=end - start, more=more
         )
 
-    pages = scan.pages(scene.call, "", prefix=True, page_size=page_size, timeout=5)
+    pages = scan.pages(harness.call, "", prefix=True, page_size=page_size, timeout=5)
     with patch.object(key_windows, "CHEAP_COUNT", 0):
         for start in range(0, len(keys) or 1, page_size):
-            page = scene.play(pages.next(), respond)
+            page = harness.run_flow(pages.next(), respond)
             assert [kv.key for kv in page] == keys[start : start + page_size]
             assert page.count == len(keys) - start
             assert page.more == pages.has_next == (start + page_size < len(keys))
@@ -101,8 +101,8 @@ PODS = sorted(b"pods/" + digest(number) for number in range(12_000))
 
 def read_from_kine(*, cluster_id=0, deleted=0):
     """Page through a server that finds keys only if the range ends like their prefix."""
-    scene, found = Scene("round_robin", A), []
-    scene.attempt_seconds = 0.001
+    harness, found = ClientHarness("round_robin", A), []
+    harness.attempt_seconds = 0.001
 
     def respond(step):
         request = step.request
@@ -112,9 +112,9 @@ def read_from_kine(*, cluster_id=0, deleted=0):
         header = {"revision": 7, "cluster_id": cluster_id}
         return RangeResponse(header=header, kvs=kvs, count=len(keys), more=len(kvs) < len(keys))
 
-    pages = scan.pages(scene.call, "pods/", prefix=True, page_size=500 if cluster_id else 1000)
+    pages = scan.pages(harness.call, "pods/", prefix=True, page_size=500 if cluster_id else 1000)
     while pages.has_next:
-        found += [kv.key for kv in scene.play(pages.next(), respond)]
+        found += [kv.key for kv in harness.run_flow(pages.next(), respond)]
     return found
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from etcd_pinwheel.client.operations.bulk import PutMany
 from etcd_pinwheel.protos.etcdserverpb import TxnResponse
-from tests.support.client.scene import A, Scene
+from tests.support.client.harness import A, ClientHarness
 
 KEYS = 20_000
 
@@ -14,7 +14,9 @@ KEYS = 20_000
 def load(*, check_seconds, round_trip_seconds=0.001, attached=0):
     """Return the duration, and the longest queue at the server after the first batch."""
     options = {"lease": 7, "retry": None, "batch_size": None, "concurrency": 8, "timeout": 60}
-    bulk = PutMany(Scene("round_robin", A).call, {str(n): "" for n in range(KEYS)}, **options)
+    bulk = PutMany(
+        ClientHarness("round_robin", A).call, {str(n): "" for n in range(KEYS)}, **options
+    )
     bulk.input.open(allow_async=False)
     now, busy_until, queues, in_flight = 0.0, 0.0, [], deque()
     while not bulk.is_finished:

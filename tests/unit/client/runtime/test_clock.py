@@ -16,7 +16,7 @@ from etcd_pinwheel.client.streams.keep_alive import Renewal
 from etcd_pinwheel.client.sync.drivers.core import SyncCore
 from etcd_pinwheel.client.sync.lease import LeaseLoss
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse
-from tests.support.client.scene import A, Scene
+from tests.support.client.harness import A, ClientHarness
 from tests.support.plugins.skips import not_applicable
 
 
@@ -50,9 +50,9 @@ def test_linux_uses_the_boottime_clock() -> None:
     assert before <= clock_that_counts_sleep() <= time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
-@pytest.mark.parametrize("face", [Client, AsyncClient])
-def test_all_lease_timers_use_the_sleep_aware_clock(face: type[Client | AsyncClient]) -> None:
-    core = face()._core
+@pytest.mark.parametrize("api", [Client, AsyncClient])
+def test_all_lease_timers_use_the_sleep_aware_clock(api: type[Client | AsyncClient]) -> None:
+    core = api()._core
     _, pump = core.for_leases()
     assert pump._clock is clock_that_counts_sleep
     assert LeaseLoss(Renewal(1, None), lambda: None)._clock is clock_that_counts_sleep
@@ -68,7 +68,7 @@ def test_all_lease_timers_use_the_sleep_aware_clock(face: type[Client | AsyncCli
     ],
 )
 def test_a_lease_deadline_starts_at_the_request(make: Any, response: Any) -> None:
-    scene = Scene("round_robin", A)
+    harness = ClientHarness("round_robin", A)
     before = clock_that_counts_sleep()
-    _, renewal = scene.play(make(scene.call, 1)(), lambda _: response)
+    _, renewal = harness.run_flow(make(harness.call, 1)(), lambda _: response)
     assert before + 10 <= renewal.deadline <= clock_that_counts_sleep() + 10

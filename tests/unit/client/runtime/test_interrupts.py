@@ -25,7 +25,7 @@ from etcd_pinwheel.client.runtime.interrupts import (
 from etcd_pinwheel.client.runtime.jobs import Interrupted
 from etcd_pinwheel.client.runtime.waiting import Condition, Event, call, sleep
 from etcd_pinwheel.environment import REAL
-from tests.support.client.time_limits import SOON, TimeLimit, alarm, reach_limit
+from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, alarm, reach_limit
 
 interrupt = partial(signal.raise_signal, signal.SIGINT)
 
@@ -68,7 +68,7 @@ def test_ctrl_c_outside_a_wait_is_deferred() -> None:
 
     def program() -> None:
         observed.append(shielded(work)())
-        threading.Event().wait(SOON)
+        threading.Event().wait(WAIT_SECONDS)
 
     with pytest.raises(KeyboardInterrupt):
         program()
@@ -79,12 +79,12 @@ def test_ctrl_c_outside_a_wait_is_deferred() -> None:
 def test_deferred_ctrl_c_ends_the_next_wait() -> None:
     def work() -> None:
         interrupt()
-        sleep(SOON)
+        sleep(WAIT_SECONDS)
 
     started = time.monotonic()
     with pytest.raises(KeyboardInterrupt):
         shielded(work)()
-    assert time.monotonic() - started < SOON
+    assert time.monotonic() - started < WAIT_SECONDS
 
 
 @pytest.mark.usefixtures("only_ctrl_c")
@@ -121,7 +121,7 @@ def test_shields_can_be_nested() -> None:
     def work() -> None:
         call(shielded(interrupt))
         assert signal.getsignal(signal.SIGINT) is not signal.default_int_handler
-        sleep(SOON)
+        sleep(WAIT_SECONDS)
 
     with pytest.raises(KeyboardInterrupt):
         shielded(work)()
@@ -154,7 +154,7 @@ def test_a_raising_handler_aborts_the_wait_and_runs_cleanup(on_alarm: Any) -> No
     def work() -> None:
         try:
             signal.pthread_kill(main, signal.SIGALRM)
-            sleep(SOON)
+            sleep(WAIT_SECONDS)
         except Interrupted:
             sleep(0.001)
             observed.append("cleaned up")
@@ -189,7 +189,7 @@ def test_a_second_signal_does_not_wait_for_cleanup(on_alarm):
         finally:
             alarm()
             observed.append("still shielded")
-            sleep(SOON)
+            sleep(WAIT_SECONDS)
             observed.append("slept")
 
     with pytest.raises(TimeLimit):
@@ -212,7 +212,7 @@ def test_a_handler_can_call_shielded_code(on_alarm: Any) -> None:
     def work() -> bool:
         with lock:
             signal.pthread_kill(main, signal.SIGALRM)
-        return changed.wait(SOON)
+        return changed.wait(WAIT_SECONDS)
 
     assert shielded(work)()
     assert answers == ["from the handler"]
@@ -366,7 +366,7 @@ def test_notify_all_wakes_every_waiter() -> None:
     def listen() -> None:
         with changed:
             waiting.append(1)
-            assert changed.wait(SOON)
+            assert changed.wait(WAIT_SECONDS)
         observed.release()
 
     threads = [threading.Thread(target=listen) for _ in range(3)]
@@ -379,7 +379,7 @@ def test_notify_all_wakes_every_waiter() -> None:
                 break
     for thread in threads:
         thread.join()
-        assert observed.acquire(timeout=SOON)
+        assert observed.acquire(timeout=WAIT_SECONDS)
     with changed:
         assert not changed.wait(0)
     assert not lock.locked()

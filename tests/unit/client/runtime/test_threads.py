@@ -15,7 +15,7 @@ from etcd_pinwheel.client.runtime.threads import ClientThread
 from etcd_pinwheel.client.sync.drivers.runtime import SyncRuntime
 from etcd_pinwheel.environment import Environment
 
-PATIENCE = 30.0
+WAIT_SECONDS = 30.0
 
 
 @contextmanager
@@ -30,7 +30,7 @@ def delayed_start(monkeypatch, launch, *, fails=False):
     def delayed(thread):
         held.append(thread)
         arrived.set()
-        released.wait(PATIENCE)
+        released.wait(WAIT_SECONDS)
         if fails:
             raise RuntimeError("can't start new thread")
         start(thread)
@@ -41,11 +41,11 @@ def delayed_start(monkeypatch, launch, *, fails=False):
 
     launcher = threading.Thread(target=run)
     monkeypatch.setattr(threading.Thread, "start", delayed)
-    monkeypatch.setattr(threads, "START_SECONDS", PATIENCE)
+    monkeypatch.setattr(threads, "START_SECONDS", WAIT_SECONDS)
     monkeypatch.setattr(Environment, "sleep", lambda *_: released.set())
     start(launcher)
     try:
-        assert arrived.wait(PATIENCE)
+        assert arrived.wait(WAIT_SECONDS)
         yield held[0]
     finally:
         released.set()
@@ -60,7 +60,7 @@ def test_background_work_is_stopped_while_its_thread_is_starting(monkeypatch, fa
         Background(lambda: wait(forever.set, forever.wait), running)
 
     with delayed_start(monkeypatch, launch, fails=fails) as thread:
-        assert stop_all(running, PATIENCE)
+        assert stop_all(running, WAIT_SECONDS)
         assert (thread.ident is None, thread.is_alive()) == (fails, False)
     assert not running
 
@@ -68,7 +68,7 @@ def test_background_work_is_stopped_while_its_thread_is_starting(monkeypatch, fa
 @pytest.mark.parametrize("end", [SyncRuntime.at_exit, lambda runtime: runtime.close_all([])])
 def test_a_runtime_waits_for_a_thread_that_is_starting(monkeypatch, end):
     runtime, done = SyncRuntime(Config(endpoints="127.0.0.1:1")), threading.Event()
-    monkeypatch.setattr("etcd_pinwheel.client.sync.drivers.runtime.EXIT_SECONDS", PATIENCE)
+    monkeypatch.setattr("etcd_pinwheel.client.sync.drivers.runtime.EXIT_SECONDS", WAIT_SECONDS)
     with delayed_start(monkeypatch, lambda: runtime.in_background(done.set)):
         end(runtime)
         assert done.is_set()
@@ -94,7 +94,7 @@ def test_a_background_flow_finishes_if_the_client_closes_while_it_starts_connect
     def close_and_check(*_):
         runtime.channel.close()
         runtime.spawn(check(), results.put)
-        seen.append(results.get(timeout=PATIENCE))
+        seen.append(results.get(timeout=WAIT_SECONDS))
 
     monkeypatch.setattr(runtime, "open", close_and_check)
     monkeypatch.setattr(threading, "excepthook", lambda failure: results.put(failure.exc_value))

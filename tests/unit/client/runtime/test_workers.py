@@ -7,7 +7,7 @@ import pytest
 
 from etcd_pinwheel.client.runtime import workers
 from etcd_pinwheel.client.runtime.workers import Workers
-from tests.support.client.time_limits import SOON
+from tests.support.client.time_limits import WAIT_SECONDS
 from tests.support.waiting import eventually
 
 
@@ -38,7 +38,7 @@ def test_consecutive_work_uses_one_thread(new_pool, threads):
     pool, done = new_pool(), threading.Semaphore(0)
     for _ in range(200):
         pool.start(list, done.release)
-        assert done.acquire(timeout=SOON)
+        assert done.acquire(timeout=WAIT_SECONDS)
     assert len(threads) == 1
 
 
@@ -50,7 +50,7 @@ def test_without_a_free_thread_work_is_rejected_or_queued(new_pool, monkeypatch)
         pool.start(list)
     pool.enqueue(done.set)
     gate.set()
-    assert done.wait(SOON)
+    assert done.wait(WAIT_SECONDS)
 
 
 def test_idle_threads_exit_except_for_a_reserved_one(new_pool, threads, monkeypatch):

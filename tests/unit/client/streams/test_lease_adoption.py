@@ -6,21 +6,21 @@ from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.client.streams import lease
 from etcd_pinwheel.protos.errors import NO_LEADER
 from etcd_pinwheel.protos.etcdserverpb import LeaseGrantResponse, LeaseTimeToLiveResponse
-from tests.support.client.scene import A, Scene
+from tests.support.client.harness import A, ClientHarness
 from tests.support.virtual_time import time_from
 
 
 @pytest.fixture
-def scene():
-    scene = Scene("round_robin", A)
-    with time_from(lambda: scene.now):
-        yield scene
+def harness():
+    harness = ClientHarness("round_robin", A)
+    with time_from(lambda: harness.now):
+        yield harness
 
 
-def test_the_deadline_follows_the_remaining_ttl_and_renewal_is_due_at_once(scene):
-    requested_at = scene.now
+def test_the_deadline_follows_the_remaining_ttl_and_renewal_is_due_at_once(harness):
+    requested_at = harness.now
     response = LeaseTimeToLiveResponse(ID=7, TTL=2, grantedTTL=60)
-    grant, renewal = scene.play(lease.keep_alive(scene.call, 7)(), lambda _: response)
+    grant, renewal = harness.run_flow(lease.keep_alive(harness.call, 7)(), lambda _: response)
     assert (grant.id, grant.ttl) == (7, 60)
     assert (renewal.deadline, renewal.next_send) == (requested_at + 2, requested_at)
 
@@ -32,10 +32,10 @@ def test_the_deadline_follows_the_remaining_ttl_and_renewal_is_due_at_once(scene
         (lease.keep_alive, LeaseTimeToLiveResponse(ID=7, TTL=7, grantedTTL=60)),
     ],
 )
-def test_the_deadline_counts_from_the_attempt_that_succeeded(scene, opening, response):
+def test_the_deadline_counts_from_the_attempt_that_succeeded(harness, opening, response):
     """A call that outlasts the TTL must not return a lease that already counts as lost."""
-    scene.attempt_seconds = 3.0
+    harness.attempt_seconds = 3.0
     failure = AttemptFailed(NO_LEADER.code, NO_LEADER.text)
-    flow = opening(scene.call, 7, timeout=60)()
-    _, renewal = scene.script(flow, failure, failure, failure, response)
-    assert renewal.deadline == pytest.approx(scene.now - 3.0 + 7)
+    flow = opening(harness.call, 7, timeout=60)()
+    _, renewal = harness.script(flow, failure, failure, failure, response)
+    assert renewal.deadline == pytest.approx(harness.now - 3.0 + 7)

@@ -20,7 +20,7 @@ from etcd_pinwheel.client.streams.attempt import StreamAttempt
 from etcd_pinwheel.client.streams.stream import CancelStream
 from etcd_pinwheel.client.telemetry.observer import Observer
 from etcd_pinwheel.protos.rpcs import WATCH_WATCH
-from tests.support.client.scene import READ, answer_checks
+from tests.support.client.harness import READ, answer_checks
 from tests.support.client.scripted import A, B, Runtime, Scripted
 
 

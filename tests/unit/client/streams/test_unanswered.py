@@ -26,7 +26,7 @@ from etcd_pinwheel.client.streams.watcher import Watcher
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.rpcs import LEASE_LEASE_KEEP_ALIVE
-from tests.support.client.scene import A, Scene
+from tests.support.client.harness import A, ClientHarness
 
 RESET = ConnectionError("reset")
 NOT_WRITTEN = OutcomeUnknown("Internal error from Core", code=Code.INTERNAL)
@@ -35,7 +35,7 @@ NOT_WRITTEN = OutcomeUnknown("Internal error from Core", code=Code.INTERNAL)
 def error_of(machine: StreamMachine[Any, Any], asked: Renewal | Watcher) -> CallError:
     """Return the error after 2.5 seconds of waiting."""
     nobody: Any = None
-    core = ClientCore[Any](nobody, Scene("round_robin", A).call)
+    core = ClientCore[Any](nobody, ClientHarness("round_robin", A).call)
     return core.unanswered_error(machine, LEASE_LEASE_KEEP_ALIVE, 2.5, asked.attempts)
 
 

@@ -17,8 +17,8 @@ from etcd_pinwheel.client.telemetry.record import AttemptRecord, CallRecord, Wai
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateResponse, RangeRequest, RangeResponse
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE, KV_RANGE
-from tests.support.client.call_stage import BROKEN, CUT_SHORT, NOT_SENT, OK, A, B, failing
-from tests.support.client.observed_stage import ObservedStage
+from tests.support.client.scripted_call import BROKEN, CUT_SHORT, NOT_SENT, OK, A, B, failing
+from tests.support.client.telemetry_harness import TelemetryHarness
 
 
 def told(record: CallRecord) -> list[tuple[Any, ...]]:
@@ -30,9 +30,9 @@ def told(record: CallRecord) -> list[tuple[Any, ...]]:
 
 
 def test_an_answer_at_once_is_one_attempt() -> None:
-    stage = ObservedStage(A)
-    assert stage.play(stage.get(), lambda *_: OK) is OK
-    ((record, code),) = stage.records.calls
+    harness = TelemetryHarness(A)
+    assert harness.run_flow(harness.get(), lambda *_: OK) is OK
+    ((record, code),) = harness.records.calls
     assert code is Code.OK
     assert record.rpc is KV_RANGE
     assert record.steps == [AttemptRecord(1000.0, 1.0, A, Code.OK)]
@@ -40,10 +40,10 @@ def test_an_answer_at_once_is_one_attempt() -> None:
 
 
 def test_a_retried_call_has_all_attempts_and_pauses() -> None:
-    stage = ObservedStage(A, B)
-    assert stage.play(stage.get(), failing(2, BROKEN, OK)) is OK
-    ((record, _),) = stage.records.calls
-    first, second = stage.sent_to[:2]
+    harness = TelemetryHarness(A, B)
+    assert harness.run_flow(harness.get(), failing(2, BROKEN, OK)) is OK
+    ((record, _),) = harness.records.calls
+    first, second = harness.sent_to[:2]
     assert {first, second} == {A, B}
     assert told(record) == [
         (first, "UNAVAILABLE"),
@@ -52,21 +52,21 @@ def test_a_retried_call_has_all_attempts_and_pauses() -> None:
         (first, "OK"),
     ]
     assert record.attempts[0].text == BROKEN.text
-    assert sum(step.seconds for step in record.steps) == pytest.approx(stage.now - 1000.0)
+    assert sum(step.seconds for step in record.steps) == pytest.approx(harness.now - 1000.0)
 
 
 def test_one_wait_is_one_pause_however_often_the_call_looks_up() -> None:
-    stage = ObservedStage(A, ready=[])
-    flow = stage.get()
+    harness = TelemetryHarness(A, ready=[])
+    flow = harness.get()
     next(flow)
-    stage.now += 0.5
+    harness.now += 0.5
     flow.send(None)
-    stage.say(A, ConnectivityState.READY)
-    stage.now += 0.25
+    harness.say(A, ConnectivityState.READY)
+    harness.now += 0.25
     assert type(flow.send(None)) is Send
     with pytest.raises(StopIteration):
         flow.send(OK)
-    ((record, _),) = stage.records.calls
+    ((record, _),) = harness.records.calls
     assert record.steps[0] == WaitRecord(1000.0, 0.75, "wait for a member")
     assert len(record.steps) == 2
 
@@ -78,18 +78,18 @@ def test_one_wait_is_one_pause_however_often_the_call_looks_up() -> None:
 def test_a_failed_call_has_the_code_of_its_error(
     failure: AttemptFailed, error: type[Exception], code: Code
 ) -> None:
-    stage = ObservedStage(A)
+    harness = TelemetryHarness(A)
     with pytest.raises(error):
-        stage.play(stage.get(), lambda *_: failure)
-    assert [code for _, code in stage.records.calls] == [code]
+        harness.run_flow(harness.get(), lambda *_: failure)
+    assert [code for _, code in harness.records.calls] == [code]
 
 
 def test_a_cancelled_call_is_recorded() -> None:
-    stage = ObservedStage(A)
-    flow = stage.get()
+    harness = TelemetryHarness(A)
+    flow = harness.get()
     next(flow)
     flow.close()
-    ((record, code),) = stage.records.calls
+    ((record, code),) = harness.records.calls
     assert code is Code.CANCELLED
     assert told(record) == [(A, "CANCELLED")]
 
@@ -99,24 +99,26 @@ def test_a_call_that_closing_the_client_ends_is_cancelled() -> None:
 
 
 def test_a_login_is_a_call_of_its_own_and_a_pause_of_the_one_that_needs_it() -> None:
-    stage = ObservedStage(A, credentials=Password("alice", "secret"))
+    harness = TelemetryHarness(A, credentials=Password("alice", "secret"))
     token = AuthenticateResponse(token="t1")
-    stage.play(stage.get(), lambda _, step: token if step.rpc is AUTH_AUTHENTICATE else OK)
-    (login, _), (read, _) = stage.records.calls
+    harness.run_flow(harness.get(), lambda _, step: token if step.rpc is AUTH_AUTHENTICATE else OK)
+    (login, _), (read, _) = harness.records.calls
     assert (login.rpc, told(login)) == (AUTH_AUTHENTICATE, [(A, "OK")])
     assert (read.rpc, told(read)) == (KV_RANGE, [("wait for a token",), (A, "OK")])
 
 
 def test_a_call_to_one_endpoint_is_recorded() -> None:
-    stage = ObservedStage(A, B)
-    stage.play(stage.call.at(B, KV_RANGE, RangeRequest()), lambda *_: OK)
-    assert [told(record) for record, _ in stage.records.calls] == [[(B, "OK")]]
+    harness = TelemetryHarness(A, B)
+    harness.run_flow(harness.call.at(B, KV_RANGE, RangeRequest()), lambda *_: OK)
+    assert [told(record) for record, _ in harness.records.calls] == [[(B, "OK")]]
 
 
 def test_calls_in_a_namespace_are_recorded() -> None:
-    stage = ObservedStage(A)
-    stage.play(stage.call.within(b"a/").invoke(KV_RANGE, RangeRequest(key=b"k")), lambda *_: OK)
-    assert len(stage.records.calls) == 1
+    harness = TelemetryHarness(A)
+    harness.run_flow(
+        harness.call.within(b"a/").invoke(KV_RANGE, RangeRequest(key=b"k")), lambda *_: OK
+    )
+    assert len(harness.records.calls) == 1
 
 
 def test_a_client_that_is_not_measured_has_no_telemetry_interceptor() -> None:
@@ -133,6 +135,6 @@ def test_a_call_survives_its_measurement() -> None:
         def call_ended(self, record: CallRecord, error: BaseException | None) -> None:
             raise RuntimeError("full")
 
-    stage = ObservedStage(A)
-    stage.call.observer = Broken()
-    assert stage.play(stage.get(), lambda *_: RangeResponse(count=3)).count == 3
+    harness = TelemetryHarness(A)
+    harness.call.observer = Broken()
+    assert harness.run_flow(harness.get(), lambda *_: RangeResponse(count=3)).count == 3

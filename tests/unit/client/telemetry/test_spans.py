@@ -26,8 +26,8 @@ from etcd_pinwheel.client.telemetry.record import CallRecord
 from etcd_pinwheel.client.telemetry.spans import Tracing
 from etcd_pinwheel.protos.etcdserverpb import AuthenticateResponse, PutRequest
 from etcd_pinwheel.protos.rpcs import AUTH_AUTHENTICATE, KV_PUT
-from tests.support.client.call_stage import BROKEN, CUT_SHORT, DONE, OK, A, B, failing
-from tests.support.client.observed_stage import ObservedStage
+from tests.support.client.scripted_call import BROKEN, CUT_SHORT, DONE, OK, A, B, failing
+from tests.support.client.telemetry_harness import TelemetryHarness
 
 exporter = InMemorySpanExporter()
 provider = TracerProvider(shutdown_on_exit=False)
@@ -42,8 +42,8 @@ def finished() -> Callable[[], tuple[ReadableSpan, ...]]:
     return exporter.get_finished_spans
 
 
-def stage_with(*urls: str, **options: Any) -> ObservedStage:
-    return ObservedStage(*urls, tracing=Tracing(provider, lambda: A), **options)
+def stage_with(*urls: str, **options: Any) -> TelemetryHarness:
+    return TelemetryHarness(*urls, tracing=Tracing(provider, lambda: A), **options)
 
 
 def headers(step: Send) -> dict[str, str]:
@@ -65,10 +65,10 @@ def test_the_names_are_those_of_the_conventions() -> None:
 
 
 def test_an_answer_at_once_is_one_span(finished: Any) -> None:
-    stage = stage_with(A)
+    harness = stage_with(A)
     sent: list[Send] = []
     with tracer.start_as_current_span("order") as order:
-        stage.play(stage.get(), lambda _, step: sent.append(step) or OK)
+        harness.run_flow(harness.get(), lambda _, step: sent.append(step) or OK)
         assert trace.get_current_span() is order
     read, _ = finished()
     assert (read.name, read.kind) == ("etcdserverpb.KV/Range", SpanKind.CLIENT)
@@ -95,8 +95,8 @@ def test_an_answer_at_once_is_one_span(finished: Any) -> None:
     ],
 )
 def test_the_address_of_a_unix_socket_is_its_path(url: str, address: str, finished: Any) -> None:
-    stage = stage_with(url)
-    stage.play(stage.get(), lambda *_: OK)
+    harness = stage_with(url)
+    harness.run_flow(harness.get(), lambda *_: OK)
     (read,) = finished()
     assert read.attributes["server.address"] == address
     assert "server.port" not in read.attributes
@@ -120,8 +120,8 @@ def test_a_call_that_reaches_no_member_has_an_address(finished: Any, tmp_path: A
 
 
 def test_each_attempt_and_pause_of_a_retried_call_is_a_span(finished: Any) -> None:
-    stage = stage_with(A, B)
-    stage.play(stage.get(), failing(2, BROKEN, OK))
+    harness = stage_with(A, B)
+    harness.run_flow(harness.get(), failing(2, BROKEN, OK))
     *steps, read = finished()
     assert [step.name for step in steps] == ["attempt", "attempt", "back-off", "attempt"]
     assert {step.parent.span_id for step in steps} == {read.context.span_id}
@@ -135,10 +135,10 @@ def test_each_attempt_and_pause_of_a_retried_call_is_a_span(finished: Any) -> No
 
 
 def test_an_error_is_recorded_without_keys_and_values(finished: Any) -> None:
-    stage = stage_with(A)
+    harness = stage_with(A)
     request = PutRequest(key=b"secret key", value=b"secret value")
     with pytest.raises(TimedOut):
-        stage.play(stage.call.invoke(KV_PUT, request), lambda *_: CUT_SHORT)
+        harness.run_flow(harness.call.invoke(KV_PUT, request), lambda *_: CUT_SHORT)
     (write,) = finished()
     assert write.attributes["error.type"] == "DEADLINE_EXCEEDED"
     assert write.status.status_code is StatusCode.ERROR
@@ -147,21 +147,21 @@ def test_an_error_is_recorded_without_keys_and_values(finished: Any) -> None:
 
 
 def test_a_call_that_only_waits_has_a_child_span(finished):
-    stage = stage_with()
+    harness = stage_with()
     with pytest.raises(NotSent):
-        stage.play(stage.put(), lambda *_: DONE)
+        harness.run_flow(harness.put(), lambda *_: DONE)
     assert [each.name for each in finished()] == ["wait for a member", "etcdserverpb.KV/Put"]
 
 
 def test_a_login_is_a_span_below_the_call(finished: Any) -> None:
-    stage = stage_with(A, credentials=Password("alice", "secret"))
+    harness = stage_with(A, credentials=Password("alice", "secret"))
     sent: list[Send] = []
 
     def outcome(_: int, step: Send) -> Any:
         sent.append(step)
         return AuthenticateResponse(token="t1") if step.rpc is AUTH_AUTHENTICATE else DONE
 
-    stage.play(stage.put(), outcome)
+    harness.run_flow(harness.put(), outcome)
     login, waited, _, write = finished()
     assert [login.name, waited.name] == ["etcdserverpb.Auth/Authenticate", "wait for a token"]
     assert login.parent.span_id == write.context.span_id
@@ -173,11 +173,11 @@ def test_a_login_is_a_span_below_the_call(finished: Any) -> None:
 
 def test_the_programs_propagator_decides_what_is_sent(monkeypatch: pytest.MonkeyPatch) -> None:
     """What cannot be sent in a header is left out: it would make the call fail."""
-    stage = stage_with(A)
+    harness = stage_with(A)
     sent: list[Send] = []
     token = context.attach(baggage.set_baggage("shop", "Köln"))
     try:
-        stage.play(stage.get(), lambda _, step: sent.append(step) or OK)
+        harness.run_flow(harness.get(), lambda _, step: sent.append(step) or OK)
     finally:
         context.detach(token)
     assert headers(sent[0])["baggage"] == "shop=K%C3%B6ln"
@@ -187,7 +187,7 @@ def test_the_programs_propagator_decides_what_is_sent(monkeypatch: pytest.Monkey
             carrier |= {"X-Trace": "1", "bad\nname": "2", "value": "3\r\n"}
 
     monkeypatch.setattr("opentelemetry.propagate.inject", Odd().inject)
-    stage.play(stage.get(), lambda _, step: sent.append(step) or OK)
+    harness.run_flow(harness.get(), lambda _, step: sent.append(step) or OK)
     assert headers(sent[1]) == {"x-trace": "1"}
 
 
@@ -198,8 +198,8 @@ def test_a_broken_propagator_leaves_no_span_behind(monkeypatch: pytest.MonkeyPat
         raise RuntimeError("broken")
 
     monkeypatch.setattr("opentelemetry.propagate.inject", inject)
-    stage = stage_with(A)
-    assert stage.play(stage.get(), lambda *_: OK) is OK
+    harness = stage_with(A)
+    assert harness.run_flow(harness.get(), lambda *_: OK) is OK
     assert trace.get_current_span() is trace.INVALID_SPAN
 
 
@@ -208,19 +208,19 @@ def test_a_span_ends_though_the_metrics_fail(finished: Any) -> None:
         def call_ended(self, record: CallRecord, error: BaseException | None) -> None:
             raise RuntimeError("full")
 
-    stage = stage_with(A)
-    stage.call.observer = Broken()
-    assert stage.play(stage.get(), lambda *_: OK) is OK
+    harness = stage_with(A)
+    harness.call.observer = Broken()
+    assert harness.run_flow(harness.get(), lambda *_: OK) is OK
     assert trace.get_current_span() is trace.INVALID_SPAN
     assert len(finished()) == 1
 
 
 def test_a_call_that_is_not_sampled_has_no_spans_but_sends_its_context(finished: Any) -> None:
-    stage = ObservedStage(
+    harness = TelemetryHarness(
         A, tracing=Tracing(TracerProvider(ALWAYS_OFF, shutdown_on_exit=False), lambda: A)
     )
     sent: list[Send] = []
-    stage.play(stage.get(), lambda _, step: sent.append(step) or OK)
+    harness.run_flow(harness.get(), lambda _, step: sent.append(step) or OK)
     assert not finished()
     flags = int(headers(sent[0])["traceparent"].rpartition("-")[2], 16)
     assert not flags & trace.TraceFlags.SAMPLED

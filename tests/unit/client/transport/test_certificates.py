@@ -41,9 +41,9 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
         ("missing.pem", None, None, "ca", r"cannot read .*missing\.pem"),
     ],
 )
-@pytest.mark.parametrize("face", [Client, AsyncClient])
+@pytest.mark.parametrize("api", [Client, AsyncClient])
 def test_errors_name_the_bad_file(
-    face: Any,
+    api: Any,
     files: Path,
     ca: str | None,
     cert: str | None,
@@ -54,7 +54,7 @@ def test_errors_name_the_bad_file(
     given = {"ca": ca, "cert": cert, "key": key}
     tls = {name: files / file for name, file in given.items() if file is not None}
     with pytest.raises(ConfigError, match=problem) as caught:
-        face("10.0.0.1", **tls)
+        api("10.0.0.1", **tls)
     assert caught.value.field == setting
 
 

@@ -11,7 +11,7 @@ import pytest
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.protos.errors import INVALID_AUTH_TOKEN, Refused
 from tests.support.server_stub.inprocess.secured import User, secure
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS, Served
 from tests.support.waiting import eventually_async
 
 DOOR = b"door"
@@ -40,7 +40,7 @@ async def test_other_users_change_while_one_waits(tmp_path: Path) -> None:
         second.cancel()
         await eventually_async(lambda: queued(etcd) == 2)
         await ann(rpcs.LOCK_UNLOCK, key=first.key)
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             await third
 
 
@@ -53,7 +53,7 @@ async def test_a_token_expires_while_its_user_waits(tmp_path: Path) -> None:
         etcd.member.authenticator.store.tokens.clear()
         second.cancel()
         with pytest.raises(Refused) as refused:
-            async with asyncio.timeout(PATIENCE_SECONDS):
+            async with asyncio.timeout(WAIT_SECONDS):
                 await third
         assert refused.value.refusal.text == INVALID_AUTH_TOKEN.text
         await eventually_async(lambda: queued(etcd) == 1)

@@ -11,7 +11,7 @@ import pytest
 from etcd_pinwheel.protos import rpcs
 from etcd_pinwheel.server_stub.api.call import Call
 from etcd_pinwheel.server_stub.api.health import Health
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS, Served
 
 SERVING, NOT_SERVING = 1, 2
 
@@ -55,6 +55,6 @@ async def test_a_change_while_the_watch_prepares_to_wait(turns: int) -> None:
         following = asyncio.ensure_future(anext(statuses))
         for _ in range(turns):
             await asyncio.sleep(0)
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert (await following).status == SERVING
     await statuses.aclose()

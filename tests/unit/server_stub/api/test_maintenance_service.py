@@ -41,7 +41,7 @@ from etcd_pinwheel.server_stub.mvcc.store import Store
 from etcd_pinwheel.server_stub.storage.backend import BackendError, LmdbBackend
 from etcd_pinwheel.server_stub.storage.etcd_format import load
 from etcd_pinwheel.server_stub.version import CLUSTER_VERSION, SERVER_VERSION
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS, Served
 from tests.support.server_stub.inprocess.simulated import (
     ServedMember,
 )
@@ -174,7 +174,7 @@ async def test_a_copy_that_is_cancelled_ends_without_a_file(
 
     def slow(directory: Path, write: Any) -> Path:
         began.set()
-        may_end.wait(PATIENCE_SECONDS)
+        may_end.wait(WAIT_SECONDS)
         if is_full:
             raise BackendError(directory, "cannot be copied: No space left on device")
         return write_to(directory, write)
@@ -182,7 +182,7 @@ async def test_a_copy_that_is_cancelled_ends_without_a_file(
     monkeypatch.setattr(served.member.backend, "write_to", slow)
     before = set(served.settings.snap_path.iterdir())
     copying = asyncio.create_task(served.member.state_transfer.export())
-    assert await asyncio.to_thread(began.wait, PATIENCE_SECONDS)
+    assert await asyncio.to_thread(began.wait, WAIT_SECONDS)
     for _ in range(times):
         copying.cancel()
         await asyncio.sleep(0)
@@ -218,7 +218,7 @@ async def test_the_number_of_copies_for_snapshots_is_limited(
     async with served.member.backend_file:  # nobody makes a copy
         assert len(copied) == MAX_CONCURRENT_SNAPSHOTS
     await streams[0].aclose()
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert (await late).blob
     assert len(copied) == MAX_CONCURRENT_SNAPSHOTS + 1
     for stream in streams:
@@ -236,7 +236,7 @@ async def test_a_stalled_client_loses_its_snapshot(served: Served) -> None:
     stalled = [asked() for _ in range(MAX_CONCURRENT_SNAPSHOTS)]
     for stream in stalled:
         assert (await anext(stream)).remaining_bytes
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert [reply async for reply in asked()][-1].remaining_bytes == 0
     for stream in stalled:
         with pytest.raises(Refused) as caught:

@@ -23,7 +23,7 @@ from etcd_pinwheel.server_stub.api.watch import (
 from etcd_pinwheel.server_stub.mvcc import watch_stream
 from etcd_pinwheel.server_stub.mvcc.backend import Bucket
 from etcd_pinwheel.server_stub.mvcc.watch_stream import WatchStream
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served, Stream
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS, Served, Stream
 from tests.support.waiting import eventually_async
 
 
@@ -265,7 +265,7 @@ async def test_quiet_watches_get_progress_notices(tmp_path: Path) -> None:
         await create(stream, progress_notify=True)
         revision = await served.put(b"other")
         notices = [await stream.next() for _ in range(3)]
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             while notices[-1].header.revision < revision:  # sent while the put was in progress
                 notices.append(await stream.next())
         assert {(notice.watch_id, len(notice.events)) for notice in notices} == {(1, 0)}

@@ -99,8 +99,8 @@ def test_memory_does_not_grow_with_the_file(tmp_path: Path) -> None:
         tracemalloc.start()
         try:
             BboltWriter(file).add_bucket(b"key", rows)
-            _, most_bytes = tracemalloc.get_traced_memory()
+            _, max_bytes = tracemalloc.get_traced_memory()
         finally:
             tracemalloc.stop()
     assert (tmp_path / "db").stat().st_size > 15_000_000
-    assert most_bytes < 200_000
+    assert max_bytes < 200_000

@@ -12,7 +12,7 @@ from hyperframe.frame import PingFrame
 
 from etcd_pinwheel.protos import etcdserverpb as pb
 from etcd_pinwheel.protos import rpcs
-from tests.support.server_stub.front import RawClient
+from tests.support.server_stub.listener import RawClient
 
 PING = PingFrame(0, b"12345678")
 

@@ -11,7 +11,7 @@ import pytest
 
 from etcd_pinwheel.server_stub.local import FaultProxy
 
-PATIENCE_SECONDS = 20.0
+WAIT_SECONDS = 20.0
 SILENCE_SECONDS = 0.1
 """Data that does not arrive for so long counts as held back."""
 
@@ -26,7 +26,7 @@ def proxy(echo: Any) -> Iterator[FaultProxy]:
 
 def connected(proxy: FaultProxy) -> socket.socket:
     host, _, port = proxy.endpoint.rpartition(":")
-    return socket.create_connection((host, int(port)), timeout=PATIENCE_SECONDS)
+    return socket.create_connection((host, int(port)), timeout=WAIT_SECONDS)
 
 
 def read(connection: socket.socket, count: int) -> bytes:
@@ -43,7 +43,7 @@ def is_silent(connection: socket.socket) -> bool:
     except TimeoutError:
         return True
     finally:
-        connection.settimeout(PATIENCE_SECONDS)
+        connection.settimeout(WAIT_SECONDS)
     return False
 
 

@@ -20,7 +20,7 @@ from tests.support.plugins.skips import skip_as_not_applicable
 from tests.support.waiting import eventually
 
 A, B, C = 0xA, 0xB, 0xC
-PATIENCE_SECONDS = 20.0
+WAIT_SECONDS = 20.0
 SILENCE_SECONDS = 0.1
 
 
@@ -79,7 +79,7 @@ class Between:
         self._open: list[socket.socket] = []
 
     def call(self, first: bytes) -> socket.socket:
-        connection = socket.create_connection(("127.0.0.1", self._port), PATIENCE_SECONDS)
+        connection = socket.create_connection(("127.0.0.1", self._port), WAIT_SECONDS)
         self._open.append(connection)
         connection.sendall(first)
         return connection
@@ -115,7 +115,7 @@ def assert_silent(connection: socket.socket) -> None:
     connection.settimeout(SILENCE_SECONDS)
     with pytest.raises(TimeoutError):
         connection.recv(1)
-    connection.settimeout(PATIENCE_SECONDS)
+    connection.settimeout(WAIT_SECONDS)
 
 
 @pytest.mark.parametrize("greet", [hello, stream])
@@ -148,8 +148,8 @@ class TestNetwork:
         between.network.cut([("b", "a")])
         old.sendall(b"old")
         new = between.call(greet(A))
-        eventually(lambda: echo.received.count(greet(A)) == 2, PATIENCE_SECONDS)
-        eventually(lambda: b"old" in echo.received, PATIENCE_SECONDS)
+        eventually(lambda: echo.received.count(greet(A)) == 2, WAIT_SECONDS)
+        eventually(lambda: b"old" in echo.received, WAIT_SECONDS)
         assert_silent(old)
         assert_silent(new)
         between.network.heal()
@@ -198,7 +198,7 @@ class TestNetwork:
         between.network.delay([("a", "b")], 3600)
         old.sendall(b"late")
         sent = len(greet(A) + b"late")
-        eventually(lambda: between.network.bytes_sent("a", "b") == sent, PATIENCE_SECONDS)
+        eventually(lambda: between.network.bytes_sent("a", "b") == sent, WAIT_SECONDS)
         between.network.cut([("a", "b")])
         between.network.delay([("a", "b")], 0.01)  # now it is due
         assert_silent(old)
@@ -224,7 +224,7 @@ class TestNetwork:
         gone.close()
         sent = between.network.bytes_sent("b", "a")
         echo.say(b"are you there")
-        eventually(lambda: between.network.bytes_sent("b", "a") != sent, PATIENCE_SECONDS)
+        eventually(lambda: between.network.bytes_sent("b", "a") != sent, WAIT_SECONDS)
         assert_answers(other, b"are you there")
         between.network.heal()
         other.sendall(b"healed")

@@ -28,7 +28,7 @@ from etcd_pinwheel.server_stub.storage.backend import BackendError
 from etcd_pinwheel.server_stub.storage.data_dir import DataDirError
 from etcd_pinwheel.server_stub.storage.segment import segments_of
 from etcd_pinwheel.server_stub.storage.wal import Wal, WalFailed, read_whole_wal
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS, Served
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS, Served
 from tests.support.waiting import eventually_async
 
 
@@ -49,7 +49,7 @@ class Gate:
         monkeypatch.setattr(wal, "save", self._gated)
 
     def _gated(self, hard_state: Any, entries: Any = ()) -> None:
-        assert self._open.wait(PATIENCE_SECONDS)
+        assert self._open.wait(WAIT_SECONDS)
         if self.error is not None:
             raise self.error
         self.batches.append(len(entries))
@@ -72,7 +72,7 @@ def start_puts(served: Served, count: int) -> list[asyncio.Task[int]]:
 
 
 async def outcomes(tasks: list[asyncio.Task[int]]) -> list[object]:
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         done = await asyncio.gather(*tasks, return_exceptions=True)
     return [each.refusal if isinstance(each, Refused) else each for each in done]
 
@@ -139,7 +139,7 @@ async def test_a_background_task_that_fails_stops_the_member(
         raise RuntimeError("a bug")
 
     monkeypatch.setattr(served.member.store, "sync_watchers", fail)
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         with pytest.raises(RuntimeError, match="a bug"):
             await served.member.failed()
     assert await served.refusal(rpcs.KV_PUT, key=b"k") is STOPPED
@@ -243,7 +243,7 @@ async def test_a_crash_at_any_moment_loses_nothing(tmp_path: Path, committed_ear
 async def test_a_start_reads_the_log_from_the_last_snapshot(tmp_path: Path) -> None:
     """After a number of entries the log gets a mark, and the next start reads from there."""
     async with Served(tmp_path / "data", snapshot_count=10, max_snapshots=2) as served:
-        async with asyncio.timeout(PATIENCE_SECONDS):  # a slow disk makes fewer marks
+        async with asyncio.timeout(WAIT_SECONDS):  # a slow disk makes fewer marks
             while len(read_whole_wal(served.settings.wal_path)[0].committed_snapshots()) <= 3:
                 for _ in range(10):
                     await served.put(b"k", b"x")
@@ -262,7 +262,7 @@ async def test_covered_files_of_the_log_are_deleted(
     async with Served(tmp_path / "data", snapshot_count=10, max_wals=2) as served:
         monkeypatch.setattr(served.member.wal, "_segment_bytes", 4_000)
         wal_path = served.settings.wal_path
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(WAIT_SECONDS):
             while segments_of(wal_path)[0][0].sequence == 0:
                 await served.put(b"k", b"x" * 100)
         before = await everything(served)

@@ -18,8 +18,8 @@ from tests.support.plugins.skips import skip_as_not_applicable
 from tests.support.server_stub.peers import CLUSTER, A, B, answering
 
 
-async def test_the_members_are_returned(make: Any) -> None:
-    a = await make(A)
+async def test_the_members_are_returned(new_member: Any) -> None:
+    a = await new_member(A)
     info = await fetch_cluster([a.url], None, 20)
     assert info == a.receiver.cluster_info()
     assert info.cluster_id == CLUSTER

@@ -67,8 +67,11 @@ def secure(authority: Signed, member: Signed) -> dict[str, Any]:
     return contexts(member, authority)
 
 
-async def test_everything_works_over_tls(make: Any, secure: Any, tmp_path: Path) -> None:
-    a, b = await make(A, scheme="https", **secure), await make(B, scheme="https", **secure)
+async def test_everything_works_over_tls(new_member: Any, secure: Any, tmp_path: Path) -> None:
+    a, b = (
+        await new_member(A, scheme="https", **secure),
+        await new_member(B, scheme="https", **secure),
+    )
     a.know(b)
     b.know(a)
     await a.connected(B)
@@ -86,13 +89,13 @@ async def test_everything_works_over_tls(make: Any, secure: Any, tmp_path: Path)
 
 
 async def test_a_caller_needs_a_certificate(
-    make: Any,
+    new_member: Any,
     secure: Any,
     authority: Signed,
     foreign: Signed,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    a = await make(A, scheme="https", **secure)
+    a = await new_member(A, scheme="https", **secure)
     for tls in (tls_of(None, authority).client, tls_of(foreign, authority).client):
         caplog.clear()
         with pytest.raises(PeerUnreachable):
@@ -103,10 +106,14 @@ async def test_a_caller_needs_a_certificate(
 
 
 async def test_the_name_on_the_certificate(
-    make: Any, secure: Any, caplog: pytest.LogCaptureFixture
+    new_member: Any, secure: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
-    a = await make(A, scheme="https", callers=CallerRules(frozenset({"another name"})), **secure)
-    b = await make(B, scheme="https", callers=CallerRules(frozenset({"member", "other"})), **secure)
+    a = await new_member(
+        A, scheme="https", callers=CallerRules(frozenset({"another name"})), **secure
+    )
+    b = await new_member(
+        B, scheme="https", callers=CallerRules(frozenset({"member", "other"})), **secure
+    )
     a.know(b)
     b.know(a)
     await a.connected(B)
@@ -122,27 +129,27 @@ async def test_the_name_on_the_certificate(
 
 
 async def test_a_member_that_is_not_at_its_address(
-    make: Any, files: Path, authority: Signed, secure: Any, caplog: pytest.LogCaptureFixture
+    new_member: Any, files: Path, authority: Signed, secure: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     elsewhere = sign(files, "far", authority, address="10.1.2.3")
-    a = await make(A, scheme="https", **secure)
-    b = await make(B, scheme="https", **contexts(elsewhere, authority))
+    a = await new_member(A, scheme="https", **secure)
+    b = await new_member(B, scheme="https", **contexts(elsewhere, authority))
     a.know(b)
     await eventually_async(lambda: "IP address mismatch" in caplog.text)
     assert a.peers.connected_since(B) is None
 
 
 async def test_plain_and_tls_do_not_mix(
-    make: Any, secure: Any, caplog: pytest.LogCaptureFixture
+    new_member: Any, secure: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     limits = PeerLimits(handshake_seconds=20, connect_seconds=20)
-    a = await make(A, scheme="https", limits=limits, **secure)
-    b = await make(B, limits=limits, **secure)
+    a = await new_member(A, scheme="https", limits=limits, **secure)
+    b = await new_member(B, limits=limits, **secure)
     b.peers.set_members({A: [a.url.replace("https", "http")]})
     await eventually_async(lambda: "rejected connection on peer endpoint" in caplog.text)
     a.peers.set_members({B: [b.url.replace("http", "https")]})
     await eventually_async(lambda: "TLS handshake on a plaintext port" in reasons(caplog))
-    c = await make(C, limits=limits)
+    c = await new_member(C, limits=limits)
     c.peers.set_members({A: [a.url]})
     await eventually_async(lambda: "the URL requires TLS, but TLS is not configured" in caplog.text)
     with pytest.raises(ValueError, match="TLS is not configured"):

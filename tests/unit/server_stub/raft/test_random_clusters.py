@@ -4,7 +4,7 @@ Messages are lost, duplicated and reordered, saves take time, members crash and 
 disks, and the membership changes. :class:`transcript.network.Network` checks the invariants after
 every step. In the end, without faults, all members must agree.
 
-Unlike the simulator in ``tests/support/simulation``, this has no stores, files or clocks.
+Unlike the simulator in ``tests/support/raft_simulator``, this has no stores, files or clocks.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ class Chaos:
 
     def deliver(self, member: Member) -> None:
         """Deliver some of a member's messages in any order; some are lost, some duplicated."""
-        for message in [m for m in self.network.mail if m.to == member.config.id]:
+        for message in [m for m in self.network.in_flight if m.to == member.config.id]:
             fate = self.random.random()
             if fate < self.loss:
                 self.network.take(lambda m, lost=message: m is lost)

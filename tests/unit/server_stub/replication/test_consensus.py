@@ -31,7 +31,7 @@ from etcd_pinwheel.server_stub.replication.consensus import GATHERING_SECONDS, C
 from etcd_pinwheel.server_stub.replication.replica import Replica
 from etcd_pinwheel.server_stub.simulation.loop import VirtualLoop
 from etcd_pinwheel.server_stub.storage.wal import Wal
-from tests.support.server_stub.inprocess.served import PATIENCE_SECONDS
+from tests.support.server_stub.inprocess.served import WAIT_SECONDS
 from tests.support.server_stub.memory_backend import MemoryBackend
 from tests.support.waiting import eventually_async
 
@@ -57,7 +57,7 @@ class Disk:
     def _held(
         self, hard_state: raftpb.HardState | None, entries: Iterable[raftpb.Entry] = ()
     ) -> None:
-        assert self.is_free.wait(PATIENCE_SECONDS)
+        assert self.is_free.wait(WAIT_SECONDS)
         if self.error is not None:
             raise self.error
         entries = list(entries)
@@ -321,7 +321,7 @@ async def test_nothing_is_promised_once_the_disk_has_failed(
     entry = raftpb.Entry(Term=2, Index=4, Data=PUT)
     driven.hear(kind, term=2, index=3, log_term=1, entries=[entry])
     with pytest.raises(OSError, match="no disk"):
-        await asyncio.wait_for(asyncio.shield(driven.consensus.failure), PATIENCE_SECONDS)
+        await asyncio.wait_for(asyncio.shield(driven.consensus.failure), WAIT_SECONDS)
     assert "failed" in driven.told
     driven.hear(raftpb.MsgHeartbeat, term=3)
     await asyncio.sleep(0)
@@ -332,7 +332,7 @@ async def test_nothing_is_promised_once_the_disk_has_failed(
 async def test_a_lost_log_stops_the_member(driven: Driven) -> None:
     driven.hear(raftpb.MsgHeartbeat, term=2, commit=1_000)
     with pytest.raises(LogLost):
-        await asyncio.wait_for(asyncio.shield(driven.consensus.failure), PATIENCE_SECONDS)
+        await asyncio.wait_for(asyncio.shield(driven.consensus.failure), WAIT_SECONDS)
 
 
 async def test_proposals_of_others_wait_during_a_leader_transfer(driven: Driven) -> None:

@@ -23,7 +23,7 @@ from etcd_pinwheel.server_stub.services.stream_cutoff import StreamCutoff
 OWN, OTHER, THIRD = 1, 2, 3
 ELECTION_SECONDS = 1.0
 HEARTBEAT_SECONDS = 0.1
-PATIENCE_SECONDS = 20
+WAIT_SECONDS = 20
 
 
 def state_of(lessor: Lessor) -> LeaderState:
@@ -225,7 +225,7 @@ async def bench() -> AsyncIterator[Bench]:
 
 
 async def refusal_of(wait: Any) -> Refusal | None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         try:
             await wait
         except Refused as refused:

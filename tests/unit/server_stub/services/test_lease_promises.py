@@ -107,7 +107,7 @@ class Member:
         self.reads.stop()
 
 
-class World:
+class LeaseCluster:
     """Three members, of which the first leads, and a client that renews with it all the time."""
 
     def __init__(self, seed: int) -> None:
@@ -191,23 +191,23 @@ class World:
             self._renewing.exception()
 
 
-Make = Callable[[int], Awaitable[World]]
+Make = Callable[[int], Awaitable[LeaseCluster]]
 
 
 @pytest.fixture
 async def make() -> AsyncIterator[Make]:
     """Make a cluster whose client has got an answer."""
-    made: list[World] = []
+    made: list[LeaseCluster] = []
 
-    async def make(seed: int) -> World:
-        made.append(World(seed))
+    async def make(seed: int) -> LeaseCluster:
+        made.append(LeaseCluster(seed))
         await made[-1].settle()
         assert made[-1].promised == TTL_SECONDS
         return made[-1]
 
     yield make
-    for world in made:
-        await world.stop()
+    for harness in made:
+        await harness.stop()
 
 
 @pytest.mark.parametrize("seed", range(0, 8, scaled(4, 1)))
@@ -217,81 +217,81 @@ async def test_ticks_of_a_leader_that_are_always_late(
     make: Make, tick_seconds: float, seed: int
 ) -> None:
     """It believes for too long that it leads, after it has lost its followers."""
-    world = await make(seed)
-    world.tick_seconds[FIRST] = tick_seconds
+    harness = await make(seed)
+    harness.tick_seconds[FIRST] = tick_seconds
     start = 3 + seed / 7
-    await world.pass_time_until(start)
-    world.is_cut_off = True
-    assert await world.lease_ends() >= world.promised > start
+    await harness.pass_time_until(start)
+    harness.is_cut_off = True
+    assert await harness.lease_ends() >= harness.promised > start
 
 
 async def test_a_successor_that_was_asked_to_lead(make: Make) -> None:
     """It is elected at once, just after its predecessor has proved that it leads."""
-    world = await make(0)
-    await world.pass_time_until(3.0)
-    questions = world.questions
+    harness = await make(0)
+    await harness.pass_time_until(3.0)
+    questions = harness.questions
     for _ in range(20):
-        if world.questions == questions:
-            await world.pass_time_until(world.now + 1.5 * HEARTBEAT_SECONDS)
-    start = world.now
-    first, second = world.members[FIRST].core, world.members[SECOND].core
+        if harness.questions == questions:
+            await harness.pass_time_until(harness.now + 1.5 * HEARTBEAT_SECONDS)
+    start = harness.now
+    first, second = harness.members[FIRST].core, harness.members[SECOND].core
     first.transfer_leader(SECOND)
     for message in first.messages():
         if message.to == SECOND:
             second.step(message)
-    world.is_cut_off = True
-    await world.settle()
-    assert world.members[SECOND].lessor.is_primary
-    assert await world.lease_ends() >= world.promised > start
+    harness.is_cut_off = True
+    await harness.settle()
+    assert harness.members[SECOND].lessor.is_primary
+    assert await harness.lease_ends() >= harness.promised > start
 
 
 @pytest.mark.parametrize("seed", range(8))
 async def test_answers_that_are_long_on_their_way(make: Make, seed: int) -> None:
     """They are of followers that it had earlier."""
-    world = await make(seed)
-    world.answers_take_seconds = 0.8
+    harness = await make(seed)
+    harness.answers_take_seconds = 0.8
     start = 3 + seed / 7
-    await world.pass_time_until(start)
-    world.is_cut_off = True
-    assert await world.lease_ends() >= world.promised > start
+    await harness.pass_time_until(start)
+    harness.is_cut_off = True
+    assert await harness.lease_ends() >= harness.promised > start
 
 
 async def test_a_leader_that_was_stopped(make: Make) -> None:
-    world = await make(0)
-    await world.pass_time_until(3.0)
-    world.is_cut_off = True
-    world.tick_seconds[FIRST] = world._next_tick[FIRST] = 60.0
-    end = await world.lease_ends()
-    world.now = end + 60
-    world.members[FIRST].tick()
-    await world.settle()
-    assert world.promised <= end
+    harness = await make(0)
+    await harness.pass_time_until(3.0)
+    harness.is_cut_off = True
+    harness.tick_seconds[FIRST] = harness._next_tick[FIRST] = 60.0
+    end = await harness.lease_ends()
+    harness.now = end + 60
+    harness.members[FIRST].tick()
+    await harness.settle()
+    assert harness.promised <= end
 
 
 @pytest.mark.parametrize("lag_seconds", [0.5, 1.5, 30.0])
 async def test_a_leader_that_applies_late_renews_in_time(make: Make, lag_seconds: float) -> None:
     """A long queue of entries does not mean that it does not lead."""
-    world = await make(0)
-    world.is_written_to = True
-    await world.pass_time_until(2.0)
-    first = world.members[FIRST]
+    harness = await make(0)
+    harness.is_written_to = True
+    await harness.pass_time_until(2.0)
+    first = harness.members[FIRST]
     first.lag_seconds = lag_seconds
     for second in range(3, 20):
-        await world.pass_time_until(second)
+        await harness.pass_time_until(second)
         assert first.index < first.core.commit_index
-        assert world.promised >= second - HEARTBEAT_SECONDS + TTL_SECONDS - ELECTION_SECONDS
-        assert not first.lessor.has_expired(LEASE, world.now)
-    world.is_written_to = False
-    world.is_cut_off = True
-    assert await world.lease_ends() >= world.promised
+        assert harness.promised >= second - HEARTBEAT_SECONDS + TTL_SECONDS - ELECTION_SECONDS
+        assert not first.lessor.has_expired(LEASE, harness.now)
+    harness.is_written_to = False
+    harness.is_cut_off = True
+    assert await harness.lease_ends() >= harness.promised
 
 
 @pytest.mark.parametrize("tick_seconds", [0.1, 0.29, 0.5])
 async def test_a_busy_leader_asks_once_in_each_election_timeout(
     make: Make, tick_seconds: float
 ) -> None:
-    world = await make(0)
-    world.tick_seconds[FIRST] = tick_seconds
-    await world.pass_time_until(30.0)
-    assert world.promised >= 29 + TTL_SECONDS
-    assert 0 < world.questions / 2 <= 30 / ELECTION_SECONDS
+    harness = await make(0)
+    harness.tick_seconds[FIRST] = tick_seconds
+    await harness.pass_time_until(30.0)
+    assert harness.promised >= 29 + TTL_SECONDS
+    assert 0 < harness.questions / 2 <= 30 / ELECTION_SECONDS

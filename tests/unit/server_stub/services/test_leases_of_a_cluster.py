@@ -30,7 +30,7 @@ from tests.support.waiting import eventually_async
 
 ELECTION_SECONDS = 1.0
 TIMEOUT_SECONDS = 7.0
-PATIENCE_SECONDS = 20
+WAIT_SECONDS = 20
 
 
 class Member:
@@ -181,7 +181,7 @@ async def cluster() -> Any:
 
 
 async def refusal_of(wait: Any) -> Refusal | None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(WAIT_SECONDS):
         try:
             await wait
         except Refused as refused:

@@ -15,12 +15,12 @@ from tests.support.plugins.servers import empty
 
 @pytest.fixture
 def other_server(
-    make: str,
+    server_kind: str,
     members: Callable[[str], LocalMember],
     sweepers: Callable[[LocalMember], Client],
 ) -> LocalMember:
     """The destination: whichever server implementation the source is not."""
-    member = members("ours" if make == "etcd" else "etcd")
+    member = members("bundled" if server_kind == "etcd" else "etcd")
     empty(sweepers(member))
     return member
 

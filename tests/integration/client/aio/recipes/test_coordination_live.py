@@ -16,7 +16,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 SHORT = 0.1
 
 
@@ -41,11 +41,11 @@ def test_a_lock_tells_who_holds_it(etcd: Any, direct: Client) -> None:
 
 def test_shared_locks_are_held_together(etcd: Any, direct: Client, in_background: Any) -> None:
     def shared() -> Any:
-        return etcd.lock("door", ttl=60, shared=True, timeout=SOON)
+        return etcd.lock("door", ttl=60, shared=True, timeout=WAIT_SECONDS)
 
     with shared() as first, shared() as second:
         assert first.fence < second.fence
-        writer = direct.lock("door", ttl=60, timeout=SOON)
+        writer = direct.lock("door", ttl=60, timeout=WAIT_SECONDS)
         writing = in_background(writer.open)
         eventually(lambda: direct.count("door/", prefix=True) == 3)
         late = etcd.lock("door", ttl=60, shared=True)
@@ -53,10 +53,10 @@ def test_shared_locks_are_held_together(etcd: Any, direct: Client, in_background
         eventually(lambda: direct.count("door/", prefix=True) == 4)
         assert not writing.done()
         assert not reading.done(), "it came after the writer, which would starve otherwise"
-    writing.result(SOON)
+    writing.result(WAIT_SECONDS)
     assert not reading.done()
     writer.release()
-    reading.result(SOON).release()
+    reading.result(WAIT_SECONDS).release()
 
 
 def test_a_semaphore_has_places(etcd: Any, direct: Client, in_background: Any) -> None:
@@ -68,16 +68,16 @@ def test_a_semaphore_has_places(etcd: Any, direct: Client, in_background: Any) -
     second.open()
     with pytest.raises(WaitTimedOut):
         place(timeout=SHORT).open()
-    waiting = [place(timeout=SOON) for _ in range(2)]
+    waiting = [place(timeout=WAIT_SECONDS) for _ in range(2)]
     opening = []
     for number, each in enumerate(waiting, 3):
         opening.append(in_background(each.open))
         eventually(lambda number=number: direct.count("gpu/", prefix=True) == number)
     second.release()
-    opening[0].result(SOON)
+    opening[0].result(WAIT_SECONDS)
     assert not opening[1].done(), "in order of arrival"
     first.release()
-    opening[1].result(SOON)
+    opening[1].result(WAIT_SECONDS)
     for each in waiting:
         each.release()
     with pytest.raises(InvalidArgument, match="limit"):
@@ -96,7 +96,7 @@ def test_leading_goes_on_after_a_loss(
         terms.append(leadership.fence)
         if len(terms) < 3:
             direct.delete(leadership.key)
-            assert leadership.lost.wait(SOON)
+            assert leadership.lost.wait(WAIT_SECONDS)
             return "too late"
         return "done"
 
@@ -123,20 +123,21 @@ def test_a_barrier_opens_once_for_all(etcd: Any, direct: Client, in_background: 
     with pytest.raises(WaitTimedOut):
         barrier.wait(timeout=SHORT)
     waiting = [
-        in_background(lambda: etcd.barrier("migration").wait(timeout=SOON)) for _ in range(3)
+        in_background(lambda: etcd.barrier("migration").wait(timeout=WAIT_SECONDS))
+        for _ in range(3)
     ]
     assert not any(each.done() for each in waiting)
     barrier.release()
     for each in waiting:
-        each.result(SOON)
+        each.result(WAIT_SECONDS)
     barrier.release()
 
 
 def test_a_barrier_opens_with_its_lease(etcd: Any, in_background: Any) -> None:
     with etcd.lease(ttl=60) as lease:
         etcd.barrier("b").hold(lease=lease)
-        waiting = in_background(lambda: etcd.barrier("b").wait(timeout=SOON))
-    waiting.result(SOON)
+        waiting = in_background(lambda: etcd.barrier("b").wait(timeout=WAIT_SECONDS))
+    waiting.result(WAIT_SECONDS)
 
 
 def test_a_double_barrier_is_entered_and_left_together(etcd: Any, in_background: Any) -> None:
@@ -144,14 +145,14 @@ def test_a_double_barrier_is_entered_and_left_together(etcd: Any, in_background:
 
     def take_part(number: int) -> None:
         for _ in range(2):  # the same barrier serves several rounds
-            with etcd.double_barrier("phase", 3, timeout=SOON):
+            with etcd.double_barrier("phase", 3, timeout=WAIT_SECONDS):
                 inside.append(number)
-                arrived.wait(SOON)
+                arrived.wait(WAIT_SECONDS)
                 assert len(inside) % 3 == 0, "all are inside"
-                arrived.wait(SOON)
+                arrived.wait(WAIT_SECONDS)
 
     for each in [in_background(lambda number=number: take_part(number)) for number in range(3)]:
-        each.result(SOON)
+        each.result(WAIT_SECONDS)
     assert sorted(inside[:3]) == sorted(inside[3:]) == [0, 1, 2]
 
 
@@ -173,7 +174,7 @@ def test_jobs_are_done_in_order(etcd: Any, direct: Client) -> None:
     done = []
     with etcd.lease(ttl=60) as lease:
         for _ in range(6):
-            with queue.take(lease=lease, timeout=SOON) as job:
+            with queue.take(lease=lease, timeout=WAIT_SECONDS) as job:
                 done.append(job.text)
                 assert job.attempts == 1
     assert done == ["job 0", "job 1", "job 2", "urgent", "later", "last"]
@@ -187,9 +188,9 @@ def test_a_job_comes_back_when_its_worker_fails(etcd: Any) -> None:
     with pytest.raises(ZeroDivisionError), queue.take(ttl=60) as job:
         raise ZeroDivisionError
     with etcd.lease(ttl=60) as lease:
-        with pytest.raises(ZeroDivisionError), queue.take(lease=lease, timeout=SOON) as job:
+        with pytest.raises(ZeroDivisionError), queue.take(lease=lease, timeout=WAIT_SECONDS) as job:
             raise ZeroDivisionError
-        with queue.take(lease=lease, timeout=SOON) as job:
+        with queue.take(lease=lease, timeout=WAIT_SECONDS) as job:
             assert (job.json(), job.attempts) == ({"a": 1}, 3)
     assert queue.count() == 0
 
@@ -201,7 +202,7 @@ def test_a_job_that_was_lost_is_not_done_twice_unnoticed(etcd: Any, direct: Clie
     first.open()
     for lease in direct.leases.list():
         direct.leases.revoke(lease)
-    with queue.take(ttl=60, timeout=SOON) as second:
+    with queue.take(ttl=60, timeout=WAIT_SECONDS) as second:
         assert second.fence > first.fence
         assert not etcd.txn().when(first.condition).commit().succeeded
         with pytest.raises(ClaimLost):
@@ -213,10 +214,10 @@ def test_a_worker_waits_for_a_job(etcd: Any, in_background: Any) -> None:
     queue = etcd.queue("jobs")
     with pytest.raises(WaitTimedOut):
         queue.take(ttl=60, timeout=SHORT).open()
-    waiting = [in_background(queue.take(ttl=60, timeout=SOON).open) for _ in range(3)]
+    waiting = [in_background(queue.take(ttl=60, timeout=WAIT_SECONDS).open) for _ in range(3)]
     for number in range(3):
         queue.put(str(number))
-    jobs = [each.result(SOON) for each in waiting]
+    jobs = [each.result(WAIT_SECONDS) for each in waiting]
     assert sorted(job.text for job in jobs) == ["0", "1", "2"]
     for job in jobs:
         job.done()
@@ -234,7 +235,7 @@ def test_many_workers_do_each_job_once(etcd: Any, in_background: Any) -> None:
                     done.append(job.text)
 
     for worker in [in_background(work_on) for _ in range(4)]:
-        worker.result(SOON)
+        worker.result(WAIT_SECONDS)
     assert sorted(map(int, done)) == list(range(40))
     assert queue.count() == 0
 
@@ -260,5 +261,5 @@ def test_a_party_knows_who_is_there(
         assert party.key in party
         with other.party("workers", "two") as others:
             assert sorted(others.snapshot().values()) == ["one", "two"]
-            party.wait_for(lambda there: len(there) == 2, timeout=SOON)
-        party.wait_for(lambda there: len(there) == 1, timeout=SOON)
+            party.wait_for(lambda there: len(there) == 2, timeout=WAIT_SECONDS)
+        party.wait_for(lambda there: len(there) == 1, timeout=WAIT_SECONDS)

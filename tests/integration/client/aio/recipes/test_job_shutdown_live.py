@@ -13,7 +13,7 @@ from etcd_pinwheel.client.runtime.flow import Sleep
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 BLOCKING_WORKER = """
 import signal, sys, time
@@ -44,7 +44,7 @@ asyncio.run(main())
 
 
 def assert_unused(direct):
-    with direct.queue("jobs", max_attempts=1).take(ttl=60, timeout=SOON) as job:
+    with direct.queue("jobs", max_attempts=1).take(ttl=60, timeout=WAIT_SECONDS) as job:
         assert job.attempts == 1
     assert direct.count("jobs.queue/", prefix=True) == 0
 
@@ -54,7 +54,7 @@ def test_closing_the_client_is_no_attempt(etcd, direct, shares_lease):
     direct.queue("jobs").put("x", dedup_key="k")
     how = {"lease": etcd.lease(600).open()} if shares_lease else {"ttl": 600}
     etcd.queue("jobs", max_attempts=1).take(**how).open()
-    etcd.close(timeout=SOON)
+    etcd.close(timeout=WAIT_SECONDS)
     assert_unused(direct)
 
 
@@ -73,7 +73,7 @@ def test_closing_returns_the_job_before_it_revokes_the_lease(server, connect, di
     etcd.queue("jobs", max_attempts=1).take(ttl=600).open()
     with ThreadPoolExecutor(1) as pool:
         waiting_worker = pool.submit(assert_unused, direct)
-        etcd.close(timeout=SOON)
+        etcd.close(timeout=WAIT_SECONDS)
         assert direct.queue("jobs").failed.count() == 0
         waiting_worker.result()
 
@@ -82,9 +82,9 @@ def test_a_job_that_always_closes_its_client_fails_in_the_end(server, connect, d
     queue = direct.queue("jobs", max_attempts=1)
     queue.put("x")
     for _ in range(MAX_UNCOUNTED_ATTEMPTS + 1):
-        etcd = connect([server.endpoint], timeout=SOON)
-        etcd.queue("jobs", max_attempts=1).take(ttl=600, timeout=SOON).open()
-        etcd.close(timeout=SOON)
+        etcd = connect([server.endpoint], timeout=WAIT_SECONDS)
+        etcd.queue("jobs", max_attempts=1).take(ttl=600, timeout=WAIT_SECONDS).open()
+        etcd.close(timeout=WAIT_SECONDS)
     with pytest.raises(WaitTimedOut):
         queue.take(ttl=600, timeout=0).open()
     assert queue.failed.count() == 1
@@ -100,7 +100,7 @@ def test_a_signal_is_no_attempt(server, direct, source, number):
         try:
             assert worker.stdout.readline() == b"working\n"
             worker.send_signal(number)
-            worker.communicate(timeout=SOON)
+            worker.communicate(timeout=WAIT_SECONDS)
         finally:
             worker.kill()
     assert_unused(direct)

@@ -17,7 +17,7 @@ from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 SHORT = 0.05
 
 KILLED_WORKER = """
@@ -33,13 +33,13 @@ def test_a_job_is_retried_fails_and_is_put_back(etcd: Any, direct: Client) -> No
     queue = etcd.namespace("shop/").queue("jobs", max_attempts=2, retry_delay=SHORT)
     job_id = queue.put({"to": "é"})
     for attempt in (1, 2):
-        with pytest.raises(KeyError), queue.take(ttl=60, timeout=SOON) as job:
+        with pytest.raises(KeyError), queue.take(ttl=60, timeout=WAIT_SECONDS) as job:
             raise KeyError(job.attempts == attempt)
     assert (queue.count(), queue.failed.count()) == (0, 1)
-    with queue.failed.take(ttl=60, timeout=SOON) as job:
+    with queue.failed.take(ttl=60, timeout=WAIT_SECONDS) as job:
         assert (job.id, job.failed_after, job.last_error) == (job_id, 2, "KeyError: True")
         job.requeue()
-    with queue.take(ttl=60, timeout=SOON) as job:
+    with queue.take(ttl=60, timeout=WAIT_SECONDS) as job:
         assert (job.id, job.json(), job.attempts) == (job_id, {"to": "é"}, 1)
         with pytest.raises(InvalidArgument, match=r"queue\.failed"):
             job.requeue()
@@ -50,7 +50,7 @@ def test_a_job_is_not_taken_before_it_is_due(etcd: Any, direct: Client) -> None:
     queue, soon = etcd.queue("jobs"), datetime.now(UTC) + timedelta(seconds=0.2)
     queue.put("tomorrow", delay=86400)
     queue.put_json(None, at=soon)
-    with queue.take(ttl=60, timeout=SOON) as job:
+    with queue.take(ttl=60, timeout=WAIT_SECONDS) as job:
         assert (job.json(), datetime.now(UTC) >= soon) == (None, True)
         job.nack(delay=86400)
     with pytest.raises(WaitTimedOut):
@@ -66,7 +66,7 @@ def test_a_due_job_overtakes_a_backlog(etcd: Any) -> None:
     due = datetime.now(UTC) + timedelta(seconds=SHORT)
     queue.put("urgent", at=due)
     etcd.queue("timer").put("", at=due)
-    with etcd.queue("timer").take(ttl=60, timeout=SOON), queue.take(ttl=60) as job:
+    with etcd.queue("timer").take(ttl=60, timeout=WAIT_SECONDS), queue.take(ttl=60) as job:
         assert job.text == "urgent"
 
 
@@ -75,9 +75,9 @@ def test_the_largest_job_is_moved_everywhere(etcd: Any) -> None:
     with pytest.raises(InvalidArgument, match="at most 1,500,000 bytes"):
         queue.put(value + b"x", delay=SHORT)
     queue.put(value, delay=SHORT)
-    with queue.take(ttl=60, timeout=SOON) as job:
+    with queue.take(ttl=60, timeout=WAIT_SECONDS) as job:
         job.fail("😀" * 5000)
-    with queue.failed.take(ttl=60, timeout=SOON) as job:
+    with queue.failed.take(ttl=60, timeout=WAIT_SECONDS) as job:
         assert job.value == value
 
 
@@ -87,12 +87,12 @@ def test_killed_workers_use_up_the_attempts(etcd: Any, server: LocalMember, dire
     queue.put("next")
     for _ in range(2):
         command = [sys.executable, "-c", KILLED_WORKER, server.endpoint]
-        assert subprocess.run(command, check=False, timeout=SOON).returncode == -9
+        assert subprocess.run(command, check=False, timeout=WAIT_SECONDS).returncode == -9
         (claim,) = direct.get_prefix("jobs.queue/claims/")
         direct.leases.revoke(claim.lease)  # as its expiry would
-    with queue.take(ttl=60, timeout=SOON) as job:
+    with queue.take(ttl=60, timeout=WAIT_SECONDS) as job:
         assert job.text == "next"
-    with queue.failed.take(ttl=60, timeout=SOON) as job:
+    with queue.failed.take(ttl=60, timeout=WAIT_SECONDS) as job:
         assert (job.text, job.failed_after, job.last_error) == ("poison", 2, WORKER_LOST)
 
 
@@ -104,7 +104,7 @@ def test_jobs_move_once_while_connections_break(
     ids = [direct.queue("jobs").put("x") for _ in range(5)]
     with ThreadPoolExecutor(1) as pool, etcd.lease(ttl=60) as lease:
         for _ in range(10):
-            with queue.take(lease=lease, timeout=SOON) as job:
+            with queue.take(lease=lease, timeout=WAIT_SECONDS) as job:
                 seen.append((job.id, job.attempts))
                 pool.submit(proxy.cut)
                 job.nack()
@@ -117,7 +117,7 @@ def test_due_jobs_are_moved_within_the_limits_of_the_server() -> None:
         queue = etcd.queue("jobs")
         for number in range(10):
             etcd.put(f"jobs.queue/later/{1:015}-{number}", str(number))
-        with queue.take(ttl=60, timeout=SOON) as job:
+        with queue.take(ttl=60, timeout=WAIT_SECONDS) as job:
             assert job.text == "0"
         assert etcd.count("jobs.queue/jobs/", prefix=True) == 9
 

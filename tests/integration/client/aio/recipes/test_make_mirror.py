@@ -33,7 +33,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 KEY = "__etcd_pinwheel/mirrors/"
 
 
@@ -42,15 +42,15 @@ def test_a_prefix_is_copied_and_followed(
 ) -> None:
     direct.txn().then(put("a/x", "1"), put("a/y", "1"), put("b", "1")).commit()
     with etcd.make_mirror(destination, prefix="a/", dest_prefix="copy/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"copy/x": "1", "copy/y": "1"}
         direct.txn().then(put("a/x", "2"), delete("a/y"), put("a/z", "1")).commit()
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"copy/x": "2", "copy/z": "1"}
         assert mirror.copied == 5
         changed = {kv.mod_revision for kv in copy.get_prefix("copy/")}
         assert len(changed) == 1, "one revision"
-        eventually(lambda: mirror.lag.seconds < 5, SOON)
+        eventually(lambda: mirror.lag.seconds < 5, WAIT_SECONDS)
         assert mirror.lag.revisions == 0
         assert not mirror.last_error
         mirror.wait(0.01)
@@ -66,14 +66,14 @@ def test_everything_is_copied_without_what_clients_note(
     with etcd.make_mirror(destination) as mirror:
         direct.put("held", "1", lease=lease)
         direct.put("x", "1", retry="exactly_once")
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"x": "1", "held": "1"}
         held = copy.get("held")
         assert held is not None
         assert held.lease == 0
         assert copy.count("__etcd_pinwheel/", prefix=True) == 1, "the progress"
         direct.leases.revoke(lease.id)
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"x": "1"}
 
 
@@ -83,9 +83,9 @@ def test_a_key_that_would_have_no_name_is_left_out(
     """The other keys are still copied, and no call waits for the skipped one."""
     direct.txn().then(put("a/", "1"), put("a/x", "1")).commit()
     with etcd.make_mirror(destination, prefix="a/", dest_prefix="") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         direct.txn().then(put("a/", "2"), put("a/x", "2")).commit()
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"x": "2"}
 
 
@@ -96,11 +96,11 @@ def test_thousands_of_changes_are_one_revision(
         puts = (put(f"a/{number:04}", "1") for number in range(start, start + 100))
         direct.txn().then(*puts).commit()
     with etcd.make_mirror(destination, prefix="a/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         with copy.watch("a/", prefix=True) as watch:
             direct.delete_prefix("a/")
-            mirror.sync(timeout=SOON)
-            batch = watch.next_batch(SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
+            batch = watch.next_batch(WAIT_SECONDS)
             assert batch is not None
             assert len(batch.events) == 3000
 
@@ -115,7 +115,7 @@ def test_a_revision_that_is_too_large_is_written_in_parts(
         etcd.make_mirror(connect([small.endpoint]), prefix="a/") as mirror,
     ):
         direct.txn().then(*(put(f"a/{number}", "-" * 1000) for number in range(100))).commit()
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == mirrored_contents(direct)
         assert mirror.copied == 100
         assert len({kv.mod_revision for kv in copy.get_prefix("a/")}) > 5
@@ -133,10 +133,10 @@ def test_the_first_copy_fits_a_destination_with_low_limits(
         Client(small.endpoint) as copy,
         etcd.make_mirror(connect([small.endpoint]), prefix="a/") as mirror,
     ):
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == mirrored_contents(direct)
         direct.delete_prefix("a/")
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {}
 
 
@@ -145,14 +145,14 @@ def test_the_next_mirror_continues_where_the_last_one_was(
 ) -> None:
     direct.put("a/x", "1")
     with etcd.make_mirror(destination, prefix="a/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
     for number in range(5):
         direct.put("a/y", str(number))
     with copy.watch("a/", prefix=True) as watch:
         with etcd.make_mirror(destination, prefix="a/") as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             assert mirror.copied == 5
-        assert [watch.next_event(SOON).text for _ in range(5)] == list("01234")
+        assert [watch.next_event(WAIT_SECONDS).text for _ in range(5)] == list("01234")
 
 
 def test_several_revisions_may_become_one(
@@ -160,7 +160,7 @@ def test_several_revisions_may_become_one(
 ) -> None:
     """The destination may skip source states, but shows none that never existed."""
     with etcd.make_mirror(destination, prefix="a/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
     states = {}
     for number in range(200):
         ops = [put(f"a/{number % 7}", str(number)), delete(f"a/{number % 5 + 1}")]
@@ -168,10 +168,10 @@ def test_several_revisions_may_become_one(
         states[revision] = mirrored_contents(direct, "a/")
     with copy.watch("a/", prefix=True) as watch:
         with etcd.make_mirror(destination, prefix="a/", merge=True) as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
         last, seen = mirrored_contents(copy, "a/"), []
         while not seen or seen[-1] != last:
-            batch = watch.next_batch(SOON)
+            batch = watch.next_batch(WAIT_SECONDS)
             assert batch is not None
             found = copy.get_prefix("a/", revision=batch.revision)
             seen.append({kv.key.decode(): kv.text for kv in found})
@@ -185,11 +185,11 @@ def test_after_a_compaction_the_difference_is_written(
 ) -> None:
     direct.txn().then(put("a/x", "1"), put("a/y", "1"), put("a/gone", "1")).commit()
     with etcd.make_mirror(destination, prefix="a/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
     direct.delete("a/gone")
     direct.compact(direct.put("a/x", "2").revision)
     with etcd.make_mirror(destination, prefix="a/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"a/x": "2", "a/y": "1"}
         assert mirror.copied == 2
 
@@ -229,7 +229,7 @@ def test_a_first_copy_may_take_longer_than_the_source_keeps_its_history(
 
     pages_that(monkeypatch, compact)
     with etcd.make_mirror(destination, prefix="a/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == mirrored_contents(direct)
     assert pages == sorted(pages), "it never began again"
 
@@ -246,7 +246,7 @@ def test_a_slow_line_gets_smaller_pages(
     direct.txn().then(*(put(f"a/{number}", "1") for number in range(10, 20))).commit()
     pages_that(monkeypatch, fail)
     with etcd.make_mirror(destination, prefix="a/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == mirrored_contents(direct)
 
 
@@ -254,12 +254,12 @@ def test_the_later_of_two_mirrors_goes_on(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
     with etcd.make_mirror(destination, prefix="a/") as first:
-        first.sync(timeout=SOON)
+        first.sync(timeout=WAIT_SECONDS)
         with etcd.make_mirror(destination, prefix="a/") as second:
             direct.put("a/x", "1")
             with pytest.raises(MirrorConflict, match="another mirror has taken over"):
-                first.wait(SOON)
-            second.sync(timeout=SOON)
+                first.wait(WAIT_SECONDS)
+            second.sync(timeout=WAIT_SECONDS)
             assert mirrored_contents(copy) == {"a/x": "1"}
         with pytest.raises(MirrorConflict):
             first.sync()
@@ -278,17 +278,17 @@ def test_a_mirror_takes_over_from_one_that_is_writing(
             direct.put(f"a/{number % 50}", str(number))
 
     with etcd.make_mirror(destination, prefix="a/") as first:
-        first.sync(timeout=SOON)
+        first.sync(timeout=WAIT_SECONDS)
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            eventually(lambda: first.copied > 10, SOON)
+            eventually(lambda: first.copied > 10, WAIT_SECONDS)
             with etcd.make_mirror(destination, prefix="a/") as second:
                 with pytest.raises(MirrorConflict, match="another mirror has taken over"):
-                    first.wait(SOON)
+                    first.wait(WAIT_SECONDS)
                 stop.set()
                 writer.join()
-                second.sync(timeout=SOON)
+                second.sync(timeout=WAIT_SECONDS)
                 assert mirrored_contents(copy) == mirrored_contents(direct)
         finally:
             stop.set()
@@ -331,18 +331,18 @@ def test_a_stopped_mirror_does_not_write_any_more(
 ) -> None:
     direct.put("a/x", "1")
     with etcd.make_mirror(destination, prefix="a/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         stopped = destination.stop_mirror("a/")
         assert isinstance(stopped, MirrorProgress)
         assert stopped.revision <= direct.put("a/x", "2").revision
         with pytest.raises(MirrorConflict, match="stopped"):
-            mirror.wait(SOON)
+            mirror.wait(WAIT_SECONDS)
     assert mirrored_contents(copy) == {"a/x": "1"}
     assert destination.stop_mirror("a/") is None
     with pytest.raises(MirrorConflict, match="already has 1 key"):
         etcd.make_mirror(destination, prefix="a/").open()
     with etcd.make_mirror(destination, prefix="a/", overwrite=True) as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"a/x": "2"}
 
 
@@ -369,28 +369,28 @@ def test_bad_arguments_are_refused(
 def test_within_one_cluster(etcd: Any, direct: Client) -> None:
     direct.put("a/x", "1")
     with etcd.make_mirror(etcd, prefix="a/", dest_prefix="b/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(direct) == {"a/x": "1", "b/x": "1"}
         with pytest.raises(MirrorConflict, match="itself a mirror of the destination"):
             etcd.make_mirror(etcd, prefix="b/", dest_prefix="a/", overwrite=True).open()
     with etcd.make_mirror(etcd, prefix="a/", dest_prefix="b/") as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
 
 
 def test_a_source_that_lost_its_data_does_not_take_the_copy_with_it(
     own_server: LocalMember, destination: Any, copy: Client, connect: Callable[..., Any]
 ) -> None:
     source = connect([own_server.endpoint])
-    with Client(own_server.endpoint, timeout=SOON) as direct:
+    with Client(own_server.endpoint, timeout=WAIT_SECONDS) as direct:
         for number in range(10):
             direct.put("x", str(number))
         with source.make_mirror(destination) as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             own_server.kill()
             shutil.rmtree(own_server.data_dir / "data")
             own_server.start()
             with pytest.raises(MirrorConflict, match="lost its data"):
-                mirror.wait(SOON)
+                mirror.wait(WAIT_SECONDS)
         assert mirrored_contents(copy) == {"x": "9"}
         with pytest.raises(MirrorConflict, match="lost its data"):
             source.make_mirror(destination).open()
@@ -399,7 +399,7 @@ def test_a_source_that_lost_its_data_does_not_take_the_copy_with_it(
         with pytest.raises(MirrorConflict, match="history"):
             source.make_mirror(destination).open()
         with source.make_mirror(destination, overwrite=True) as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"y": "19"}
 
 
@@ -418,19 +418,19 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
     """
     source = connect([own_server.endpoint])
     with (
-        Client(own_server.endpoint, timeout=SOON) as direct,
+        Client(own_server.endpoint, timeout=WAIT_SECONDS) as direct,
         FaultProxy(other_server.endpoint) as proxy,
     ):
         direct.put("x", "0")
         direct.put("x", "1")
         destination = connect([proxy.endpoint])
         with source.make_mirror(destination) as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             set_timeout(destination, 0.5)
             proxy.refuse()
             proxy.cut()
             direct.put("x", "2")
-            eventually(lambda: bool(mirror.last_error), SOON)
+            eventually(lambda: bool(mirror.last_error), WAIT_SECONDS)
             own_server.kill()
             shutil.rmtree(own_server.data_dir / "data")
             own_server.start()
@@ -439,10 +439,10 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
                 last = direct.put("y", str(number)).revision
             if is_compacted:
                 direct.compact(last)
-            set_timeout(destination, SOON)
+            set_timeout(destination, WAIT_SECONDS)
             proxy.heal()
             with pytest.raises(MirrorConflict, match="history"):
-                mirror.wait(SOON)
+                mirror.wait(WAIT_SECONDS)
             with pytest.raises(MirrorConflict, match="history"):
                 source.make_mirror(connect([other_server.endpoint])).open()
         assert mirrored_contents(copy) == {"x": "1"}
@@ -456,14 +456,14 @@ def test_programs_that_have_moved_to_the_copy_lose_nothing(
         source = connect([proxy.endpoint])
         with source.make_mirror(destination, prefix="a/") as mirror:
             direct.put("a/x", "1")
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             proxy.refuse()
             proxy.cut()
             direct.put("a/x", "2")
             copy.put("a/x", "moved")
             proxy.heal()
             with pytest.raises(MirrorConflict, match="in use: another client has changed 'a/x'"):
-                mirror.wait(SOON)
+                mirror.wait(WAIT_SECONDS)
         assert mirrored_contents(copy) == {"a/x": "moved"}
 
 
@@ -479,21 +479,21 @@ def test_the_lag_grows_while_the_destination_is_down(
     with FaultProxy(other_server.endpoint) as proxy:
         destination = connect([proxy.endpoint])
         with etcd.make_mirror(destination, prefix="a/") as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             set_timeout(destination, 0.5)
             proxy.refuse()
             proxy.cut()
             for number in range(10):
                 direct.put("a/x", str(number))
-            eventually(lambda: mirror.lag.revisions >= 9, SOON)
-            eventually(lambda: bool(mirror.last_error), SOON)
+            eventually(lambda: mirror.lag.revisions >= 9, WAIT_SECONDS)
+            eventually(lambda: bool(mirror.last_error), WAIT_SECONDS)
             with pytest.raises(WaitTimedOut):
                 mirror.sync(timeout=0)  # any other value also limits its read of the source
-            set_timeout(destination, SOON)
+            set_timeout(destination, WAIT_SECONDS)
             proxy.heal()
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             assert mirrored_contents(copy) == {"a/x": "9"}
-            eventually(lambda: mirror.lag.revisions == 0, SOON)
+            eventually(lambda: mirror.lag.revisions == 0, WAIT_SECONDS)
     assert any(line["event"] == "recipe_failing" for line in logged)
 
 
@@ -505,35 +505,35 @@ def changes_of(client: Client, first: int, last: int) -> list[list[tuple[str, by
     found = []
     with client.watch("a/", prefix=True, start_revision=first) as watch:
         while not found or watch.revision < last:
-            batch = watch.next_batch(SOON)
+            batch = watch.next_batch(WAIT_SECONDS)
             assert batch is not None
             found.append([(each.type.value, each.key, each.value) for each in batch.events])
     return found
 
 
 def test_the_copy_has_the_same_history(
-    make: str, face: str, connect: Any, set_timeout: Any
+    server_kind: str, api: str, connect: Any, set_timeout: Any
 ) -> None:
     """Members of both clusters are killed, and the mirror restarts, while keys change.
 
     Every revision of the source arrives once, whole and in order.
     """
-    rng = random.Random(make + face)
-    other = "ours" if make == "etcd" else "etcd"
+    rng = random.Random(server_kind + api)
+    other = "bundled" if server_kind == "etcd" else "etcd"
     with (
-        LocalMember(QUICK, binary=BINARIES[make]) as here,
+        LocalMember(QUICK, binary=BINARIES[server_kind]) as here,
         LocalMember(QUICK, binary=BINARIES[other]) as there,
-        Client(here.endpoint, timeout=SOON) as direct,
-        Client(there.endpoint, timeout=SOON) as copy,
+        Client(here.endpoint, timeout=WAIT_SECONDS) as direct,
+        Client(there.endpoint, timeout=WAIT_SECONDS) as copy,
     ):
         source, destination = (
-            connect([here.endpoint], timeout=SOON),
-            connect([there.endpoint], timeout=SOON),
+            connect([here.endpoint], timeout=WAIT_SECONDS),
+            connect([there.endpoint], timeout=WAIT_SECONDS),
         )
         with source.make_mirror(destination, prefix="a/") as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             first = direct.put("a/first", "").revision
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             copied = copy.get("a/first")
             assert copied is not None
 
@@ -564,13 +564,13 @@ def test_the_copy_has_the_same_history(
                         victim.start()
                     mirror.wait(rng.random() * 0.3)
                 for client in (source, destination):
-                    set_timeout(client, SOON)
+                    set_timeout(client, WAIT_SECONDS)
         finally:
             stop.set()
             writer.join()
         last = direct.put("a/last", "").revision
         with source.make_mirror(destination, prefix="a/") as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             end = copy.get("a/last")
             assert end is not None
         assert mirrored_contents(copy, "a/") == mirrored_contents(direct, "a/")

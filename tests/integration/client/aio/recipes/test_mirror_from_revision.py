@@ -13,7 +13,7 @@ from tests.support.contract import mirrored_contents
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 KEY = "__etcd_pinwheel/mirrors/"
 
 
@@ -26,11 +26,11 @@ def test_a_mirror_may_begin_with_a_revision(
     start = direct.put("both", "2").revision
     copy.put("there", "1")
     with etcd.make_mirror(destination, start_revision=start, max_txn_ops=2) as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"there": "1", "both": "2"}
     direct.txn().then(put("new", "1"), delete("both"), put("old", "2")).commit()
     with etcd.make_mirror(destination, start_revision=start) as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy) == {"there": "1", "new": "1", "old": "2"}
 
 
@@ -44,7 +44,7 @@ def test_a_mirror_cannot_begin_with_what_is_compacted(
     with pytest.raises(FutureRevision):
         etcd.make_mirror(destination, start_revision=latest + 2).open()
     with etcd.make_mirror(destination, start_revision=start) as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
     direct.put("a", "3")
     direct.compact(direct.put("a", "4").revision)
     for again, how in ({}, ""), ({"start_revision": start}, " and omit start_revision"):
@@ -64,20 +64,20 @@ def test_overwriting_revives_a_mirror_whose_next_changes_are_compacted(
     copy.put("there", "1")
     start = direct.put("a", "1").revision
     with etcd.make_mirror(destination, start_revision=start) as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
     direct.put("missed", "1")
     direct.compact(direct.put("a", "2").revision)
     newer = direct.put("b", "1").revision
     again = {"start_revision": newer} if begins_with_a_revision else {}
     with etcd.make_mirror(destination, overwrite=True, **again) as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         if begins_with_a_revision:
             assert mirrored_contents(copy) == {"there": "1", "a": "1", "b": "1"}
         else:
             assert mirrored_contents(copy) == {"missed": "1", "a": "2", "b": "1"}
     direct.put("b", "2")
     with etcd.make_mirror(destination) as mirror:
-        mirror.sync(timeout=SOON)
+        mirror.sync(timeout=WAIT_SECONDS)
         assert mirrored_contents(copy)["b"] == "2"
 
 
@@ -88,7 +88,7 @@ def test_a_compaction_that_ends_a_running_mirror_tells_the_way_out(
     with FaultProxy(server.endpoint) as proxy:
         source = connect([proxy.endpoint])
         with source.make_mirror(destination, start_revision=start) as mirror:
-            mirror.sync(timeout=SOON)
+            mirror.sync(timeout=WAIT_SECONDS)
             proxy.refuse()
             proxy.cut()
             direct.put("a", "2")
@@ -96,5 +96,5 @@ def test_a_compaction_that_ends_a_running_mirror_tells_the_way_out(
             proxy.heal()
             expected = "compacted .* Use overwrite=True and omit start_revision"
             with pytest.raises(MirrorConflict, match=expected):
-                mirror.wait(SOON)
+                mirror.wait(WAIT_SECONDS)
     assert mirrored_contents(copy) == {"a": "1"}

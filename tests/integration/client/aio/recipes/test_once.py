@@ -14,7 +14,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 TURNS = "report.once/turn/"
 DONE = "report.once/done/"
 
@@ -38,11 +38,13 @@ def test_one_of_three_machines_does_it(
     done_by: list[str] = []
 
     def report(leadership: Any) -> None:
-        eventually(lambda: direct.count(TURNS, prefix=True) == 3, SOON, message="the others wait")
+        eventually(
+            lambda: direct.count(TURNS, prefix=True) == 3, WAIT_SECONDS, message="the others wait"
+        )
         done_by.append(direct.election("report.once/turn").leader().text)  # type: ignore[union-attr]
 
     started = [in_background(each.once, "report", work(report)) for each in machines]
-    assert sorted(each.result(SOON) for each in started) == [False, False, True]
+    assert sorted(each.result(WAIT_SECONDS) for each in started) == [False, False, True]
     assert len(done_by) == 1
     assert machines[0].once("report", work(report)) is False, "one that is late"
     (done,) = direct.get_prefix("report.once/")
@@ -71,17 +73,17 @@ def test_work_that_lost_its_turn_begins_again(
         turns.append(leadership.fence)
         if len(turns) == 1:
             direct.delete(leadership.key)
-            assert leadership.lost.wait(SOON)
+            assert leadership.lost.wait(WAIT_SECONDS)
             leadership.lost.check()
 
     assert etcd.once("report", work(report))
     assert len(turns) == 2
 
 
-def test_both_kinds_of_functions_work_with_asyncio(etcd: Any, face: str) -> None:
+def test_both_kinds_of_functions_work_with_asyncio(etcd: Any, api: str) -> None:
     """An error after the work has finished would make it run again."""
     assert etcd.once("report", lambda leadership: None)
-    if face == "sync":
+    if api == "sync":
 
         async def report(leadership: Any) -> None: ...
 

@@ -22,7 +22,7 @@ from tests.support.waiting import eventually
 pytestmark = [pytest.mark.process, pytest.mark.release_independent]
 
 PROGRAMS = EXAMPLES / "recipes"
-SOON = 30.0
+WAIT_SECONDS = 30.0
 DRAIN = 1.0
 """The default ``drain`` of a registration, in seconds."""
 
@@ -71,13 +71,13 @@ def free_port() -> Iterator[int]:
 @pytest.mark.parametrize("example", SAID)
 def test_a_program_says_what_it_should(example: str, start: Any) -> None:
     process = start("-W", "error", example)
-    assert process.communicate(timeout=SOON) == (SAID[example], None)
+    assert process.communicate(timeout=WAIT_SECONDS) == (SAID[example], None)
     assert process.returncode == 0
 
 
 def test_the_second_cron_job_does_nothing(start: Any, same_day: None) -> None:
     for expected in ("the report is written here\n", "another machine has done it\n"):
-        assert start("cron_job.py").communicate(timeout=SOON)[0] == expected
+        assert start("cron_job.py").communicate(timeout=WAIT_SECONDS)[0] == expected
 
 
 def test_the_tests_of_a_shop_pass(start: Any) -> None:
@@ -92,20 +92,20 @@ def test_a_web_service_registers_itself(start: Any, direct: Client, free_port: i
         served = start(
             "-m", "uvicorn", "web_service:app", "--port", str(free_port), ADDRESS=address
         )
-        greeters.wait_for(len, timeout=SOON)
+        greeters.wait_for(len, timeout=WAIT_SECONDS)
         url = f"http://{greeters.pick().address}/"
 
         def greeting() -> str:
             with urllib.request.urlopen(url, timeout=5) as answer:
                 return answer.read().decode()
 
-        eventually(lambda: _answers(greeting), SOON)
+        eventually(lambda: _answers(greeting), WAIT_SECONDS)
         signaled_at = time.monotonic()
         served.send_signal(signal.SIGTERM)
-        greeters.wait_for(lambda present: not present, timeout=SOON)
+        greeters.wait_for(lambda present: not present, timeout=WAIT_SECONDS)
         is_serving = served.poll() is None
         assert is_serving or time.monotonic() - signaled_at >= DRAIN, "callers have time to notice"
-        assert served.wait(SOON) in (0, -signal.SIGTERM)
+        assert served.wait(WAIT_SECONDS) in (0, -signal.SIGTERM)
 
 
 def _answers(call: Callable[[], str]) -> bool:
@@ -121,10 +121,10 @@ def test_workers_of_gunicorn_are_one_instance(start: Any, direct: Client, free_p
     application = "wsgiref.simple_server:demo_app"
     with direct.services("greeter") as greeters:
         served = start("-m", "gunicorn", "--bind", address, application, ADDRESS=address)
-        eventually(lambda: direct.count("services/greeter/", prefix=True) == 2, SOON)
-        greeters.sync(timeout=SOON)
+        eventually(lambda: direct.count("services/greeter/", prefix=True) == 2, WAIT_SECONDS)
+        greeters.sync(timeout=WAIT_SECONDS)
         assert [each.address for each in greeters.instances] == [address]
         served.send_signal(signal.SIGTERM)
-        greeters.wait_for(lambda present: not present, timeout=SOON)
-        assert served.wait(SOON) == 0
+        greeters.wait_for(lambda present: not present, timeout=WAIT_SECONDS)
+        assert served.wait(WAIT_SECONDS) == 0
         assert direct.count("services/", prefix=True) == 0

@@ -29,7 +29,7 @@ from tests.support.waiting import eventually, eventually_async
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 SHORT = 0.1
 WEB = "10.0.0.7:80"
 
@@ -60,7 +60,7 @@ def test_settings_without_a_release_wait_for_one(etcd: Any, direct: Client) -> N
             settings.wait_for(lambda now: "a" in now, timeout=0.5)
         assert calls_of(etcd) < before + 5, "and do not ask all the time"
         direct.releases("billing").publish({"a": 1})
-        settings.wait_for(lambda now: "a" in now, timeout=SOON)
+        settings.wait_for(lambda now: "a" in now, timeout=WAIT_SECONDS)
 
 
 def test_settings_go_on_after_a_repaired_pointer(etcd: Any, direct: Client) -> None:
@@ -70,10 +70,10 @@ def test_settings_go_on_after_a_repaired_pointer(etcd: Any, direct: Client) -> N
     assert pointer is not None
     with etcd.settings("billing") as settings:
         direct.put(pointer.key, "12")
-        eventually(lambda: "pointer" in settings.last_error, SOON)
+        eventually(lambda: "pointer" in settings.last_error, WAIT_SECONDS)
         direct.put(pointer.key, pointer.value)
         releases.publish({"a": 2})
-        settings.wait_for(lambda now: now.a == 2, timeout=SOON)
+        settings.wait_for(lambda now: now.a == 2, timeout=WAIT_SECONDS)
     with pytest.raises(InvalidArgument, match="closed"):
         settings.wait_for(lambda now: now.a == 3)
 
@@ -82,7 +82,7 @@ def test_recipes_with_one_name_do_not_block_each_other(etcd: Any) -> None:
     etcd.queue("n").put("x")
     with etcd.double_barrier("n", 1), etcd.party("n", "me"), etcd.queue("n").take(ttl=60):
         pass
-    with etcd.lock("n", ttl=60, timeout=SOON):
+    with etcd.lock("n", ttl=60, timeout=WAIT_SECONDS):
         pass
 
 
@@ -91,21 +91,21 @@ def test_a_third_client_waits_for_the_next_round(etcd: Any) -> None:
     inside, leave = threading.Barrier(3), threading.Event()
 
     def take_part(name: str) -> None:
-        with etcd.double_barrier("b", 2, timeout=SOON):
+        with etcd.double_barrier("b", 2, timeout=WAIT_SECONDS):
             order.put(name)
             if name != "late":
-                inside.wait(SOON)
-                leave.wait(SOON)
+                inside.wait(WAIT_SECONDS)
+                leave.wait(WAIT_SECONDS)
 
     threads = [threading.Thread(target=take_part, args=(name,)) for name in ("one", "two")]
     for thread in threads:
         thread.start()
-    inside.wait(SOON)
+    inside.wait(WAIT_SECONDS)
     with pytest.raises(WaitTimedOut):
         etcd.double_barrier("b", 2, timeout=SHORT).enter()
     leave.set()
     for thread in threads:
-        thread.join(SOON)
+        thread.join(WAIT_SECONDS)
         assert not thread.is_alive()
     assert {order.get(), order.get()} == {"one", "two"}
 
@@ -118,18 +118,18 @@ def test_a_mapping_can_be_iterated_over_while_it_changes(etcd: Any, direct: Clie
         for _ in mirror.items():
             if not seen:
                 direct.delete("a/", prefix=True)
-                mirror.wait_for(lambda keys: not len(keys), timeout=SOON)
+                mirror.wait_for(lambda keys: not len(keys), timeout=WAIT_SECONDS)
             seen += 1
         assert seen == 10
 
 
-def test_closing_in_a_callback(etcd: Any, direct: Client, face: str) -> None:
+def test_closing_in_a_callback(etcd: Any, direct: Client, api: str) -> None:
     closed: SimpleQueue[int] = SimpleQueue()
     with etcd.mirror("a/", str) as mirror:
         inner = getattr(mirror, "_inner", mirror)
 
         def close(_: Any) -> None:
-            if face == "sync":
+            if api == "sync":
                 inner.close()
                 closed.put(etcd.put("after", "1").revision)
             else:
@@ -137,7 +137,7 @@ def test_closing_in_a_callback(etcd: Any, direct: Client, face: str) -> None:
 
         mirror.add_callback(close)
         direct.put("a/x", "1")
-        closed.get(timeout=SOON)
+        closed.get(timeout=WAIT_SECONDS)
     assert mirror["a/x"] == "1"
 
 
@@ -147,9 +147,9 @@ def test_the_client_may_be_closed_in_a_callback(server: LocalMember, direct: Cli
     before = set(direct.leases.list())
     client.lock("door", ttl=60).open()
     mirror = client.mirror("a/").open()
-    mirror.add_callback(lambda _: (client.close(timeout=SOON), closed.set()))
+    mirror.add_callback(lambda _: (client.close(timeout=WAIT_SECONDS), closed.set()))
     direct.put("a/x", "1")
-    assert closed.wait(SOON)
+    assert closed.wait(WAIT_SECONDS)
     client.close()
     assert set(direct.leases.list()) <= before, "earlier leases may have expired"
 
@@ -173,7 +173,7 @@ async def test_a_cancelled_worker_leaves_no_claim(server: LocalMember, direct: C
             (result,) = await asyncio.gather(taking, return_exceptions=True)
             if not isinstance(result, BaseException):
                 await result.nack()
-        async with etcd.queue("jobs").take(lease=lease, timeout=SOON) as job:
+        async with etcd.queue("jobs").take(lease=lease, timeout=WAIT_SECONDS) as job:
             assert job.text == "x"
 
 
@@ -209,9 +209,9 @@ async def test_a_check_that_is_cancelled_within_goes_on(server: LocalMember) -> 
         etcd.register("web", WEB, check=check, check_interval=0.02, drain=0) as me,
     ):
         async with etcd.services("web") as web:
-            await web.wait_for(len, timeout=SOON)
+            await web.wait_for(len, timeout=WAIT_SECONDS)
         # Other clients may see the key before the writer gets its response
-        await eventually_async(lambda: me.registered, SOON)
+        await eventually_async(lambda: me.registered, WAIT_SECONDS)
         assert len(calls) > 1
 
 
@@ -221,12 +221,12 @@ def test_closing_does_not_wait_for_a_callback_that_blocks(
     client, called, goes_on = Client(server.endpoint), threading.Event(), threading.Event()
     mirror = client.mirror("a/").open()
     released: SimpleQueue[bool] = SimpleQueue()
-    mirror.add_callback(lambda _: (called.set(), released.put(goes_on.wait(SOON))))
+    mirror.add_callback(lambda _: (called.set(), released.put(goes_on.wait(WAIT_SECONDS))))
     direct.put("a/x", "1")
-    assert called.wait(SOON)
+    assert called.wait(WAIT_SECONDS)
     client.close(timeout=0)
     goes_on.set()
-    assert released.get(timeout=SOON), "close() waited until the callback gave up"
+    assert released.get(timeout=WAIT_SECONDS), "close() waited until the callback gave up"
 
 
 def test_addresses_that_others_have_registered(etcd: Any, direct: Client) -> None:
@@ -259,7 +259,7 @@ def test_sigterm_with_asyncio(clients: int, server: LocalMember, direct: Client)
     try:
         assert process.stdout.readline() == "holds all\n"
         process.send_signal(signal.SIGTERM)
-        assert process.communicate(timeout=SOON) == ("", ""), "and no traceback"
+        assert process.communicate(timeout=WAIT_SECONDS) == ("", ""), "and no traceback"
         assert process.returncode == 143
         assert direct.count("door", prefix=True) == 0
     finally:
@@ -280,7 +280,7 @@ def test_sigterm_that_does_not_wake_the_event_loop() -> None:
 
         asyncio.run(main())
     """
-    ended = subprocess.run([sys.executable, "-c", textwrap.dedent(program)], timeout=SOON)
+    ended = subprocess.run([sys.executable, "-c", textwrap.dedent(program)], timeout=WAIT_SECONDS)
     assert ended.returncode == 143
 
 
@@ -306,14 +306,16 @@ def test_a_slow_callback_holds_up_nobody(etcd: Any, direct: Client, work: Any) -
         called.set()
 
     with etcd.mirror("a/", str) as mirror:
-        mirror.add_callback(lambda change: (slow(change), work(lambda: goes_on.wait(SOON))())[1])
+        mirror.add_callback(
+            lambda change: (slow(change), work(lambda: goes_on.wait(WAIT_SECONDS))())[1]
+        )
         direct.put("a/x", "1")
-        assert called.wait(SOON)
+        assert called.wait(WAIT_SECONDS)
         for value in ("2", "3"):
             direct.put("a/x", value)
-        mirror.wait_for(lambda now: now["a/x"] == "3", timeout=SOON)
+        mirror.wait_for(lambda now: now["a/x"] == "3", timeout=WAIT_SECONDS)
         goes_on.set()
-        eventually(lambda: len(changes) > 1, SOON)
+        eventually(lambda: len(changes) > 1, WAIT_SECONDS)
     assert changes == ["1", "3"], "and it gets the latest value"
 
 
@@ -335,11 +337,11 @@ def test_settings_that_vanish_are_kept(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing", defaults={"a": 0}) as settings:
         direct.delete("settings/", prefix=True)
-        eventually(lambda: "disappeared" in settings.last_error, SOON)
+        eventually(lambda: "disappeared" in settings.last_error, WAIT_SECONDS)
         assert settings.current.a == 1
         direct.releases("billing").publish({"a": 2})
-        settings.wait_for(lambda now: now.a == 2, timeout=SOON)
-        eventually(lambda: not settings.last_error, SOON)
+        settings.wait_for(lambda now: now.a == 2, timeout=WAIT_SECONDS)
+        eventually(lambda: not settings.last_error, WAIT_SECONDS)
 
 
 def test_a_missing_release_does_not_prevent_the_next_one(etcd: Any) -> None:
@@ -387,7 +389,7 @@ async def test_asyncio_takes_functions_of_both_kinds(server: LocalMember, direct
             assert settings.current.key == "the key"
             assert me.registered
             await etcd.releases("billing").publish({"b": 1})
-            assert await asyncio.wait_for(seen.get(), SOON) == 1
+            assert await asyncio.wait_for(seen.get(), WAIT_SECONDS) == 1
 
 
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
@@ -420,7 +422,7 @@ def test_a_forked_child_is_told(server: LocalMember) -> None:
     program = textwrap.dedent(program)
     done = subprocess.run(
         [sys.executable, "-W", "ignore", "-c", program],
-        timeout=SOON,
+        timeout=WAIT_SECONDS,
         capture_output=True,
         text=True,
         check=False,

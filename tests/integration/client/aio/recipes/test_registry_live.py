@@ -32,7 +32,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 WEB = "10.0.0.7:80"
 
 
@@ -42,7 +42,7 @@ def shown(view: Any) -> dict[str, bool]:
 
 
 def becomes(view: Any, expected: dict[str, bool]) -> None:
-    view.wait_for(lambda present: shown(present) == expected, timeout=SOON)
+    view.wait_for(lambda present: shown(present) == expected, timeout=WAIT_SECONDS)
 
 
 def test_a_service_registers_and_leaves(etcd: Any, connect: Callable[..., Any]) -> None:
@@ -54,10 +54,10 @@ def test_a_service_registers_and_leaves(etcd: Any, connect: Callable[..., Any]) 
             assert web.pick() == me.instance
             assert web.pick().metadata == {"zone": "a"}
             me.update(weight=0)
-            web.wait_for(lambda view: view[WEB].weight == 0, timeout=SOON)
+            web.wait_for(lambda view: view[WEB].weight == 0, timeout=WAIT_SECONDS)
             with pytest.raises(NoInstances):
                 web.pick()
-            eventually(lambda: me.registered, SOON, message="its own answer may come later")
+            eventually(lambda: me.registered, WAIT_SECONDS, message="its own answer may come later")
         becomes(web, {})
         assert not me.registered
 
@@ -121,7 +121,7 @@ def test_closing_the_client_takes_leave(
     etcd.register("web", WEB).open()
     with direct.services("web") as web:
         becomes(web, {WEB: False})
-        etcd.close(timeout=SOON)
+        etcd.close(timeout=WAIT_SECONDS)
         becomes(web, {})
 
 
@@ -168,7 +168,7 @@ def test_health_that_expires_during_the_write_removes_it(etcd, direct, monkeypat
         direct.watch("", prefix=True, filters=["noput"]) as watch,
         etcd.register("web", WEB, **options),
     ):
-        assert watch.next_event(SOON).type is EventType.DELETE
+        assert watch.next_event(WAIT_SECONDS).type is EventType.DELETE
 
 
 def test_processes_with_one_address_are_one_instance(
@@ -213,10 +213,10 @@ def test_an_instance_without_weight_is_not_in_dns(etcd: Any, direct: Client) -> 
     with etcd.register("web.example.org", WEB, layout=SkyDnsLayout(), drain=0) as me:
         assert direct.count("/skydns/org/example/web/", prefix=True) == 1
         me.update(weight=0)
-        eventually(lambda: not direct.count("/skydns/", prefix=True), SOON)
+        eventually(lambda: not direct.count("/skydns/", prefix=True), WAIT_SECONDS)
         assert not me.registered
         me.update(weight=2)
-        eventually(lambda: me.registered, SOON)
+        eventually(lambda: me.registered, WAIT_SECONDS)
         assert direct.count("/skydns/", prefix=True) == 1
 
 
@@ -230,7 +230,7 @@ def test_an_instance_without_weight_gets_no_calls_at_once(etcd: Any, layout: Lay
         becomes(web, {WEB: False})
         changes = web.changes()
         me.update(weight=0)
-        assert changes.next_change(SOON).kind == "deleted", "and not changed to a stale one"
+        assert changes.next_change(WAIT_SECONDS).kind == "deleted", "and not changed to a stale one"
         with pytest.raises(NoInstances):
             web.pick()
 
@@ -272,7 +272,7 @@ def test_sigterm_takes_leave(way: str, server: LocalMember, direct: Client) -> N
             if way == "signal":
                 eventually(lambda: direct.count("door/", prefix=True) == 1)
             os.kill(process.pid, signal.SIGTERM)
-            assert process.wait(SOON) == 143
+            assert process.wait(WAIT_SECONDS) == 143
             becomes(web, {})
             assert direct.count("door/", prefix=True) == 0
         finally:

@@ -17,7 +17,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 @dataclass(frozen=True)
@@ -48,8 +48,8 @@ def test_settings_follow_their_releases(etcd: Any, direct: Client) -> None:
         assert (settings.current, settings.source) == (Settings(Db(7)), "etcd")
         before = settings.current
         releases.publish({"db": {"size": 8}})
-        assert seen.get(timeout=SOON) == 8
-        assert settings.wait_for(lambda now: now.db.size == 8, timeout=SOON)
+        assert seen.get(timeout=WAIT_SECONDS) == 8
+        assert settings.wait_for(lambda now: now.db.size == 8, timeout=WAIT_SECONDS)
         assert settings.releases == {"billing/prod": 2}
         assert before.db.size == 7, "a snapshot does not change"
     first = releases.history()[-1]
@@ -66,7 +66,7 @@ def test_environments_and_shared_settings(etcd: Any, direct: Client) -> None:
     with etcd.settings("billing", env="prod", inherits="common") as settings:
         assert (settings.current.name, settings.current.log) == ("billing", "warning")
         direct.releases("common", env="prod").publish({"log": "error"})
-        settings.wait_for(lambda now: now.log == "error", timeout=SOON)
+        settings.wait_for(lambda now: now.log == "error", timeout=WAIT_SECONDS)
 
 
 def test_a_release_that_does_not_fit_is_not_published(etcd: Any, direct: Client) -> None:
@@ -88,15 +88,15 @@ def test_a_bad_release_keeps_the_last_good_one(etcd: Any, direct: Client) -> Non
     unchecked.publish({"db": {"size": 7}})
     with etcd.settings("billing", Settings, env="prod") as settings:
         unchecked.publish({"db": {"size": "many"}})
-        eventually(lambda: "db.size" in settings.last_error, SOON)
+        eventually(lambda: "db.size" in settings.last_error, WAIT_SECONDS)
         assert settings.current.db.size == 7
 
         def told() -> bool:
             return any("db.size" in user.trouble for user in unchecked.users())
 
-        eventually(told, SOON)
+        eventually(told, WAIT_SECONDS)
         unchecked.publish({"db": {"size": 9}})
-        settings.wait_for(lambda now: now.db.size == 9, timeout=SOON)
+        settings.wait_for(lambda now: now.db.size == 9, timeout=WAIT_SECONDS)
         assert settings.last_error == ""
 
 
@@ -152,20 +152,20 @@ def test_some_instances_try_a_release(etcd: Any, direct: Client) -> None:
         etcd.settings("billing", instance="web-2") as second,
     ):
         trial = releases.start_trial({"a": 2}, labels={"zone": "a"})
-        first.wait_for(lambda now: now.a == 2, timeout=SOON)
+        first.wait_for(lambda now: now.a == 2, timeout=WAIT_SECONDS)
         assert second.current.a == 1
         assert [each.release for each in releases.trials()] == [trial.number]
 
         def running() -> dict[str, int]:
             return {user.instance: user.releases["billing/default"] for user in releases.users()}
 
-        eventually(lambda: running() == {"web-1": 2, "web-2": 1}, SOON)
+        eventually(lambda: running() == {"web-1": 2, "web-2": 1}, WAIT_SECONDS)
         releases.widen_trial(trial.number, percent=100)
-        second.wait_for(lambda now: now.a == 2, timeout=SOON)
+        second.wait_for(lambda now: now.a == 2, timeout=WAIT_SECONDS)
         releases.end_trial(trial.number)
-        second.wait_for(lambda now: now.a == 1, timeout=SOON)
+        second.wait_for(lambda now: now.a == 1, timeout=WAIT_SECONDS)
         releases.promote(trial.number)
-        second.wait_for(lambda now: now.a == 2, timeout=SOON)
+        second.wait_for(lambda now: now.a == 2, timeout=WAIT_SECONDS)
         assert releases.trials() == ()
     eventually(lambda: releases.users() == (), 10)  # before the reports could expire
 
@@ -305,7 +305,7 @@ def test_a_missed_change_is_found_by_looking(
     inner._watch_loop.wake = lambda: None  # drop every watch notification
     with settings:
         releases.publish({"a": 2})
-        settings.wait_for(lambda now: now.a == 2, timeout=SOON)
+        settings.wait_for(lambda now: now.a == 2, timeout=WAIT_SECONDS)
 
 
 def test_readers_never_see_half_a_change(etcd: Any, direct: Client) -> None:
@@ -318,8 +318,8 @@ def test_readers_never_see_half_a_change(etcd: Any, direct: Client) -> None:
     with settings:
         for number in range(1, 20):
             releases.publish({"a": number, "b": {"c": number}})
-        settings.wait_for(lambda now: now.a == 19, timeout=SOON)
-        eventually(lambda: bool(torn), SOON)
+        settings.wait_for(lambda now: now.a == 19, timeout=WAIT_SECONDS)
+        eventually(lambda: bool(torn), WAIT_SECONDS)
     assert not any(torn)
 
 
@@ -336,7 +336,7 @@ def test_secrets_are_resolved_and_not_kept(
     ) as settings:
         assert settings.current.db.password == "hidden"
         direct.releases("billing").publish({"db": {"password": "secret://vault/other"}})
-        eventually(lambda: "vault/other" in settings.last_error, SOON)
+        eventually(lambda: "vault/other" in settings.last_error, WAIT_SECONDS)
         assert settings.current.db.password == "hidden"
         assert "hidden" not in f"{settings!r} {copy.read_text()} {logged}"
 
@@ -345,7 +345,7 @@ def test_a_damaged_store_is_told(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing") as settings:
         direct.txn().then(put("settings/billing/default/current", "no JSON")).commit()
-        eventually(lambda: "pointer" in settings.last_error, SOON)
+        eventually(lambda: "pointer" in settings.last_error, WAIT_SECONDS)
         assert settings.current.a == 1
     with pytest.raises(SettingsError):
         etcd.settings("billing", dict[str, int], defaults={"a": "x"}).open()

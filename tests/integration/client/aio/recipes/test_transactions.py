@@ -22,7 +22,7 @@ from etcd_pinwheel.protos.etcdserverpb import ResponseHeader
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 def read(key: bytes, revision: int, at: int = 9) -> RangeResult:
@@ -76,7 +76,7 @@ def test_transfers_keep_the_sum(etcd: Any, work: Callable[[Any], Any]) -> None:
             tx.put(target, str(int(tx.get(target)) + 2))
             tx.put(target, str(int(tx.get(target)) - 1))
 
-        etcd.transact(move, timeout=SOON)
+        etcd.transact(move, timeout=WAIT_SECONDS)
 
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(transfer, range(32)))
@@ -85,7 +85,7 @@ def test_transfers_keep_the_sum(etcd: Any, work: Callable[[Any], Any]) -> None:
 
 def test_counting_together(etcd: Any) -> None:
     with ThreadPoolExecutor(4) as pool:
-        results = list(pool.map(lambda _: etcd.counter("n").add(timeout=SOON), range(40)))
+        results = list(pool.map(lambda _: etcd.counter("n").add(timeout=WAIT_SECONDS), range(40)))
     assert sorted(results) == list(range(1, 41)), "each result once"
     assert etcd.counter("n").value() == 40
     assert etcd.counter("n").add(-50) == -10
@@ -125,7 +125,7 @@ def test_a_conflict_runs_the_function_again(
             direct.put("k", str(len(runs)))
         tx.put("k", int(runs[-1] or 0) * b"*" or b"-")
 
-    etcd.transact(work(doubled), timeout=SOON)
+    etcd.transact(work(doubled), timeout=WAIT_SECONDS)
     assert runs == [None, b"1", b"2"]
     assert direct.get("k").value == b"**"
 

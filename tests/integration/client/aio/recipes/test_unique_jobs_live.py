@@ -11,12 +11,12 @@ from etcd_pinwheel.client.recipes.job_rules import MAX_DEDUP_KEY_BYTES, MAX_SCHE
 
 pytestmark = pytest.mark.process
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 HOUR = 3600
 
 
 def take(queue):
-    return queue.take(ttl=60, timeout=SOON).open()
+    return queue.take(ttl=60, timeout=WAIT_SECONDS).open()
 
 
 def take_as_68782b6(queue):
@@ -80,7 +80,7 @@ def test_a_retried_put_does_not_repeat_a_finished_job(server, connect, direct):
     taken = []
 
     def finish():
-        with direct.queue("q").take(ttl=60, timeout=SOON) as job:
+        with direct.queue("q").take(ttl=60, timeout=WAIT_SECONDS) as job:
             taken.append(job.id)
 
     queue = connect([server.endpoint], interceptors=[LostResponse(finish)]).queue("q")

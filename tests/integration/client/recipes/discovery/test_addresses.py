@@ -18,7 +18,7 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.plugins.servers import BINARIES, QUICK
 from tests.support.waiting import eventually
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 # With an etcd member on the same machine
@@ -36,10 +36,10 @@ def routes(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
 
 
 @pytest.fixture
-def advertising_member(make: str) -> Iterator[LocalMember]:
+def advertising_member(server_kind: str) -> Iterator[LocalMember]:
     """Run a member that advertises a URL for other machines."""
     advertise = f"--advertise-client-urls={OTHER_MACHINE}"
-    with LocalMember(QUICK, advertise, binary=BINARIES[make]) as member:
+    with LocalMember(QUICK, advertise, binary=BINARIES[server_kind]) as member:
         yield member
 
 
@@ -57,7 +57,7 @@ def test_address_is_detected_from_advertised_urls(
     with etcd.register("web", ":80", id="1", drain=0) as me:
         assert me.instance.address == "127.0.0.1:80", "as far as known"
         advertising_member.start()
-        eventually(lambda: me.registered, SOON)
+        eventually(lambda: me.registered, WAIT_SECONDS)
         assert (me.instance.address, me.instance.id) == ("10.77.0.1:80", "1")
 
 
@@ -90,8 +90,8 @@ def has_networks() -> bool:
     """Return whether this user can create a private network namespace."""
     if shutil.which("unshare") is None or shutil.which("ip") is None or os.geteuid() != 0:
         return False
-    make = ["unshare", "-n", "ip", "link", "add", "eth0", "type", "veth"]
-    return subprocess.run(make, check=False, capture_output=True).returncode == 0
+    server_kind = ["unshare", "-n", "ip", "link", "add", "eth0", "type", "veth"]
+    return subprocess.run(server_kind, check=False, capture_output=True).returncode == 0
 
 
 @pytest.mark.process

@@ -20,7 +20,7 @@ from etcd_pinwheel.server_stub.local import LocalMember
 from tests.support.go_programs import needs_etcd_for_go
 from tests.support.waiting import eventually
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 pytestmark = [
     pytest.mark.process,
@@ -45,10 +45,13 @@ def test_go_s_grpc_finds_registered_services(go: Any, direct: Client) -> None:
     address = f"127.0.0.1:{served.add_insecure_port('127.0.0.1:0')}"
     served.start()
     with direct.register("health", address, metadata={"zone": "a"}, drain=0):
-        assert go("list", "services/health").communicate(timeout=SOON) == (f"[{address}]\n", "")
+        assert go("list", "services/health").communicate(timeout=WAIT_SECONDS) == (
+            f"[{address}]\n",
+            "",
+        )
         expected = f"SERVING at {address}\n"
-        assert go("call", "services/health").communicate(timeout=SOON) == (expected, "")
-    assert go("list", "services/health").communicate(timeout=SOON) == ("[]\n", "")
+        assert go("call", "services/health").communicate(timeout=WAIT_SECONDS) == (expected, "")
+    assert go("list", "services/health").communicate(timeout=WAIT_SECONDS) == ("[]\n", "")
     served.stop(None).wait()
 
 
@@ -59,17 +62,17 @@ def test_barriers_are_shared(go: Any, direct: Client) -> None:
     with pytest.raises(subprocess.TimeoutExpired):
         waiting.communicate(timeout=1)
     barrier.release()
-    assert waiting.communicate(timeout=SOON)[0] == "open\n"
+    assert waiting.communicate(timeout=WAIT_SECONDS)[0] == "open\n"
 
 
 def test_shared_locks_keep_go_s_mutex_out(go: Any, direct: Client) -> None:
     with direct.lock("door", ttl=60, shared=True) as lock:
         waiting = go("lock", "door")
-        eventually(lambda: direct.count("door/", prefix=True) == 2, SOON)
+        eventually(lambda: direct.count("door/", prefix=True) == 2, WAIT_SECONDS)
         assert direct.lock("door", ttl=60).holder().key == lock.key
     assert waiting.stdout.readline() == "locked\n"
     with pytest.raises(WaitTimedOut):
         direct.lock("door", ttl=60, shared=True, timeout=0.2).open()
-    assert waiting.communicate("done\n", timeout=SOON)[1] == ""
-    with direct.lock("door", ttl=60, shared=True, timeout=SOON):
+    assert waiting.communicate("done\n", timeout=WAIT_SECONDS)[1] == ""
+    with direct.lock("door", ttl=60, shared=True, timeout=WAIT_SECONDS):
         pass

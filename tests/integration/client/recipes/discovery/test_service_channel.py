@@ -24,7 +24,7 @@ from tests.support.certificates import Signed, sign
 from tests.support.client.blocking import LoopThread
 from tests.support.waiting import eventually
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 class Greeter(grpc.GenericRpcHandler):
@@ -41,7 +41,7 @@ class Greeter(grpc.GenericRpcHandler):
 
     def _stream(self, request: bytes, context: Any) -> Iterator[bytes]:
         yield self.name
-        assert self.may_end.wait(SOON)
+        assert self.may_end.wait(WAIT_SECONDS)
         yield b"end"
 
 
@@ -79,20 +79,20 @@ def test_calls_go_to_the_live_instances(
         with pytest.raises(NoInstances):
             greet(b"")
         with direct.register("greeter", address, drain=0):
-            instances.wait_for(len, timeout=SOON)
+            instances.wait_for(len, timeout=WAIT_SECONDS)
             eventually(lambda: channel._present._present)
-            stream = channel.unary_stream("/greeter/stream")(b"", timeout=SOON)
+            stream = channel.unary_stream("/greeter/stream")(b"", timeout=WAIT_SECONDS)
             assert next(stream) == b"first"
             with direct.register("greeter", other_address, drain=0):
                 names: Counter[bytes] = Counter()
 
                 def reaches_both() -> bool:
-                    names[greet.future(b"", timeout=SOON).result()] += 1
-                    names[greet.with_call(b"", timeout=SOON)[0]] += 1
+                    names[greet.future(b"", timeout=WAIT_SECONDS).result()] += 1
+                    names[greet.with_call(b"", timeout=WAIT_SECONDS)[0]] += 1
                     return len(names) == 2
 
                 eventually(reaches_both)
-        instances.wait_for(lambda present: not present, timeout=SOON)
+        instances.wait_for(lambda present: not present, timeout=WAIT_SECONDS)
         first.may_end.set()
         assert next(stream) == b"end", "a call in progress ends where it was"
 
@@ -111,11 +111,11 @@ async def test_the_same_with_asyncio(
         with pytest.raises(NoInstances):
             await greet(b"")
         async with etcd.register("greeter", address, drain=0):
-            await instances.wait_for(len, timeout=SOON)
+            await instances.wait_for(len, timeout=WAIT_SECONDS)
             while not channel._present._present:
                 await instances.sync()
-            assert await greet(b"", timeout=SOON) == b"first"
-            stream = channel.unary_stream("/greeter/stream")(b"", timeout=SOON)
+            assert await greet(b"", timeout=WAIT_SECONDS) == b"first"
+            stream = channel.unary_stream("/greeter/stream")(b"", timeout=WAIT_SECONDS)
             assert await stream.read() == b"first"
         first.may_end.set()
         assert await stream.read() == b"end"
@@ -156,7 +156,7 @@ def test_certificates_are_those_of_the_instances(
     secured: list[Secured],
     settings: dict[str, Any],
     etcd: Any,
-    face: str,
+    api: str,
     greeter: Callable[..., tuple[Greeter, str]],
     loop_thread: LoopThread,
     tmp_path: Path,
@@ -178,10 +178,10 @@ def test_certificates_are_those_of_the_instances(
         names: Counter[bytes] = Counter()
 
         def greet() -> bytes:
-            return method(b"", timeout=SOON)
+            return method(b"", timeout=WAIT_SECONDS)
 
         def reaches_all() -> bool:
-            names[greet() if face == "sync" else loop_thread.do(greet)] += 1
+            names[greet() if api == "sync" else loop_thread.do(greet)] += 1
             return len(names) == len(secured)
 
         eventually(reaches_all)

@@ -23,7 +23,7 @@ from etcd_pinwheel.server_stub.local import FaultProxy, LocalMember
 from tests.support.client.service_cache import PREFIX, A, C, copied, saved, shown
 from tests.support.waiting import eventually
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 
 
 # Both clients
@@ -44,7 +44,7 @@ def test_cache_file_is_served_until_etcd_is_back(
     path, changed = tmp_path / "web.json", threading.Event()
     saved(path, A)
     proxy.stall()
-    etcd = connect([proxy.endpoint], timeout=10 * SOON)
+    etcd = connect([proxy.endpoint], timeout=10 * WAIT_SECONDS)
     view = etcd.services("web", copy=path)
     view.add_callback(lambda _: changed.set())
     with direct.register("web", "b:80", id="b", drain=0), view as web:
@@ -52,9 +52,9 @@ def test_cache_file_is_served_until_etcd_is_back(
         assert web.pick().address == "a:80"
         assert events(logged, "local_copy_used")
         proxy.heal()
-        web.sync(timeout=SOON)
+        web.sync(timeout=WAIT_SECONDS)
         assert (web.source, shown(web.snapshot())) == ("etcd", "b")
-        assert changed.wait(SOON)
+        assert changed.wait(WAIT_SECONDS)
         eventually(lambda: copied(path) == ["b"])
 
 
@@ -68,7 +68,7 @@ def test_cache_file_is_updated_from_open_to_close(
         assert copied(path) == ["a"]
         with direct.register("web", "b:80", id="b", drain=0):
             eventually(lambda: copied(path) == ["a", "b"])
-        web.wait_for(lambda instances: "b" not in instances, timeout=SOON)
+        web.wait_for(lambda instances: "b" not in instances, timeout=WAIT_SECONDS)
     assert copied(path) == ["a"], "closing saves changes made since the last write"
     (reason,) = events(logged, "local_copy_replaced")
     assert "belongs to test/services/web/" in reason
@@ -97,7 +97,7 @@ def test_unwritable_cache_file_is_not_fatal(
     (tmp_path / "web.json").mkdir()
     view = etcd.services("web", copy=tmp_path / "web.json")
     with view as web, direct.register("web", "a:80", drain=0):
-        assert web.wait_for(len, timeout=SOON) == 1
+        assert web.wait_for(len, timeout=WAIT_SECONDS) == 1
     assert "web.json cannot be written" in events(logged, "recipe_failing")[0]
     assert [each.name for each in tmp_path.iterdir()] == ["web.json"]
 
@@ -110,11 +110,11 @@ async def test_a_disk_that_hangs_holds_up_neither_the_loop_nor_the_view(
     path = tmp_path / "web.json"
     async with AsyncClient(server.endpoint) as etcd, etcd.services("web", copy=path) as web:
         monkeypatch.setattr(
-            cache_file, "write_cache_file", lambda *_: waits.append(disk.wait(SOON))
+            cache_file, "write_cache_file", lambda *_: waits.append(disk.wait(WAIT_SECONDS))
         )
         async with etcd.register("web", "a:80", drain=0):
-            await web.wait_for(len, timeout=SOON)
-        await web.wait_for(lambda instances: not instances, timeout=SOON)
+            await web.wait_for(len, timeout=WAIT_SECONDS)
+        await web.wait_for(lambda instances: not instances, timeout=WAIT_SECONDS)
         disk.set()
     assert set(waits) == {True}
 
@@ -135,7 +135,7 @@ def test_channel_reaches_cached_instances(proxy: FaultProxy, tmp_path: Path) -> 
                 web.grpc_channel() as channel,
             ):
                 stub = health_pb2_grpc.HealthStub(channel)
-                assert stub.Check(health_pb2.HealthCheckRequest(), timeout=SOON).status == 1
+                assert stub.Check(health_pb2.HealthCheckRequest(), timeout=WAIT_SECONDS).status == 1
         finally:
             server.stop(None).wait()
 
@@ -148,6 +148,8 @@ def test_cache_file_is_saved_if_the_client_closes_first(
     with etcd.services("web", copy=path) as web:
         for count, name in enumerate("ab", 1):
             direct.register("web", f"{name}:80", id=name, drain=0).open()
-            web.wait_for(lambda instances, count=count: len(instances) == count, timeout=SOON)
+            web.wait_for(
+                lambda instances, count=count: len(instances) == count, timeout=WAIT_SECONDS
+            )
         etcd.close()
     assert copied(path) == ["a", "b"]

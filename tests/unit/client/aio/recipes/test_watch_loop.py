@@ -17,7 +17,7 @@ from etcd_pinwheel.client.sync.recipes.watch_loop import WatchLoop
 from tests.support.virtual_time import time_from
 from tests.support.waiting import eventually
 
-SOON = 30.0
+WAIT_SECONDS = 30.0
 NOW = 0.0
 
 
@@ -84,11 +84,13 @@ def test_what_wakes_it_is_not_missed() -> None:
     loop = following(iter([]))
     loop.wake()
     loop.wake()
-    loop.wait_for_wake(SOON)
+    loop.wait_for_wake(WAIT_SECONDS)
     assert not loop._is_woken, "both at once"
 
 
-@pytest.mark.parametrize(("seen", "deadline", "last"), [([0, "", "x"], SOON, "x"), ([0], NOW, 0)])
+@pytest.mark.parametrize(
+    ("seen", "deadline", "last"), [([0, "", "x"], WAIT_SECONDS, "x"), ([0], NOW, 0)]
+)
 def test_calls_wait_until_they_see_something(
     seen: list[Any], deadline: float, last: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -98,7 +100,7 @@ def test_calls_wait_until_they_see_something(
     with time_from(lambda: NOW):
         assert loop.until(lambda: next(looks), deadline) == last
         loop.end()
-        assert loop.until(lambda: "", SOON) == ""
+        assert loop.until(lambda: "", WAIT_SECONDS) == ""
 
 
 def test_its_watches_end_with_it() -> None:
@@ -113,7 +115,7 @@ def test_its_watches_end_with_it() -> None:
 def test_closing_interrupts_no_clean_up() -> None:
     """This holds even if close() arrives while the loop is busy and not interruptible."""
     begun, proceed, is_clean = threading.Event(), threading.Event(), threading.Event()
-    loop = following(iter([lambda: (begun.set(), proceed.wait(SOON))]))
+    loop = following(iter([lambda: (begun.set(), proceed.wait(WAIT_SECONDS))]))
 
     def work() -> None:
         try:
@@ -123,12 +125,12 @@ def test_closing_interrupts_no_clean_up() -> None:
             is_clean.set()
 
     loop.start(work)
-    assert begun.wait(SOON)
+    assert begun.wait(WAIT_SECONDS)
     closing = threading.Thread(target=loop.close)
     closing.start()
-    eventually(lambda: loop.is_over, SOON)
+    eventually(lambda: loop.is_over, WAIT_SECONDS)
     proceed.set()
-    closing.join(SOON)
+    closing.join(WAIT_SECONDS)
     assert is_clean.is_set()
 
 

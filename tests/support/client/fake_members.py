@@ -9,7 +9,7 @@ from etcd_pinwheel.client.runtime.flow import DEADLINE_TEXT, AttemptFailed, Send
 from etcd_pinwheel.client.runtime.in_flight import InFlight
 from etcd_pinwheel.protos import errors, rpcs
 from etcd_pinwheel.protos.errors import Code
-from tests.support.client.scene import Scene, StubRuntime, play
+from tests.support.client.harness import ClientHarness, StubRuntime, run_flow
 
 A, B, C = URLS = "http://a:2379", "http://b:2379", "http://c:2379"
 OURS, THEIRS = 0xAAA, 0xBBB
@@ -35,7 +35,7 @@ def rejection(row):
     return AttemptFailed(row.code, row.text)
 
 
-class World(Scene, StubRuntime):
+class FakeMembersHarness(ClientHarness, StubRuntime):
     """A client and its runtime. ``served`` lists the application's requests as (URL, request)."""
 
     def __init__(
@@ -99,7 +99,7 @@ class World(Scene, StubRuntime):
             self.channel.pool.subchannel_changed(subchannel, state, "" if is_up else "refused")
 
     def _play(self, flow, log):
-        return play(flow, lambda step: self._execute(step, log))
+        return run_flow(flow, lambda step: self._execute(step, log))
 
     def _execute(self, step, log):
         if requests := getattr(step, "requests", ()):

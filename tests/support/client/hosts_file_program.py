@@ -16,7 +16,7 @@ from tests.support.client.blocking import Blocked, LoopThread
 from .forwarder import Forwarder
 
 NAME = "etcd.test"
-SOON = 20.0
+WAIT_SECONDS = 20.0
 
 
 def point_to(*addresses: str) -> None:
@@ -60,16 +60,16 @@ def share(connect: Any, first: str, second: str) -> None:
             print("and then the other", member_of(client, f"{NAME}:{port}") not in asked)
 
 
-def main(face: str, first: str, second: str) -> None:
+def main(api: str, first: str, second: str) -> None:
     with ExitStack() as stack:
         thread = LoopThread()
         stack.callback(thread.close)
 
         def connect(endpoint: str, **settings: Any) -> Any:
-            if face == "sync":
-                return stack.enter_context(Client(endpoint, timeout=SOON, **settings))
+            if api == "sync":
+                return stack.enter_context(Client(endpoint, timeout=WAIT_SECONDS, **settings))
             return stack.enter_context(
-                Blocked(AsyncClient(endpoint, timeout=SOON, **settings), thread)
+                Blocked(AsyncClient(endpoint, timeout=WAIT_SECONDS, **settings), thread)
             )
 
         move(connect, first, second)

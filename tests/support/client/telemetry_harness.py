@@ -9,7 +9,7 @@ from etcd_pinwheel.client.interceptors.telemetry import TelemetryInterceptor
 from etcd_pinwheel.client.telemetry.observer import Observer, code_of
 from etcd_pinwheel.client.telemetry.record import CallRecord
 from etcd_pinwheel.protos.errors import Code
-from tests.support.client.call_stage import Stage
+from tests.support.client.scripted_call import ScriptedCallHarness
 
 
 class Records(Observer):
@@ -22,7 +22,7 @@ class Records(Observer):
         self.calls.append((record, code_of(error)))
 
 
-class ObservedStage(Stage):
+class TelemetryHarness(ScriptedCallHarness):
     """A client's core with an observer. Each request takes one second."""
 
     attempt_seconds = 1.0

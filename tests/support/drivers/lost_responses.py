@@ -11,7 +11,7 @@ from typing import Self
 from etcd_pinwheel import Client
 
 
-class AnswerLoser:
+class ResponseDropper:
     """A context manager that forwards connections to the client's member, one at a time."""
 
     def __init__(self, etcd: Client) -> None:

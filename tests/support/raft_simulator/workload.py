@@ -23,7 +23,7 @@ from .access import ROOT
 from .violation import require
 
 if TYPE_CHECKING:
-    from .world import World
+    from .world import RaftCluster
 
 _TIMEOUT_SECONDS = 2.0
 _LATENCY_SECONDS = 0.001
@@ -115,7 +115,7 @@ class Operation:
 class Client:
     """A client that makes one call after another."""
 
-    def __init__(self, world: World, number: int) -> None:
+    def __init__(self, world: RaftCluster, number: int) -> None:
         self.world = world
         self.name = f"c{number}"
         self.token = ""

@@ -37,7 +37,7 @@ A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 READ = PickInfo(RequestKind.LINEARIZABLE_READ, is_small=True)
 
 
-def play(flow: Flow[Any], execute: Callable[[Any], Any]) -> Any:
+def run_flow(flow: Flow[Any], execute: Callable[[Any], Any]) -> Any:
     """Run a flow and return its result. ``execute`` returns or raises the outcome of each step."""
 
     def at_once(step: Step) -> Flow[Any]:
@@ -52,7 +52,7 @@ def play(flow: Flow[Any], execute: Callable[[Any], Any]) -> Any:
 
 def reach_now(channel, url):
     """Return the subchannel for a targeted call that does not wait."""
-    return play(reach(channel, url, -math.inf), None)
+    return run_flow(reach(channel, url, -math.inf), None)
 
 
 def answer_checks(flow: Flow[Any], then: Callable[[Any], None]) -> bool:
@@ -109,7 +109,7 @@ class StubRuntime:
                 channel.pool.subchannel_changed(subchannel, ConnectivityState.READY, "")
 
 
-class Scene:
+class ClientHarness:
     """A client of one policy. The endpoints in ``ready``, or else all, are connected."""
 
     attempt_seconds = 0.01
@@ -167,14 +167,16 @@ class Scene:
     def put(self, timeout: float | None = None) -> Flow[Any]:
         return self.call.invoke(KV_PUT, KV_PUT.request(key=b"k"), timeout)
 
-    def play(self, flow: Flow[Any], answer: Callable[[Send], Any]) -> Any:
+    def run_flow(self, flow: Flow[Any], answer: Callable[[Send], Any]) -> Any:
         """Run a flow. ``answer`` returns the response of each Send, or its exception."""
-        return play(flow, lambda step: self._do(step, answer))
+        return run_flow(flow, lambda step: self._do(step, answer))
 
     def script(self, flow: Flow[Any], *outcomes: Any) -> Any:
         """Run a flow whose attempts have these outcomes. The last one repeats."""
         first = len(self.sent) + 1
-        return self.play(flow, lambda _: outcomes[min(len(self.sent) - first, len(outcomes) - 1)])
+        return self.run_flow(
+            flow, lambda _: outcomes[min(len(self.sent) - first, len(outcomes) - 1)]
+        )
 
     def time_out(self, send: Send, failure: AttemptFailed) -> Any:
         """Return the outcome of a Send that fails only when its timeout expires."""

@@ -8,7 +8,7 @@ from .access import ROOT
 from .workload import Client, Operation
 
 if TYPE_CHECKING:
-    from .world import World
+    from .world import RaftCluster
 
 ALL_KEYS = {"key": b"k", "range_end": b"l", "permType": "READWRITE"}
 ONE_KEY = {"key": b"k0", "permType": "READWRITE"}
@@ -46,7 +46,7 @@ CHANGES: tuple[dict[str, Any], ...] = (
 class Administrator(Client):
     """A client that makes sequential changes as root."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: RaftCluster) -> None:
         super().__init__(world, 80)
         self._set_up = 0
         """The number of completed setup steps."""

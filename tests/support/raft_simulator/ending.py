@@ -15,13 +15,13 @@ from .workload import Client, Operation
 
 if TYPE_CHECKING:
     from .member import Member
-    from .world import World
+    from .world import RaftCluster
 
 _TIMEOUTS_TO_LEAD = 20
 """Election timeouts until there must be a leader and all logs must be equal."""
 
 
-def finish(world: World) -> None:
+def finish(world: RaftCluster) -> None:
     """End all faults and check the remaining guarantees."""
     world.heal()
     for watcher in world.watchers:
@@ -38,7 +38,7 @@ def finish(world: World) -> None:
     _compare_watches(world)
 
 
-def _settle(world: World, seconds: float) -> None:
+def _settle(world: RaftCluster, seconds: float) -> None:
     """Wait until every member has all entries; fail after `seconds`."""
     limit = world.clock.now + seconds
     while why := _unsettled(world):
@@ -49,14 +49,14 @@ def _settle(world: World, seconds: float) -> None:
         world.clock.run_until(world.clock.now + world.profile.tick_seconds / 2)
 
 
-def _current_members(world: World) -> list[Member]:
+def _current_members(world: RaftCluster) -> list[Member]:
     """Return the members that must work now."""
     configuration = world.configuration()
     ids = configuration.voters | configuration.learners
     return [world.members[each] for each in sorted(ids - world.wiped)]
 
 
-def _unsettled(world: World) -> str:
+def _unsettled(world: RaftCluster) -> str:
     """Return why the cluster has not recovered yet; empty if it has."""
     members = _current_members(world)
     for member in members:
@@ -81,14 +81,14 @@ def _unsettled(world: World) -> str:
     return ""
 
 
-def _remove_wiped_members(world: World) -> None:
+def _remove_wiped_members(world: RaftCluster) -> None:
     leader = world.leader()
     if leader is not None:
         for each in sorted(world.wiped & set(leader.raft.progress)):
             world.nemesis.propose_change(removing(each))
 
 
-def _turn_access_off(world: World) -> None:
+def _turn_access_off(world: RaftCluster) -> None:
     """Disable authentication, because the following checks do not log in."""
     leader = world.leader()
     assert leader is not None
@@ -98,7 +98,7 @@ def _turn_access_off(world: World) -> None:
     _settle(world, 10 * world.profile.tick_seconds)
 
 
-def _test_every_voter(world: World) -> None:
+def _test_every_voter(world: RaftCluster) -> None:
     """Write and read at every voter; both must succeed.
 
     They may fail once: a member that receives a snapshot, because the log was compacted early, does
@@ -123,7 +123,7 @@ def _test_every_voter(world: World) -> None:
         )
 
 
-def _write_and_read(world: World, member: Member) -> list[Operation]:
+def _write_and_read(world: RaftCluster, member: Member) -> list[Operation]:
     caller = Client(world, 90 + member.id)
     request = InternalRaftRequest(put=PutRequest(key=b"k0", value=caller.name.encode()))
     request.header.ID = world.new_request_id()
@@ -133,7 +133,7 @@ def _write_and_read(world: World, member: Member) -> list[Operation]:
     return operations
 
 
-def _compare_stores(world: World) -> None:
+def _compare_stores(world: RaftCluster) -> None:
     """Check that all stores are equal to each other and to the model."""
     ledger, model = world.ledger, world.ledger.model
     for member in _current_members(world):
@@ -165,7 +165,7 @@ def _compare_stores(world: World) -> None:
     )
 
 
-def _compare_access(world: World, member: Member) -> None:
+def _compare_access(world: RaftCluster, member: Member) -> None:
     """Check the users and roles of a member."""
     found, expected = member.parts.applier.auth, world.ledger.model.access.now
     users = {name: frozenset(found.user(name).roles) for name in found.user_names}
@@ -180,7 +180,7 @@ def _compare_access(world: World, member: Member) -> None:
     )
 
 
-def _compare_watches(world: World) -> None:
+def _compare_watches(world: RaftCluster) -> None:
     """Check that every watch has received all events."""
     current_members = _current_members(world)
     for watcher in world.watchers:

@@ -11,7 +11,7 @@ from .violation import require
 
 if TYPE_CHECKING:
     from .member import Member
-    from .world import World
+    from .world import RaftCluster
 
 POLL_SECONDS = 0.07
 _EVERYTHING = (b"\0", b"\0")
@@ -20,7 +20,7 @@ _EVERYTHING = (b"\0", b"\0")
 class Watcher:
     """A client that watches one key or all keys, and moves between members."""
 
-    def __init__(self, world: World, name: str, key: bytes | None) -> None:
+    def __init__(self, world: RaftCluster, name: str, key: bytes | None) -> None:
         """A ``key`` of None means all keys."""
         self.world = world
         self.name = name

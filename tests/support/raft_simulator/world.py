@@ -29,7 +29,7 @@ from .workload import Client
 _SNAPSHOT_SECONDS = 0.05
 
 
-class World:
+class RaftCluster:
     """The state of a run. All randomness comes from one ``random``."""
 
     def __init__(

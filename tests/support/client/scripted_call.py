@@ -12,7 +12,7 @@ from etcd_pinwheel.protos.etcdserverpb import (
     RangeResponse,
     ResponseHeader,
 )
-from tests.support.client.scene import Scene
+from tests.support.client.harness import ClientHarness
 
 A, B, C = "http://a:2379", "http://b:2379", "http://c:2379"
 
@@ -21,7 +21,7 @@ BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
 CUT_SHORT = AttemptFailed(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
 
 
-class Stage(Scene):
+class ScriptedCallHarness(ClientHarness):
     """A round-robin client whose attempts take no time, and whose connections the test reports."""
 
     attempt_seconds = 0.0
@@ -30,9 +30,9 @@ class Stage(Scene):
     def __init__(self, *urls: str, **settings: Any) -> None:
         super().__init__("round_robin", *urls, seed=1, **settings)
 
-    def play(self, flow: Flow[Any], outcomes: Callable[[int, Send], Any]) -> Any:
+    def run_flow(self, flow: Flow[Any], outcomes: Callable[[int, Send], Any]) -> Any:
         """Run a flow. ``outcomes`` also gets the number of attempts so far."""
-        return super().play(flow, lambda step: outcomes(len(self.sent), step))
+        return super().run_flow(flow, lambda step: outcomes(len(self.sent), step))
 
     def assert_all_paid_back(self) -> None:
         views = self.channel.view().values()

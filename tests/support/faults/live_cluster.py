@@ -12,16 +12,16 @@ from etcd_pinwheel.server_stub.local import AnyMember, FaultProxy, LocalCluster
 from tests.support.real_etcds import ETCD
 from tests.support.waiting import eventually
 
-SOON: Final = 25.0
+WAIT_SECONDS: Final = 25.0
 """Far longer than any expected event takes, even on a busy machine."""
 POLICIES: Final = ("pinned_multi", "pinned_single", "round_robin", "health_aware")
 PINNED: Final = POLICIES[:2]
 
 
-def new_cluster(make: str = "ours", *, election_ms: int = 500) -> LocalCluster:
+def new_cluster(server_kind: str = "bundled", *, election_ms: int = 500) -> LocalCluster:
     """Return a cluster of three bundled or etcd members that supports partitions."""
     flags = ("--unsafe-no-fsync", f"--election-timeout={election_ms}")
-    if make == "etcd":
+    if server_kind == "etcd":
         # Pre-vote is off by default in 3.4, where a member that resumes then forces an election
         return LocalCluster(*flags, "--pre-vote=true", partitions=True, binary=ETCD)
     return LocalCluster(*flags, partitions=True, processes=True)
@@ -59,7 +59,7 @@ def settle(cluster: LocalCluster, without: AnyMember | None = None) -> int:
 
 
 @dataclass
-class Stage:
+class LiveCluster:
     """A cluster, and the endpoints for its clients."""
 
     cluster: LocalCluster
@@ -93,7 +93,7 @@ class Stage:
             if leader is not member:
                 with Client([leader.endpoint]) as client:
                     try:
-                        client.maintenance.move_leader(target, timeout=SOON)
+                        client.maintenance.move_leader(target, timeout=WAIT_SECONDS)
                     except EtcdError:  # the member lagged, or the leader had just changed
                         return False
             return leader is member
@@ -103,10 +103,10 @@ class Stage:
 
 
 @contextmanager
-def behind_proxies(cluster: LocalCluster) -> Iterator[Stage]:
+def behind_proxies(cluster: LocalCluster) -> Iterator[LiveCluster]:
     """Put a proxy between the clients and each member."""
     with ExitStack() as stack:
-        yield Stage(
+        yield LiveCluster(
             cluster,
             {each.name: stack.enter_context(FaultProxy(each.endpoint)) for each in cluster},
         )

@@ -16,7 +16,9 @@ from .run import Outcome, run
 
 def main() -> int:
     """Run as the command line says; return 1 if a rule was broken."""
-    parser = argparse.ArgumentParser(prog="python -m tests.support.simulation", description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.support.raft_simulator", description=__doc__
+    )
     parser.add_argument(
         "--seeds", type=int, default=2000, help="number of seeds; 0: until interrupted"
     )

@@ -19,7 +19,7 @@ from etcd_pinwheel.server_stub.mvcc import index
 from .ending import finish
 from .profile import Profile, draw
 from .violation import Violation
-from .world import World
+from .world import RaftCluster
 
 _IN_MEMORY = Path("/dev/shm")
 
@@ -53,7 +53,7 @@ class Outcome:
             f"  profile: {self.profile}\n"
             f"  at event {self.events}, {self.seconds:.4f} s; the last of the trace:\n"
             f"{self.trace_tail}\n"
-            f"  all of it: python -m tests.support.simulation --replay {self.seed}"
+            f"  all of it: python -m tests.support.raft_simulator --replay {self.seed}"
         )
 
 
@@ -69,7 +69,7 @@ def run(
     drawn.has_users = seed % 5 == 4  # not drawn, so that each seed says it
     profile(drawn)
     directory = Path(tempfile.mkdtemp(prefix="simulation-", dir=_memory()))
-    world = World(random, drawn, directory, show)
+    world = RaftCluster(random, drawn, directory, show)
     rule = detail = ""
     small_slices = ExitStack()
     """Makes entries with more than one key take several small_slices."""
@@ -117,7 +117,7 @@ def _described(error: Exception) -> str:
     return f"{type(error).__name__}: {error} ({' > '.join(places[-6:])})"
 
 
-def _counts(world: World) -> Counter[str]:
+def _counts(world: RaftCluster) -> Counter[str]:
     counts = Counter(world.nemesis.done)
     counts.update({f"messages {name}": n for name, n in world.network.counts.items()})
     for client in world.clients:

@@ -81,7 +81,7 @@ class RealStore(UnreliableStore):
         return answer
 
 
-class Scene:
+class QueueHarness:
     """A queue, its workers, and the network between them and the store."""
 
     def __init__(self) -> None:

@@ -24,7 +24,7 @@ from .disk import CrashingBackend, Disk
 from .service import Service
 
 if TYPE_CHECKING:
-    from .world import World
+    from .world import RaftCluster
 
 STEPS = (
     "before send",
@@ -52,7 +52,7 @@ class PowerCut(Exception):
 class Member:
     """One member, running or not; its disk survives crashes."""
 
-    def __init__(self, world: World, member_id: int, disk: Disk) -> None:
+    def __init__(self, world: RaftCluster, member_id: int, disk: Disk) -> None:
         self.world = world
         self.id = member_id
         self.name = f"m{member_id}"

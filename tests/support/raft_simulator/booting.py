@@ -43,7 +43,7 @@ from etcd_pinwheel.server_stub.storage.wal import Wal, WalContents, read_whole_w
 from .disk import Disk
 
 if TYPE_CHECKING:
-    from .world import World
+    from .world import RaftCluster
 
 CLUSTER_ID = 0xC1
 LEASE_TTL_SECONDS = 1
@@ -74,7 +74,7 @@ def member_of(member_id: int, *, is_learner: bool = False) -> ClusterMember:
     return ClusterMember(member_id, (f"http://m{member_id}:2380",), is_learner=is_learner)
 
 
-def boot(world: World, member_id: int, disk: Disk) -> Parts:
+def boot(world: RaftCluster, member_id: int, disk: Disk) -> Parts:
     """Start from a disk, which is formatted first if the member is new.
 
     Raises :class:`StartRefused`, or the WAL's error for damage that no crash can cause.
@@ -96,7 +96,7 @@ def boot(world: World, member_id: int, disk: Disk) -> Parts:
     return _assemble(world, member_id, disk, wal, contents, start)
 
 
-def _check_first_start(world: World, member_id: int, bootstrapping: Cluster) -> None:
+def _check_first_start(world: RaftCluster, member_id: int, bootstrapping: Cluster) -> None:
     """Raise :class:`StartRefused` if the peers say that a member with an empty disk is not new."""
     infos = world.cluster_infos(member_id)
     try:
@@ -119,7 +119,7 @@ def initial_cluster(initial_members: tuple[int, ...]) -> Cluster:
     return Cluster(CLUSTER_ID, tuple(member_of(each) for each in initial_members))
 
 
-def _open_log(world: World, disk: Disk) -> tuple[Wal, WalContents, tuple[int, int]]:
+def _open_log(world: RaftCluster, disk: Disk) -> tuple[Wal, WalContents, tuple[int, int]]:
     directory = disk.path / "wal"
     found = read_whole_wal(directory)
     _finish_install(disk, found[0].committed_snapshots())
@@ -149,7 +149,7 @@ def _finish_install(disk: Disk, snapshots: list[tuple[int, int]]) -> None:
 
 
 def _assemble(
-    world: World,
+    world: RaftCluster,
     member_id: int,
     disk: Disk,
     wal: Wal,

@@ -8,7 +8,7 @@ import sys
 from etcd_pinwheel.server_stub.local import LocalMember
 
 
-def played(program: str, member: LocalMember | None, *arguments: str) -> str:
+def run_with_restart(program: str, member: LocalMember | None, *arguments: str) -> str:
     """Run a program, and return its stdout and stderr.
 
     When the program prints ``restart``, restart the member and then send the program a line.

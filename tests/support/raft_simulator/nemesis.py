@@ -17,7 +17,7 @@ from .network import MessageFaults
 from .violation import require
 
 if TYPE_CHECKING:
-    from .world import World
+    from .world import RaftCluster
 
 MAX_MEMBERS = 6
 
@@ -25,7 +25,7 @@ MAX_MEMBERS = 6
 class Nemesis:
     """The source of random faults during the first part of a run."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: RaftCluster) -> None:
         self.world = world
         self.done: Counter[str] = Counter()
         self._joining: dict[int, bool] = {}
