@@ -33,7 +33,7 @@ def test_claims_count_connections(tmp_path):
     assert "✓" in (tmp_path / "claims.md").read_text("utf-8")
 
 
-def test_the_demo():
+def test_the_demo_runs():
     output = run(sys.executable, ROOT / "examples" / "demo")
     assert "0 lost, 0 duplicated" in output
     assert "0 missed, in order, no duplicates" in output

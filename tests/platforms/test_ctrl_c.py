@@ -138,7 +138,7 @@ def test_the_benchmark(start, tmp_path):
         assert "Interrupted." in program.output
 
 
-def test_the_demo(start):
+def test_ctrl_c_stops_the_demo(start):
     with start(sys.executable, ROOT / "examples" / "demo") as program:
         program.wait_for("is killed")
         assert program.press_ctrl_c() == INTERRUPTED

@@ -52,7 +52,7 @@ def test_a_snapshot_is_restored(archive: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["three", "standby"])
-def test_one_member_of_a_cluster_goes_on_alone(name: str, archive: Path, tmp_path: Path) -> None:
+def test_one_member_of_a_cluster_continues_alone(name: str, archive: Path, tmp_path: Path) -> None:
     shutil.copytree(archive / name / "a", tmp_path / "a")
     expected = CASES[name]["expected"]
     with members_on(tmp_path, {"a": None}, "--force-new-cluster") as endpoints:

@@ -90,7 +90,7 @@ def run_pytest(arguments: str, **variables: str) -> None:
 
 @pytest.mark.process
 @pytest.mark.parametrize(("name", "release"), changed({name: [name] for name in SAID}))
-def test_a_former_example_prints_what_it_did(name: str, release: str, tmp_path: Path) -> None:
+def test_a_released_example_prints_the_same_output(name: str, release: str, tmp_path: Path) -> None:
     with LocalMember() as member:
         done = subprocess.run(
             [sys.executable, "-W", "error", unpack_examples(release, tmp_path) / name],
@@ -113,7 +113,7 @@ def test_a_former_example_prints_what_it_did(name: str, release: str, tmp_path: 
         {tests: [name for name in TESTED if TESTED[name] == tests] for tests in TESTED.values()}
     ),
 )
-def test_a_former_example_passes_its_tests(tests: str, release: str, tmp_path: Path) -> None:
+def test_a_released_example_passes_its_tests(tests: str, release: str, tmp_path: Path) -> None:
     run_pytest(tests, EXAMPLES=str(unpack_examples(release, tmp_path)))
 
 
@@ -140,7 +140,7 @@ def test_every_archive_is_listed() -> None:
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_each_former_example_is_run_when_it_changes(release: str) -> None:
+def test_each_released_example_is_run_when_it_changes(release: str) -> None:
     paths = [path for path in archived(release) if path.startswith("examples/")]
     names = [path.removeprefix("examples/") for path in paths]
     assert len(names) > 30

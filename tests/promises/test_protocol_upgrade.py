@@ -22,7 +22,7 @@ LAST_WITH_FORMER_PROTOCOL = "ec77035"
 ADVICE = "stop all members, upgrade all of them to this version, and start them again"
 
 
-def test_a_cluster_of_three_goes_on(tmp_path):
+def test_a_cluster_of_three_continues_after_the_upgrade(tmp_path):
     stored = unpack("three-acd6e9b.tar.xz", tmp_path)
     with (
         members_on(stored, PEER_URLS) as endpoints,
@@ -35,7 +35,7 @@ def test_a_cluster_of_three_goes_on(tmp_path):
 
 
 @pytest.mark.process
-def test_a_member_that_is_upgraded_alone_says_what_to_do(tmp_path):
+def test_a_member_upgraded_alone_logs_the_fix(tmp_path):
     try:
         former = server_of(LAST_WITH_FORMER_PROTOCOL, tmp_path)
     except (LookupError, FileNotFoundError) as error:

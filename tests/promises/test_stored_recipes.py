@@ -37,7 +37,7 @@ def value_of(etcd: Client, key: str) -> bytes | None:
     return found and found.value
 
 
-def test_releases_and_trials(stored: Path) -> None:
+def test_releases_and_canaries(stored: Path) -> None:
     with members_on(stored, {"recipes": None}) as endpoints, Client(endpoints) as etcd:
         releases = etcd.releases("billing", env="prod")
         history = [(each.number, each.author, each.comment) for each in releases.history()]
@@ -79,7 +79,7 @@ def test_a_snapshot_with_recipes(stored: Path) -> None:
         assert len(etcd.releases("billing", env="prod").trials()) == 1
 
 
-def test_a_local_copy_of_settings(stored: Path) -> None:
+def test_a_settings_cache_file(stored: Path) -> None:
     copy = stored / "billing.json"
     with (
         Client("127.0.0.1:1", timeout=0.1) as etcd,
@@ -94,7 +94,7 @@ def test_files_of_settings(stored: Path, suffix: str) -> None:
     assert load_settings(stored / f"saved.{suffix}") == IN_FORCE
 
 
-def test_a_file_with_texts_only(stored: Path) -> None:
+def test_a_file_with_only_strings(stored: Path) -> None:
     texts = {"db": {"pool_size": "20", "hosts": '["a"]'}, "mail": "true"}
     assert load_settings(stored / "saved.env") == texts
 
@@ -110,7 +110,7 @@ def test_users(stored: Path) -> None:
             assert root.auth.users() == ("ann", "root")
 
 
-def test_a_mirror_goes_on(stored: Path) -> None:
+def test_a_mirror_resumes(stored: Path) -> None:
     members = {"recipes": None, "copy": None}
     with (
         members_on(stored, members) as (source, destination),

@@ -88,7 +88,7 @@ def test_listed_names_are_kept(kind: str) -> None:
     assert promised - set(NAME_LISTS[kind]()) == set()
 
 
-def test_corrections_are_needed() -> None:
+def test_every_listed_correction_is_still_needed() -> None:
     lines = {line for release in RELEASES for line in breakage(modules_of(release), present())}
     assert CORRECTED.keys() <= lines
 
@@ -181,7 +181,7 @@ def test_type_checkers_accept_the_calls_of_each_release(tmp_path: Path) -> None:
 
 
 @each_release
-def test_former_homes_of_public_names_can_be_imported(release: str) -> None:
+def test_former_modules_of_public_names_can_be_imported(release: str) -> None:
     """Where a module has moved, ``FORMER_HOMES`` in former_paths.py needs a row for it."""
     public = [import_module(name) for name in surface.MODULES]
     for home, names in RELEASES[release]["homes"].items():
@@ -192,7 +192,7 @@ def test_former_homes_of_public_names_can_be_imported(release: str) -> None:
 
 
 @pytest.mark.parametrize("module", FORMER_HOMES)
-def test_a_former_home_is_not_in_use(module: str) -> None:
+def test_no_former_module_path_is_in_use(module: str) -> None:
     """The finder is asked last: a row for a module that exists would have no effect."""
     path = Path(etcd_pinwheel.__file__).parent / module.replace(".", "/")
     assert not path.exists()
@@ -200,7 +200,7 @@ def test_a_former_home_is_not_in_use(module: str) -> None:
 
 
 @each_release
-def test_paths_that_pages_have_shown_can_be_imported(release: str) -> None:
+def test_documented_paths_can_be_imported(release: str) -> None:
     for module, names in RELEASES[release].get("shown paths", {}).items():
         for name in names.split():
             assert resolve_name(f"{module}.{name}") is not None

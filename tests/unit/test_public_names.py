@@ -21,5 +21,5 @@ def test_a_star_import_gives_all_public_names() -> None:
     assert given["Client"] is etcd_pinwheel.Client
 
 
-def test_the_version_is_that_of_the_package() -> None:
+def test_the_version_matches_the_package_metadata() -> None:
     assert etcd_pinwheel.__version__ == version("etcd-pinwheel")

@@ -7,7 +7,7 @@ import pytest
 from benchmarks.operations.capacity import __main__ as capacity
 
 
-def test_what_is_missing_is_told_before_anything_is_measured(
+def test_missing_prerequisites_are_reported_before_measuring(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setenv("PATH", "")

@@ -397,7 +397,7 @@ def test_an_explanation_follows_the_recording(run, text):
     assert observations.requests([run]) == text
 
 
-def test_the_typical_repeat_is_the_median_one():
+def test_the_typical_repetition_is_the_median():
     results = Results([outcome(steady(60, bad), repeat=n) for n, bad in enumerate((50, 1, 20))])
     assert [each.repeat for each in typical_run(results, faults.HANG)] == [2]
     assert typical_run(results, faults.RESTART) == []

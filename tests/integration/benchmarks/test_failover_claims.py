@@ -26,14 +26,14 @@ def finding(*failures, expected=None, client=ROUND_ROBIN, **recorded):
     return Finding(Claim(1, "a claim", (check,)), check, client, runs)
 
 
-def test_a_verdict_is_on_the_median_unless_every_repeat_counts():
+def test_a_verdict_uses_the_median_unless_every_repetition_counts():
     assert finding(1, 1, 7).verdict is Verdict.MET
     assert finding(1, 7, 7).verdict is Verdict.NOT_MET
     assert finding(0, 0, 7, expected=NEVER).verdict is Verdict.NOT_MET
     assert finding(0, 0, 0, expected=NEVER).verdict is Verdict.MET
 
 
-def test_what_was_not_measured_has_no_verdict():
+def test_an_unmeasured_claim_has_no_verdict():
     assert (finding().verdict, finding().observed) == (Verdict.NOT_MEASURED, "-")
     assert claim_tables.summary_table([finding()]).rows == [("1. a claim", "not measured")]
     assert finding(7, client=HEALTH_AWARE).verdict is Verdict.NO_CLAIM
@@ -94,7 +94,7 @@ def test_the_fourteen_claims_cover_every_client_and_fault():
         (14, measures.FAILED_PUTS, EXACTLY_ONCE, 0, 1),
     ],
 )
-def test_what_claims_expect(number, measure, client, good, bad):
+def test_claims_have_their_expected_values(number, measure, client, good, bad):
     checks = CLAIMS[number - 1].checks
     check = next(each for each in checks if each.measure is measure and client in each.expected)
     assert check.expected[client].is_met_by([good])

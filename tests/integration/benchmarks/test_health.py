@@ -39,20 +39,20 @@ def test_nothing_is_replaced_if_no_fault_can_be_recorded(
     assert "skipped: " in capsys.readouterr().out
 
 
-def test_an_answer_is_read() -> None:
+def test_a_metrics_response_is_parsed() -> None:
     values = answer(1, 2)
     assert total(values, "etcd_server_has_leader") == 1
     assert total(values, "etcd_network_active_peers") == 2
     assert "go_goroutines" not in values
 
 
-def test_a_percentile_is_of_the_time_in_between() -> None:
+def test_a_percentile_covers_the_interval_between_scrapes() -> None:
     assert quantile(answer(100, 100), answer(200, 200), SYNC) == 0.001
     assert quantile(answer(100, 100), answer(198, 200), SYNC) == 0.002
     assert quantile(answer(100, 100), answer(100, 100), SYNC) is None
 
 
-def test_a_counter_that_begins_again_goes_on() -> None:
+def test_a_counter_reset_is_handled() -> None:
     values = [{"etcd_a": 5.0}, {"etcd_a": 7.0}, None, {"etcd_a": 1.0}]
     scrapes = [Scrape(float(at), each) for at, each in enumerate(values)]
     assert increase("etcd_a")(scrapes) == [(0.0, 0.0), (1.0, 2.0), (2.0, None), (3.0, 3.0)]
@@ -79,7 +79,7 @@ def recording() -> Recording:
     return seen
 
 
-def test_only_what_the_rules_use_is_kept() -> None:
+def test_only_metrics_used_by_the_rules_are_kept() -> None:
     names = metrics_in(f"rate({SYNC}_bucket[5m]) > 1 or etcd_server_has_leader == 0")
     kept = dict(input_series(recording(), names))
     assert kept['up{job="etcd",instance="m2"}'] == "1+0x2 0+0x4"
@@ -87,7 +87,7 @@ def test_only_what_the_rules_use_is_kept() -> None:
     assert not any("active_peers" in series for series in kept)
 
 
-def test_the_picture(tmp_path: Path) -> None:
+def test_the_chart_is_drawn(tmp_path: Path) -> None:
     records = dict.fromkeys(INCIDENTS, recording())
     drawn = draw(tmp_path / "drawn.svg", "etcd", records, "today").read_text()
     assert all(fault.heading in drawn for fault in INCIDENTS)

@@ -48,7 +48,9 @@ class Dying:
         self.is_alive = True
 
 
-def test_a_write_that_a_dying_leader_took_ends_no_outage(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_write_accepted_by_a_dying_leader_does_not_end_the_outage(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     dying = Dying()
     for name in ("cluster", "Client"):
         monkeypatch.setattr(elections, name, lambda *_, **__: dying)
@@ -57,7 +59,7 @@ def test_a_write_that_a_dying_leader_took_ends_no_outage(monkeypatch: pytest.Mon
     dying.reviving.join()
 
 
-def test_the_tables_of_the_parameters() -> None:
+def test_parameter_results_are_tabulated() -> None:
     killed = elections.table({key: [1.0, 1.2, 3.0] for key in product(BOTH, elections.TIMINGS)})
     assert killed.rows[0] == ("20 ms, 200 ms", "1.2 s", "3.0 s", "1.2 s", "3.0 s")
     weight = snapshots.Footprint(62.2, 0.14)
@@ -70,7 +72,7 @@ def test_the_tables_of_the_parameters() -> None:
     ]
 
 
-def test_the_sizes_of_stores_are_drawn(tmp_path: Path) -> None:
+def test_store_sizes_are_plotted(tmp_path: Path) -> None:
     sizes = {
         (server, kept): [size * second for second in range(1, 9)]
         for server in BOTH

@@ -12,7 +12,7 @@ def test_the_longest_gap_is_one_that_overlaps_with_the_operation() -> None:
     assert longest_gap(answered, 9.05, 9.06) == 9.1 - 9.0
 
 
-def test_an_answer_that_never_came_counts_until_now() -> None:
+def test_a_missing_response_counts_until_now() -> None:
     assert longest_gap([0.0, 1.0], 2.0, 3.0) > 3.0 - 1.0
 
 

@@ -30,7 +30,7 @@ def test_the_share_of_bad_calls_is_drawn_for_each_half_second() -> None:
     assert list(failed.values) == [0, 100, 0]
 
 
-def test_a_picture_is_the_same_each_time(tmp_path: Path) -> None:
+def test_a_chart_is_reproducible(tmp_path: Path) -> None:
     record = Record(began=0.0, writes=CALLS)
     record.marks = [(0.5, "added"), (0.6, "started"), (1.9, "undo")]
     record.looks = [(0.0, True), (1.0, False), (1.1, False), (1.2, True)]

@@ -26,7 +26,7 @@ def test_samples_of_all_processes_are_added() -> None:
     assert samples.total(samples.empty, 100.1) == 1
 
 
-def test_the_tables_and_the_picture(tmp_path: Path) -> None:
+def test_results_are_tabulated_and_plotted(tmp_path: Path) -> None:
     rows = table(MEASURED).rows
     assert rows[0] == ("Restart with its data", "bundled", "1.5 s", "0", "1,234")
     assert rows[2][2] == "over 90 s"

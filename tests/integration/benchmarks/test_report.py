@@ -32,7 +32,7 @@ def test_a_span_is_the_range_of_the_measured_values() -> None:
     assert span([None], ".1f") == "-"
 
 
-def test_a_page_keeps_everything_but_the_numbers() -> None:
+def test_updating_a_page_changes_only_its_results() -> None:
     page = f"# Speed\n\nProse.\n\n{BEGIN}\nold\n{END}\n\nMore prose.\n"
     measured = section(
         {"cpu": "fast", "date": "today", "etcd": "9.9"}, [Table("T", ("",), [("row",)])]
@@ -53,12 +53,12 @@ def test_an_excerpt_has_the_selected_rows_and_columns() -> None:
     assert shown == Table("T", ["", "p99"], [["get", "4"]], "Note.")
 
 
-def test_a_page_without_a_place_for_numbers_is_an_error() -> None:
+def test_a_page_without_result_markers_is_an_error() -> None:
     with pytest.raises(ValueError, match="missing the markers"):
         replace_measured(f"# Speed\n{BEGIN}\n", "numbers")
 
 
-def test_the_readme_has_the_headline_figures_of_the_pages() -> None:
+def test_the_readme_has_the_headline_results_of_the_pages() -> None:
     """After a change by hand: ``python -m benchmarks pages``."""
     readme = (ROOT / "README.md").read_text()
     for topic, headline in headlines(PAGES).items():
@@ -67,7 +67,7 @@ def test_the_readme_has_the_headline_figures_of_the_pages() -> None:
 
 
 @pytest.mark.parametrize("page", ["README.md", "docs/index.md", "docs/benchmarks/index.md"])
-def test_figures_stand_only_where_benchmarks_write_them(page: str) -> None:
+def test_results_appear_only_in_generated_sections(page: str) -> None:
     """A copy would go stale at the next measurement."""
     text = (ROOT / page).read_text()
     by_hand = re.sub(r"<!-- (\S+) begin -->.*?<!-- \1 end -->", "", text, flags=re.DOTALL)
@@ -91,7 +91,7 @@ def test_dates_and_load_averages_stay_out_of_the_manual() -> None:
     assert [page.name for page in manual if run_facts.search(page.read_text("utf-8"))] == []
 
 
-def test_pages_are_short_and_pictures_small() -> None:
+def test_pages_are_short_and_charts_are_small() -> None:
     for page in PAGES.glob("*.md"):
         lines = filter(None, page.read_text().splitlines())
         assert sum(not line.startswith("<!--") for line in lines) <= 180, page.name

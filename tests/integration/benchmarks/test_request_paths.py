@@ -35,7 +35,7 @@ def test_the_first_follower_to_confirm_counts() -> None:
     assert times(AT_LEADER, "a", "a", MEMBERS, put) == [0, 4, 5, 7]
 
 
-def test_a_follower_passes_a_put_on() -> None:
+def test_a_follower_forwards_a_put() -> None:
     put = messages(
         (CLIENT, "b", BIG),
         ("b", "a", BIG),
@@ -48,7 +48,7 @@ def test_a_follower_passes_a_put_on() -> None:
     assert times(AT_FOLLOWER, "a", "b", MEMBERS, put[:-1]) is None
 
 
-def test_the_tables_and_the_picture(tmp_path: Path) -> None:
+def test_results_are_tabulated_and_plotted(tmp_path: Path) -> None:
     typical = [
         Typical(path, tuple(map(float, range(1, len(path.steps) + 1))), 10.0) for path in PATHS
     ]

@@ -39,7 +39,7 @@ A = Cell(CLIENTS, ETCD, "a", "put", 1)
 B = Cell(CLIENTS, ETCD, "b", "put", 1)
 
 
-def test_a_turn_has_its_costs_per_call() -> None:
+def test_a_turn_reports_its_cost_per_call() -> None:
     one = turn(A, 0, cpu_us=50.0)
     assert one.cpu_us == pytest.approx(50.0)
     assert one.server_cpu_us == pytest.approx(20.0)
@@ -61,7 +61,7 @@ def test_turns_with_failed_calls_or_none_do_not_count() -> None:
     assert not turn(A, 0, cpu_us=1.0, calls=0).valid
 
 
-def test_every_round_has_the_same_turns_and_another_order() -> None:
+def test_every_round_has_the_same_turns_in_a_different_order() -> None:
     first, second = list(PLAN.cells(0)), list(PLAN.cells(1))
     assert len(set(first)) == len(first) == PLAN.turns / PLAN.rounds
     assert set(first) == set(second)
@@ -133,7 +133,7 @@ def test_tables_show_a_dash_for_what_was_not_measured() -> None:
         assert all(len(row) == len(table.header) for row in table.rows)
 
 
-def test_hand_overs_are_measured_where_there_are_several_threads() -> None:
+def test_thread_switches_are_measured_with_several_threads() -> None:
     ((name, cost),) = thread_switch.table((1, 4), rounds=1).rows
     assert name == "4 threads"
     assert float(cost) > 0
@@ -175,7 +175,7 @@ def test_a_tiny_run_measures_every_cell(tmp_path: Path, monkeypatch: pytest.Monk
     assert all(turn["calls"] > 0 and not turn["failed"] for turn in numbers["turns"])
 
 
-async def test_our_overhead_is_measured_on_calls_that_work() -> None:
+async def test_client_overhead_is_measured_on_successful_calls() -> None:
     assert overhead.sync_client().put("k", "v").revision == 123_456
     found = overhead.sync_client().get("k")
     assert found is not None

@@ -19,7 +19,7 @@ def test_the_tables_compare_etcd_with_zookeeper() -> None:
     assert [row[1] for row in failed.rows] == ["1.5 (2)", "55 (60)", "0 (0)"]
 
 
-def test_servers_that_do_not_serve_are_ended(
+def test_servers_that_never_become_ready_are_stopped(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     java = tmp_path / "java"

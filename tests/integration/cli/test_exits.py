@@ -45,7 +45,7 @@ def silent_endpoint() -> Iterator[str]:
         (["get", "price"], ASK_DOCTOR),
     ],
 )
-def test_a_command_without_an_answer(
+def test_a_command_without_a_response_times_out(
     silent_endpoint: str, capfd: pytest.CaptureFixture[str], words: list[str], told: str
 ) -> None:
     # The request has to be sent before the timeout expires
@@ -55,7 +55,7 @@ def test_a_command_without_an_answer(
 
 
 @pytest.mark.process
-def test_a_server_that_cannot_send_parts(capfd: pytest.CaptureFixture[str]) -> None:
+def test_get_stream_without_server_support_names_the_fix(capfd: pytest.CaptureFixture[str]) -> None:
     """As before etcd 3.7."""
     server = grpc.server(ThreadPoolExecutor(2))
     port = server.add_insecure_port("127.0.0.1:0")

@@ -57,7 +57,7 @@ def test_a_lock_is_released(start, etcd, number):
     assert not etcd.leases.list()
 
 
-def test_ctrl_c_ends_the_loop_of_a_script(etcd, etcd_member):
+def test_ctrl_c_stops_the_calling_shell_loop(etcd, etcd_member):
     """bash continues a loop after Ctrl-C unless the child dies of the signal."""
     script = "while :; do pinwheel watch --rev=1 round; echo again; done"
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
@@ -151,7 +151,7 @@ def test_a_closed_pipe_is_not_an_error(start, etcd):
         assert not reading.stderr.read()
 
 
-def test_debug_shows_what_the_client_does(start, etcd):
+def test_debug_logs_client_events(start, etcd):
     with start("--debug", "get", "a") as reading:
         _, logged = reading.communicate(timeout=30)
     assert "endpoint_connected" in logged

@@ -60,7 +60,7 @@ def fails(*words, timeout="1s"):
     return run([f"--command-timeout={timeout}", *words, *READ], "pinwheel") != 0
 
 
-def test_tls_that_was_asked_for_is_used_or_nothing(guarded_etcd, capfd):
+def test_requested_tls_never_falls_back_to_plaintext(guarded_etcd, capfd):
     with Front(guarded_etcd.endpoint, close) as front:
         address = f"--endpoints={front.endpoint}"
         assert fails(address, "--insecure-transport=false", timeout="4s")
@@ -70,7 +70,7 @@ def test_tls_that_was_asked_for_is_used_or_nothing(guarded_etcd, capfd):
         assert b"secret" in front.heard
 
 
-def test_an_alert_is_a_sign_of_tls(guarded_etcd):
+def test_a_tls_alert_counts_as_tls_support(guarded_etcd):
     with Front(guarded_etcd.endpoint, warn) as front:
         assert fails(f"--endpoints={front.endpoint}")
         assert front.heard == b""
@@ -78,7 +78,7 @@ def test_an_alert_is_a_sign_of_tls(guarded_etcd):
 
 @pytest.mark.timing
 @pytest.mark.parametrize("meet", [reset, say_nothing])
-def test_fronts_that_know_no_tls(guarded_etcd, meet):
+def test_plaintext_proxies_are_detected(guarded_etcd, meet):
     """Scripts went through them when the flag did not try TLS."""
     with Front(guarded_etcd.endpoint, meet) as front:
         words = (f"--endpoints={front.endpoint}", "--dial-timeout=1s")
@@ -87,7 +87,7 @@ def test_fronts_that_know_no_tls(guarded_etcd, meet):
         assert run([*words, *READ], "pinwheel") == 0
 
 
-def test_servers_are_asked_at_the_same_time(guarded_etcd):
+def test_servers_are_probed_concurrently(guarded_etcd):
     both = threading.Barrier(2, timeout=10)
 
     def meet(connection):
@@ -104,7 +104,7 @@ def test_servers_are_asked_at_the_same_time(guarded_etcd):
     assert not both.broken
 
 
-def test_a_server_with_tls_that_gives_up_gets_no_password(tmp_path):
+def test_a_tls_server_that_aborts_the_handshake_gets_no_password(tmp_path):
     """It may be too busy for a handshake."""
     server = sign(tmp_path, "server", by=sign(tmp_path, "authority"))
     files = (f"--cert-file={server.certificate_file}", f"--key-file={server.key_file}")

@@ -44,7 +44,7 @@ def has_networks():
 @since("3.7")
 @pytest.mark.skipif(not has_networks(), reason="a network of its own needs root and unshare")
 @pytest.mark.parametrize("has_tls", [False, True])
-def test_flags_that_ask_for_tls(has_tls, tmp_path):
+def test_tls_flags_apply_to_the_default_endpoint(has_tls, tmp_path):
     flags = []
     if has_tls:
         server = sign(tmp_path, "server", by=sign(tmp_path, "authority"))

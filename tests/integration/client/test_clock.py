@@ -13,7 +13,7 @@ pytestmark = pytest.mark.release_independent
 
 
 @pytest.mark.process
-def test_time_outs_end_while_a_test_has_frozen_the_time(etcd: Any) -> None:
+def test_timeouts_expire_while_a_test_has_frozen_the_clock(etcd: Any) -> None:
     with freeze_time("2030-01-01", real_asyncio=True):
         etcd.put("k", "v")
         with etcd.watch("k") as watch, etcd.lock("door", ttl=10) as lock:

@@ -47,7 +47,7 @@ def run_script(script: str, *arguments: str) -> subprocess.CompletedProcess[str]
     )
 
 
-def test_complaint_3_several_endpoints(server: LocalMember, connect: Any) -> None:
+def test_several_endpoints_are_accepted(server: LocalMember, connect: Any) -> None:
     """#150, #103, #106, #1596, PR #2107: more than one endpoint, and any may be down."""
     etcd = connect([NOWHERE, server.endpoint])
     for _ in range(4):
@@ -55,13 +55,13 @@ def test_complaint_3_several_endpoints(server: LocalMember, connect: Any) -> Non
     assert etcd.get("k").version == 4
 
 
-def test_complaint_4_it_can_be_imported() -> None:
+def test_the_package_imports_with_the_current_protobuf() -> None:
     """#2709, #2242, #2000: importable with the protobuf that pip installs."""
     done = run_script("import google.protobuf, etcd_pinwheel; etcd_pinwheel.Client; print('ok')")
     assert (done.stdout, done.stderr) == ("ok\n", "")
 
 
-def test_complaint_5_others_may_register_the_same_proto_files() -> None:
+def test_other_packages_may_register_the_same_proto_files() -> None:
     """etcd-io/etcd#19106: another package's rpc.proto in the same process."""
     done = run_script(
         """
@@ -79,7 +79,7 @@ def test_complaint_5_others_may_register_the_same_proto_files() -> None:
     assert done.stdout == "b'k'\n", done.stderr
 
 
-def test_complaint_7_an_error_when_etcd_is_down(connect: Any) -> None:
+def test_a_call_fails_when_etcd_is_down(connect: Any) -> None:
     """#88: no error when etcd is down; here a typed one, in time, that says why."""
     with connect([NOWHERE], timeout=0.5) as etcd:
         wait_for_reason(etcd, "refused")
@@ -90,7 +90,7 @@ def test_complaint_7_an_error_when_etcd_is_down(connect: Any) -> None:
     assert isinstance(caught.value, ConnectionError)
 
 
-def test_complaint_15_backoff_does_not_depend_on_what_tenacity_does_next() -> None:
+def test_backoff_does_not_depend_on_tenacity_internals() -> None:
     """#2149: locks broke with a newer tenacity. These numbers are what we promise."""
 
     class NoJitter:
@@ -102,7 +102,7 @@ def test_complaint_15_backoff_does_not_depend_on_what_tenacity_does_next() -> No
     assert waits == [0.025, 0.05, 0.1, 0.2, 0.4, 0.8, 1.0, 1.0]
 
 
-def test_complaint_17_threads_share_a_client(server: LocalMember) -> None:
+def test_threads_share_a_client(server: LocalMember) -> None:
     """#224, gaopeiliang/aioetcd3#4: thread safety. (Fork: test_lifecycle.py.)"""
     wrong: list[BaseException] = []
     with Client([server.endpoint]) as etcd:
@@ -125,7 +125,7 @@ def test_complaint_17_threads_share_a_client(server: LocalMember) -> None:
     assert wrong == []
 
 
-def test_complaint_18_clients_do_not_leak(server: LocalMember) -> None:
+def test_clients_do_not_leak(server: LocalMember) -> None:
     """#291, #1411: threads and connections leaked with every client."""
 
     def held() -> tuple[int, int]:
@@ -139,7 +139,7 @@ def test_complaint_18_clients_do_not_leak(server: LocalMember) -> None:
     eventually(lambda: held() <= before, message=lambda: f"{held()} held, {before} before")
 
 
-def test_complaint_19_reconnecting_neither_spins_nor_floods_the_log() -> None:
+def test_reconnecting_neither_spins_nor_floods_the_log() -> None:
     """#258, #152, lablup/backend.ai#10618: 100 % CPU, a log line every 10 ms."""
     capture = structlog.testing.LogCapture()
     structlog.configure(processors=[capture])
@@ -156,7 +156,7 @@ def test_complaint_19_reconnecting_neither_spins_nor_floods_the_log() -> None:
     assert 0 < sum(entry.get("endpoint") in own for entry in capture.entries) <= 4
 
 
-def test_complaint_20_large_ranges(etcd: Any, server: LocalMember, connect: Any) -> None:
+def test_large_ranges_are_read(etcd: Any, server: LocalMember, connect: Any) -> None:
     """#1228, #1716: "Received message larger than max (… vs. 4194304)" on get_prefix."""
     for number in range(6):
         etcd.put(f"big/{number}", b"x" * 1_000_000)
@@ -167,14 +167,14 @@ def test_complaint_20_large_ranges(etcd: Any, server: LocalMember, connect: Any)
         connect([server.endpoint], max_receive_bytes=4 * 2**20).get_prefix("big/")
 
 
-async def test_complaint_21_asyncio(server: LocalMember) -> None:
+async def test_asyncio_is_supported(server: LocalMember) -> None:
     """#616, PR #1177, PR #2098: asyncio, with many calls at once."""
     async with AsyncClient([server.endpoint]) as etcd:
         await asyncio.gather(*(etcd.put(f"a/{n}", str(n)) for n in range(100)))
         assert await etcd.count("a/", prefix=True) == 100
 
 
-def test_complaint_22_tls_is_set_per_endpoint() -> None:
+def test_tls_is_set_per_endpoint() -> None:
     """martyanov/aetcd#37: TLS; each endpoint with a name of its own."""
     etcd = Client(
         [
@@ -186,7 +186,7 @@ def test_complaint_22_tls_is_set_per_endpoint() -> None:
     assert [tls.server_name for tls in names if tls] == ["one.example", "two.example"]
 
 
-def test_complaint_25_prefixes_that_end_in_0xff(etcd: Any) -> None:
+def test_prefixes_may_end_in_0xff(etcd: Any) -> None:
     """PR #1647, lablup/etcetra#27: wrong range ends, so wrong keys."""
     inside = [b"ab\xff", b"ab\xff\x00", b"ab\xff\xff"]
     for key in [b"ab\xfe", *inside, b"ac", b"ac\xff", b"\xff\xff"]:
@@ -197,9 +197,7 @@ def test_complaint_25_prefixes_that_end_in_0xff(etcd: Any) -> None:
     assert etcd.delete_prefix(b"ab\xff").deleted == 3
 
 
-def test_complaint_105_whether_it_is_connected_can_be_told(
-    server: LocalMember, connect: Any
-) -> None:
+def test_the_connection_state_is_exposed(server: LocalMember, connect: Any) -> None:
     """Also there (microsoft/etcd3#105): how to tell whether the client is connected."""
     etcd = connect([server.endpoint, NOWHERE])
     etcd.get("k")

@@ -24,7 +24,7 @@ def put_on_no_lease(endpoint: str) -> None:
 
 
 @pytest.mark.process
-def test_an_error_comes_back_from_a_pool(members: Callable[[str], LocalMember]) -> None:
+def test_an_error_is_pickled_across_a_process_pool(members: Callable[[str], LocalMember]) -> None:
     endpoint = members("bundled").endpoint
     with (
         multiprocessing.get_context("spawn").Pool(1) as pool,

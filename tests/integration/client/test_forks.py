@@ -108,7 +108,7 @@ LOCKED = """
 """
 
 
-def test_a_child_ends_though_a_lock_was_held_at_the_fork(server: LocalMember) -> None:
+def test_a_child_exits_although_a_lock_was_held_at_the_fork(server: LocalMember) -> None:
     assert run(LOCKED, server.endpoint) == "7\n"
 
 
@@ -155,9 +155,7 @@ FORKED_IN_C = """
 
 
 @pytest.mark.parametrize("first", ["call", "lock", "entered", "loss", "release", "close"])
-def test_a_child_notices_a_fork_that_python_was_not_told_of(
-    server: LocalMember, first: str
-) -> None:
+def test_a_child_detects_a_fork_that_bypassed_python(server: LocalMember, first: str) -> None:
     """As uWSGI forks: whatever the child does first with the client."""
     assert run(FORKED_IN_C, server.endpoint, first) == "7\n"
 
@@ -304,7 +302,7 @@ OVER_GRPCIO = """
 """
 
 
-def test_over_grpcio_the_child_is_told_and_the_parent_goes_on(server: LocalMember) -> None:
+def test_with_grpcio_the_child_gets_an_error_and_the_parent_continues(server: LocalMember) -> None:
     assert run(OVER_GRPCIO, server.endpoint) == "child 7\nparent b'v' b'child'\n"
 
 

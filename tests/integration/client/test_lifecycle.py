@@ -67,7 +67,7 @@ async def test_closing_leaves_no_task_and_no_socket(server: LocalMember) -> None
     await eventually_async(lambda: not opened & sockets())  # grpcio closes them on its own thread
 
 
-def test_closing_twice_and_using_after(server: LocalMember) -> None:
+def test_close_is_idempotent_and_later_calls_raise(server: LocalMember) -> None:
     with Client([server.endpoint]) as client:
         client.put("k", "v")
     client.close()
@@ -77,7 +77,7 @@ def test_closing_twice_and_using_after(server: LocalMember) -> None:
         pass
 
 
-async def test_closing_twice_and_using_after_in_asyncio(server: LocalMember) -> None:
+async def test_async_close_is_idempotent_and_later_calls_raise(server: LocalMember) -> None:
     async with AsyncClient([server.endpoint]) as client:
         await client.put("k", "v")
     await client.close()
@@ -85,7 +85,7 @@ async def test_closing_twice_and_using_after_in_asyncio(server: LocalMember) -> 
         await client.get("k")
 
 
-def test_close_ends_calls_under_way(own_server: LocalMember, paused: Any) -> None:
+def test_close_ends_calls_in_flight(own_server: LocalMember, paused: Any) -> None:
     client = Client([own_server.endpoint, "127.0.0.1:1"])
     client.put("k", "v")
     with paused(own_server), ThreadPoolExecutor(4) as pool:
@@ -99,7 +99,7 @@ def test_close_ends_calls_under_way(own_server: LocalMember, paused: Any) -> Non
         assert time.monotonic() - started < 10
 
 
-async def test_close_ends_calls_under_way_in_asyncio(own_server: LocalMember, paused: Any) -> None:
+async def test_async_close_ends_calls_in_flight(own_server: LocalMember, paused: Any) -> None:
     client = AsyncClient([own_server.endpoint, "127.0.0.1:1"])
     await client.put("k", "v")
     with paused(own_server):
@@ -110,7 +110,7 @@ async def test_close_ends_calls_under_way_in_asyncio(own_server: LocalMember, pa
             assert isinstance(outcome, ClientClosed)
 
 
-async def test_a_cancelled_call_is_cancelled(own_server: LocalMember, paused: Any) -> None:
+async def test_canceling_a_call_cancels_its_request(own_server: LocalMember, paused: Any) -> None:
     async with AsyncClient([own_server.endpoint]) as client:
         await client.put("k", "v")
         with paused(own_server), pytest.raises(TimeoutError):
@@ -210,13 +210,13 @@ def test_ctrl_c_interrupts_a_call_that_waits_for_a_connection() -> None:
     assert interrupt("127.0.0.1:1", "waiting", lambda: None) == "interrupted\n"
 
 
-def test_ctrl_c_interrupts_a_call_that_waits_for_an_answer(own_server: LocalMember) -> None:
+def test_ctrl_c_interrupts_a_call_that_waits_for_a_response(own_server: LocalMember) -> None:
     said = interrupt(own_server.endpoint, "sent", own_server.pause)
     own_server.resume()
     assert said == "interrupted\n"
 
 
-def test_the_library_is_silent(server: LocalMember) -> None:
+def test_the_library_logs_nothing_by_default(server: LocalMember) -> None:
     script = """
         import sys
         from etcd_pinwheel import Client, NotSent
@@ -232,7 +232,7 @@ def test_the_library_is_silent(server: LocalMember) -> None:
     assert (done.stdout, done.stderr, done.returncode) == ("", "", 0)
 
 
-def test_a_client_that_is_never_closed_does_not_keep_the_process(server: LocalMember) -> None:
+def test_an_unclosed_client_does_not_block_exit(server: LocalMember) -> None:
     script = """
         import sys
         from etcd_pinwheel import Client
@@ -243,7 +243,7 @@ def test_a_client_that_is_never_closed_does_not_keep_the_process(server: LocalMe
     assert (done.stdout, done.returncode) == ("None\n", 0), done.stderr
 
 
-def test_grpc_watches_no_channel_any_more_when_python_ends(server: LocalMember) -> None:
+def test_grpc_watches_no_channel_at_interpreter_exit(server: LocalMember) -> None:
     """It would wait for ever for its threads, which stand still by then."""
     script = """
         import atexit, sys, threading
@@ -291,7 +291,7 @@ def test_logging_that_fails_does_not_keep_a_client_from_connecting(
         structlog.reset_defaults()
 
 
-def test_the_throttle_counts_what_it_keeps_back() -> None:
+def test_the_throttle_counts_suppressed_events() -> None:
     throttle = Throttle(interval_seconds=10.0)
     assert throttle.admit(("a",), now=0.0) == 0
     assert throttle.admit(("a",), now=1.0) is None
@@ -312,7 +312,7 @@ def test_importing_the_server_does_not_import_the_client() -> None:
     assert done.returncode == 0, done.stderr
 
 
-def test_warnings_are_errors_here() -> None:
+def test_the_test_suite_treats_warnings_as_errors() -> None:
     """What the tests about unclosed clients rest on."""
     with pytest.raises(ResourceWarning):
         warnings.warn("unclosed", ResourceWarning, stacklevel=1)

@@ -23,14 +23,14 @@ pytestmark = pytest.mark.process
     ],
     ids=["put", "exactly once", "txn", "update"],
 )
-def test_seconds_are_no_lease(etcd: Any, write: Callable[[Any], object]) -> None:
+def test_seconds_passed_as_a_lease_get_a_hint(etcd: Any, write: Callable[[Any], object]) -> None:
     with pytest.raises(LeaseNotFound, match="60 is a lease ID, not a TTL") as caught:
         write(etcd)
     assert "ttl=60" in str(copy.copy(caught.value))
     assert caught.value.text == "etcdserver: requested lease not found"
 
 
-def test_a_lease_that_has_ended_needs_no_advice(etcd: Any, direct: Any) -> None:
+def test_an_expired_lease_gets_no_hint(etcd: Any, direct: Any) -> None:
     lease = direct.leases.grant(60)
     direct.leases.revoke(lease)
     with pytest.raises(LeaseNotFound) as caught:
@@ -38,7 +38,7 @@ def test_a_lease_that_has_ended_needs_no_advice(etcd: Any, direct: Any) -> None:
     assert not caught.value.advice
 
 
-def test_no_key_is_watched_either(etcd: Any) -> None:
+def test_watching_an_empty_key_gets_a_hint(etcd: Any) -> None:
     inside = etcd.namespace("a/")
     for ask in (etcd.get, etcd.watch, inside.get, inside.watch):
         with pytest.raises(Refused, match="key is not provided"):

@@ -36,7 +36,7 @@ def run(program: str) -> None:
 
 
 @process
-def test_importing_it_loads_only_its_own_modules_beyond_the_clients() -> None:
+def test_importing_loads_only_the_client_and_its_own_modules() -> None:
     run(
         "import sys; from etcd_pinwheel import Client\n"
         "from etcd_pinwheel import Lease, Watch; import etcd_pinwheel.protos.authpb\n"
@@ -60,7 +60,7 @@ def test_after_install_every_form_of_import_works() -> None:
 
 
 @process
-def test_what_python_etcd3_got_wrong(etcd: Any) -> None:
+def test_bugs_of_python_etcd3_are_not_reproduced(etcd: Any) -> None:
     for key in (b"ab\xff1", b"ac"):
         revision = etcd.put(key, "v").header.revision
     etcd.put(b"ab\xff1", "w")
@@ -72,7 +72,7 @@ def test_what_python_etcd3_got_wrong(etcd: Any) -> None:
 
 
 @process
-def test_subclasses_go_on_working(member: LocalMember) -> None:
+def test_subclasses_keep_working(member: LocalMember) -> None:
     class Own(etcd3.Etcd3Client):
         def __init__(self, host: str) -> None:
             super().__init__(host)
@@ -92,7 +92,7 @@ def test_subclasses_go_on_working(member: LocalMember) -> None:
 
 
 @process
-def test_a_program_outlives_the_leader() -> None:
+def test_a_program_survives_a_leader_failure() -> None:
     with LocalCluster() as cluster, etcd3.client(",".join(cluster.endpoints)) as etcd:
         leader, responses = cluster.wait_for_leader(), queue.Queue()
         etcd.pinwheel.set_endpoints(leader.endpoint)
@@ -149,7 +149,7 @@ def test_a_watch_fails_when_the_cluster_has_lost_its_history() -> None:
 
 
 @process
-def test_a_forked_child_goes_on_and_replies_may_be_large(member: LocalMember) -> None:
+def test_a_forked_child_continues_and_responses_may_be_large(member: LocalMember) -> None:
     run(
         "import os, queue, warnings; from etcd_pinwheel.compat import etcd3\n"
         "warnings.simplefilter('ignore', DeprecationWarning)\n"
@@ -232,7 +232,7 @@ def callback_threads() -> list[threading.Thread]:
 
 
 @process
-def test_one_thread_calls_back_in_order_and_survives_errors(etcd: Any, caplog: Any) -> None:
+def test_callbacks_run_in_order_on_one_thread_and_survive_errors(etcd: Any, caplog: Any) -> None:
     seen: queue.Queue[Any] = queue.Queue()
 
     def callback(response: Any) -> None:
@@ -307,7 +307,7 @@ def test_closing_the_client_ends_an_iteration(etcd: Any) -> None:
 
 
 @process
-def test_a_client_that_is_not_closed_ends_with_its_last_use(etcd: Any, member: LocalMember) -> None:
+def test_an_unclosed_client_ends_with_its_last_reference(etcd: Any, member: LocalMember) -> None:
     responses: queue.Queue[Any] = queue.Queue()
     gc.disable()  # programs that make a client for each request must not wait for it
     try:

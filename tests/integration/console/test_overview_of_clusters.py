@@ -54,7 +54,7 @@ def texts(view):
     return [each["what"]["text"] for each in view["findings"]]
 
 
-def test_a_failing_cluster():
+def test_the_overview_follows_a_failing_cluster():
     """One member hangs and another is killed, seen by a running console and by a new one.
 
     On a busy machine, a healthy member may briefly count as slow or down. So each step waits for

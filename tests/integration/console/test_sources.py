@@ -43,7 +43,7 @@ async def read(past):
 
 
 @pytest.mark.process
-async def test_an_etcd_that_tells_no_progress(monkeypatch):
+async def test_history_is_read_from_an_etcd_without_progress_responses(monkeypatch):
     # Silence ends the history, so a stalled member must not count as silent
     monkeypatch.setattr("etcd_pinwheel.console.sources.history_source.SILENT_SECONDS", 5)
     with LocalMember(binary=release("3.4").etcd) as member:

@@ -106,7 +106,7 @@ async def test_compacted_keys_are_no_longer_offered_for_restore(console_cluster,
         assert ("trouble" in message, message["view"]["count"]) == (False, 0)
 
 
-async def test_another_store_at_the_same_address(server_kind):
+async def test_a_different_cluster_at_the_same_address_is_detected(server_kind):
     with new_cluster(server_kind, size=1) as cluster, Client(cluster.endpoints) as etcd:
         port = int(cluster.endpoints[0].rpartition(":")[2])
         for n in range(5):

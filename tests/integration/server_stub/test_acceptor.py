@@ -50,7 +50,9 @@ def tls(request: pytest.FixtureRequest, tmp_path: Path) -> ssl.SSLContext | None
 
 
 @pytest.mark.parametrize("turns", range(7))
-async def test_closed_while_a_connection_arrives(turns: int, tls: ssl.SSLContext | None) -> None:
+async def test_closing_while_a_connection_arrives_leaks_nothing(
+    turns: int, tls: ssl.SSLContext | None
+) -> None:
     """In every turn of the loop, the connection is either dropped or given to a protocol."""
     connected: set[Noted] = set()
     with nothing_left_open():
@@ -87,7 +89,7 @@ async def test_every_connection_gets_its_protocol() -> None:
     await eventually_async(lambda: not connected)
 
 
-async def test_out_of_sockets(caplog: pytest.LogCaptureFixture) -> None:
+async def test_running_out_of_sockets_is_survived(caplog: pytest.LogCaptureFixture) -> None:
     """It logs that once, and accepts again when there are sockets."""
     received: list[socket.socket] = []
     acceptor = Acceptor(lambda accepted, _, __: received.append(accepted))
@@ -111,7 +113,7 @@ async def test_out_of_sockets(caplog: pytest.LogCaptureFixture) -> None:
         each.close()
 
 
-async def test_the_last_descriptors_are_not_for_connections(
+async def test_the_last_descriptors_are_reserved(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     """Connections above the limit are closed; when one ends, the next one is accepted."""
@@ -143,7 +145,7 @@ async def test_the_last_descriptors_are_not_for_connections(
     ("limit", "for_clients"),
     [(65536, 65386), (1024, 874), (600, 450), (256, 192), (80, 60), (resource.RLIM_INFINITY, None)],
 )
-def test_how_many_descriptors_are_for_clients(
+def test_the_client_descriptor_limit_follows_the_process_limit(
     limit: int, for_clients: int | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(resource, "getrlimit", lambda _: (limit, limit))

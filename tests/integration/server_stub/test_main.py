@@ -68,7 +68,7 @@ def test_version() -> None:
     assert answer.stderr == ""
 
 
-def test_a_reader_of_the_version_that_has_seen_enough() -> None:
+def test_version_output_tolerates_a_closed_pipe() -> None:
     """As in ``etcd --version | head -1``, by a reader that is gone before the first line."""
     read, write = os.pipe()
     os.close(read)
@@ -120,7 +120,7 @@ def test_a_wrong_command_line_is_exit_code_2(flag: str, reason: str, tmp_path: P
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_it_serves_and_stops_cleanly(number: signal.Signals) -> None:
+def test_the_server_serves_and_stops_cleanly(number: signal.Signals) -> None:
     with LocalMember() as member:
         with grpc.insecure_channel(member.endpoint) as channel:
             put(channel, b"k", b"v")
@@ -200,7 +200,7 @@ def test_an_unfinished_restore(tmp_path: Path) -> None:
     assert "Traceback" not in output
 
 
-def test_a_directory_in_use(tmp_path: Path) -> None:
+def test_a_directory_in_use_is_rejected(tmp_path: Path) -> None:
     held = DataDir.open(tmp_path / "data")
     try:
         code, output = refused_start(data_dir=tmp_path)
@@ -231,7 +231,7 @@ def test_a_signal_ends_a_start_that_waits_for_a_quorum(
     assert "closed etcd server" in member.output.splitlines()[-1]
 
 
-def test_a_damaged_log(tmp_path: Path) -> None:
+def test_a_damaged_log_is_reported(tmp_path: Path) -> None:
     with LocalMember(data_dir=tmp_path) as member:
         with grpc.insecure_channel(member.endpoint) as channel:
             for number in range(20):
@@ -294,7 +294,7 @@ def test_a_log_file_that_cannot_be_written(tmp_path: Path) -> None:
     assert f"cannot write logs to {tmp_path}: Is a directory" in output
 
 
-def test_further_addresses_for_metrics() -> None:
+def test_metrics_are_served_on_extra_addresses() -> None:
     reserved = ReservedPorts(1)
     url = f"http://127.0.0.1:{reserved.numbers[0]}"
     with (

@@ -92,9 +92,7 @@ def test_files_that_cannot_be_used_are_named(tmp_path: Path, server: Signed) -> 
             client_port(tls)
 
 
-def test_an_encrypted_key_is_refused_without_asking_for_a_password(
-    tmp_path: Path, server: Signed
-) -> None:
+def test_an_encrypted_key_is_rejected_without_a_prompt(tmp_path: Path, server: Signed) -> None:
     key_file = tmp_path / "encrypted.key"
     encryption = serialization.BestAvailableEncryption(b"secret")
     key_file.write_bytes(
@@ -107,7 +105,7 @@ def test_an_encrypted_key_is_refused_without_asking_for_a_password(
         client_port(tls)
 
 
-def test_the_oldest_and_the_newest_version(server: Signed) -> None:
+def test_minimum_and_maximum_tls_versions_apply(server: Signed) -> None:
     loaded, _ = client_port(
         TlsSettings(
             cert_file=server.certificate_file,

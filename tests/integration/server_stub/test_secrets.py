@@ -31,7 +31,7 @@ def post(url: str, fields: dict[str, str], token: str = "") -> dict[str, str]:
     return found
 
 
-def test_nothing_secret_is_written(tmp_path: Path) -> None:
+def test_no_secret_is_logged(tmp_path: Path) -> None:
     """With the most talkative log, over gRPC and as JSON."""
     log = tmp_path / "log"
     flags = ("--log-level=debug", f"--log-outputs=stderr,{log}", "--bcrypt-cost=4")
@@ -63,7 +63,7 @@ def test_nothing_secret_is_written(tmp_path: Path) -> None:
     assert token.encode() not in written["log"]
 
 
-def test_a_key_for_tokens_that_is_missing_is_named(tmp_path: Path) -> None:
+def test_a_missing_token_key_is_reported(tmp_path: Path) -> None:
     missing = tmp_path / "missing.pem"
     with (
         pytest.raises(LocalMemberError, match=f"cannot read priv-key {missing}") as refused,

@@ -20,7 +20,7 @@ def authority(tmp_path: Path) -> Signed:
     return sign(tmp_path, "authority")
 
 
-def test_a_member_makes_its_certificate_and_keeps_it(tmp_path: Path) -> None:
+def test_a_member_generates_its_certificate_once(tmp_path: Path) -> None:
     with LocalMember("--auto-tls", data_dir=tmp_path, client_scheme="https") as member:
         certificate = tmp_path / "data" / "fixtures" / "client" / "cert.pem"
         with Client(member.client_url, ca=certificate) as etcd:
@@ -71,7 +71,7 @@ def test_a_client_is_revoked_while_the_server_runs(tmp_path: Path, authority: Si
         put(other)
 
 
-def test_members_make_their_certificates() -> None:
+def test_members_generate_their_peer_certificates() -> None:
     with (
         LocalCluster("--peer-auto-tls", processes=True, peer_scheme="https") as cluster,
         Client(cluster.endpoints) as etcd,
@@ -79,7 +79,7 @@ def test_members_make_their_certificates() -> None:
         etcd.put("k", "v")
 
 
-def test_members_call_with_another_certificate(tmp_path: Path, authority: Signed) -> None:
+def test_members_dial_with_a_separate_client_certificate(tmp_path: Path, authority: Signed) -> None:
     """The one for listening is revoked, and its common name is not allowed."""
     listening, calling = (sign(tmp_path, name, authority) for name in ("listening", "calling"))
     revoked = tmp_path / "revoked"

@@ -83,7 +83,7 @@ def test_every_screen(open_page, axe, width, theme, language):
         assert axe(page) == [], view
 
 
-def test_every_screen_has_a_past(open_page):
+def test_every_screen_can_show_the_past(open_page):
     """Drag the timeline to its start, when the shop was empty."""
     page = open_page("keys")
     expect(page.get_by_role("treeitem", name="carts/")).to_be_visible()

@@ -83,12 +83,12 @@ def secured(start_servers: Callable[..., Servers]) -> Pair:
     return pair
 
 
-def test_no_rpc_is_forgotten() -> None:
+def test_the_matrix_covers_every_rpc() -> None:
     assert EXPECTED.keys() == {rpc.name for rpc in rpcs.ALL}
 
 
 @pytest.mark.parametrize("rpc", rpcs.ALL, ids=lambda rpc: rpc.name)
-def test_callers_are_refused_as_by_etcd(secured: Pair, rpc: Rpc[Any, Any]) -> None:
+def test_callers_are_rejected_as_by_etcd(secured: Pair, rpc: Rpc[Any, Any]) -> None:
     found, differing = [], []
     for caller in CALLERS:
         etcd, bundled = secured.on_each(lambda side, who=caller: answer(side, rpc, who))
@@ -116,7 +116,7 @@ def test_callers_are_refused_as_by_etcd(secured: Pair, rpc: Rpc[Any, Any]) -> No
     ],
     ids=lambda each: getattr(each, "name", ""),
 )
-def test_whoever_calls_hears_of_bad_arguments_first(
+def test_invalid_arguments_are_reported_before_permissions(
     secured: Pair, rpc: Rpc[Any, Any], fields: dict[str, Any]
 ) -> None:
     for token in ("", "ended.1"):

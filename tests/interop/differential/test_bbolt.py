@@ -46,7 +46,7 @@ def bolt(bolt_program: Path) -> Bolt:
     return run
 
 
-def test_bbolt_can_change_what_is_written(bolt: Bolt, tmp_path: Path) -> None:
+def test_bbolt_can_modify_the_written_file(bolt: Bolt, tmp_path: Path) -> None:
     """It deletes half of the keys, so that it merges pages at all levels."""
     for seed in range(60):
         chance = Random(seed)
@@ -63,7 +63,7 @@ def test_bbolt_can_change_what_is_written(bolt: Bolt, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("page_bytes", [4096, 16384])
-def test_what_bbolt_writes_is_read(bolt: Bolt, tmp_path: Path, page_bytes: int) -> None:
+def test_files_written_by_bbolt_are_read(bolt: Bolt, tmp_path: Path, page_bytes: int) -> None:
     """Its pages are in no order, and some are free."""
     bolt("write", tmp_path / "db", page_bytes)
     with BboltReader(tmp_path / "db") as file:

@@ -135,7 +135,9 @@ def start_both(etcds: Pair) -> Iterator[Callable[..., tuple[Background, Backgrou
     ("words", "count"),
     [("lock a-lock", 2), ("elect an-election me -w fields", 12), ("watch a --rev=REV -w json", 1)],
 )
-def test_until_ctrl_c(programs: Programs, start_both: Any, words: str, count: int) -> None:
+def test_commands_run_until_ctrl_c(
+    programs: Programs, start_both: Any, words: str, count: int
+) -> None:
     programs("put", "a", "1")
     line = words.replace("REV", str(programs.pair.base_revision + 1))
     both = start_both(*line.split())

@@ -32,7 +32,7 @@ def answers(side: Remote) -> list[str]:
     return found
 
 
-def test_only_the_release_before_is_accepted(pair: Pair) -> None:
+def test_only_the_previous_release_is_accepted(pair: Pair) -> None:
     etcd, bundled = pair.on_each(answers)
     assert etcd == bundled
     assert etcd.count("OK") == 1

@@ -286,7 +286,7 @@ def programs(etcds: Pair) -> Iterator[Programs]:
 @since("3.7")
 @pytest.mark.timeout(170)  # a session starts up to a hundred processes
 @pytest.mark.parametrize("session", SESSIONS)
-def test_both_programs_do_the_same(
+def test_pinwheel_matches_etcdctl(
     programs: Programs, start_servers: Callable[..., Servers], tmp_path: Path, session: str
 ) -> None:
     if session == "downgrades":  # a downgrade changes the cluster version for a while

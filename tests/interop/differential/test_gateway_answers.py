@@ -96,7 +96,7 @@ def lines(body: str) -> list[Any]:
     return documents
 
 
-def test_answers(pair: Pair) -> None:
+def test_responses_match_etcd(pair: Pair) -> None:
     newer = NEWER_REQUESTS if CURRENT.is_since("3.6") else []
     for path, body in [*REQUESTS, *newer]:
         sent = body if isinstance(body, str) else json.dumps(body)
@@ -149,7 +149,7 @@ SHARED = ("access-control-allow-origin", "access-control-allow-methods", "connec
         pytest.param("GET", "/v3/kv/range", marks=since("3.6")),  # 405 up to 3.5
     ],
 )
-def test_pages_of_other_sites(pair: Pair, method: str, path: str) -> None:
+def test_cross_origin_requests_match_etcd(pair: Pair, method: str, path: str) -> None:
     def ask(side: Remote) -> tuple[int, list[str | None]]:
         connection = http.client.HTTPConnection(side.endpoint, timeout=20)
         connection.request(method, path, headers=HEADERS)

@@ -178,7 +178,7 @@ def test_the_program_passes(pair: Pair) -> None:
 
 
 @pytest.mark.parametrize("what", FAULTS)
-def test_a_changed_answer_is_detected(pair: Pair, what: str) -> None:
+def test_a_changed_response_is_detected(pair: Pair, what: str) -> None:
     name, fault = FAULTS[what]
     faulty = FaultyRemote(pair.bundled, name, fault)
     faulty_pair = Pair(pair.etcd, faulty)

@@ -60,7 +60,7 @@ def test_ranges(full: Pair, fields: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize("limit", [0, 500])
 @pytest.mark.parametrize(("target", "field"), [(1, "version"), (3, "mod_revision")])
-def test_sorting_of_equals(full: Pair, target: int, field: str, limit: int) -> None:
+def test_equal_values_sort_as_in_etcd(full: Pair, target: int, field: str, limit: int) -> None:
     """The order of equal keys is a known difference (order-of-equals); the rest must be equal."""
     asked = {"sort_target": target, "sort_order": 2, "limit": limit, **EVERYTHING}
     request = rpcs.KV_RANGE.request(**asked)

@@ -48,7 +48,7 @@ def test_a_lease_expires(pair: Pair) -> None:
     assert keep_alive(pair, 5).TTL == 0
 
 
-def test_each_write_has_a_revision_of_its_own(pair: Pair) -> None:
+def test_each_write_has_a_separate_revision(pair: Pair) -> None:
     """Revocations and puts at the same time answer with the revision that they have made."""
     numbers = range(1, 41)
 

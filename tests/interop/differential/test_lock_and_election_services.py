@@ -89,7 +89,7 @@ def test_locks_are_taken_in_turn(leases: Pair) -> None:
     pair.call(rpcs.KV_RANGE, key=b"door/", range_end=b"door0")
 
 
-def test_who_gives_up_leaves_the_queue(leases: Pair) -> None:
+def test_a_canceled_waiter_leaves_the_queue(leases: Pair) -> None:
     pair = leases
     pair.call(rpcs.LOCK_LOCK, name=DOOR, lease=1)
     Waiting(pair, rpcs.LOCK_LOCK, 2).cancel()
@@ -171,7 +171,7 @@ REFUSED: list[tuple[Rpc[Any, Any], dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("rpc", "fields"), REFUSED)
-def test_refusals(pair: Pair, rpc: Rpc[Any, Any], fields: dict[str, Any]) -> None:
+def test_rejections_match_etcd(pair: Pair, rpc: Rpc[Any, Any], fields: dict[str, Any]) -> None:
     """The same texts; etcd's codes are all UNKNOWN, as these services lose those of the others."""
     etcd, bundled = pair.on_each(lambda side: side.call(rpc, rpc.request(**fields)).status)
     assert etcd.startswith("UNKNOWN ")

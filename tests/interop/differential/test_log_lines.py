@@ -73,7 +73,7 @@ def refused_at(port: int) -> None:
 
 
 @BOTH
-def test_lines(binary: Path | None, tmp_path: Path) -> None:
+def test_log_lines_match_etcd(binary: Path | None, tmp_path: Path) -> None:
     log = tmp_path / "log"
     flags = ["--snapshot-count=10", f"--log-outputs=stderr,{log}"]
     signed = sign(tmp_path, "peer")
@@ -111,7 +111,7 @@ NOT_SERVED = {"v2-deprecation"}
 
 
 @since("3.7")
-def test_settings_at_the_start(tmp_path: Path) -> None:
+def test_the_startup_log_lists_the_settings(tmp_path: Path) -> None:
     """One line has them all, under the same names and with the same values."""
     lines = []
     for binary in (ETCD, None):

@@ -74,7 +74,9 @@ def test_calls_during_an_alarm(pair: Pair, alarm: int) -> None:
         (rpcs.MAINTENANCE_MOVE_LEADER, {"targetID": 404}),
     ],
 )
-def test_refused_membership_changes(pair: Pair, rpc: Any, fields: dict[str, Any]) -> None:
+def test_rejected_membership_changes_match_etcd(
+    pair: Pair, rpc: Any, fields: dict[str, Any]
+) -> None:
     pair.call(rpc, **fields)
     pair.call(rpcs.CLUSTER_MEMBER_LIST, linearizable=True)
 

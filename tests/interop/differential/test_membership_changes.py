@@ -196,7 +196,7 @@ def forget_first(side: Side) -> None:
     member.close()
 
 
-def test_members_with_new_addresses_where_nobody_listens_yet(three: Sides) -> None:
+def test_members_with_unreachable_new_addresses_match_etcd(three: Sides) -> None:
     """They go on answering, the leader too, also when another member restarts in between."""
     for at, url in enumerate((NOWHERE, ELSEWHERE)):
         three.each(

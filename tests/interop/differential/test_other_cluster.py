@@ -13,7 +13,7 @@ from tests.support.waiting import eventually
 
 
 @pytest.mark.parametrize("binary", [ETCD, None], ids=["etcd", "bundled"])
-def test_a_founder_waits_for_its_own_cluster(binary: Path | None) -> None:
+def test_an_initial_member_waits_for_its_own_cluster(binary: Path | None) -> None:
     with ExitStack() as closing:
         ports = [ReservedPorts(2) for _ in range(2)]
         for each in ports:

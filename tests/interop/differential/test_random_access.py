@@ -157,7 +157,9 @@ def test_users_and_roles(secured: Pair, program: list[Call | str], batch: int) -
 @each_batch
 @settings(bounded, max_examples=40)
 @given(program=st.lists(st.one_of(changes, uses, uses, uses, logins, logins), max_size=25))
-def test_rights(secured: Pair, program: list[Call | str], batch: int) -> None:
+def test_random_permissions_match_etcd(
+    secured: Pair, program: list[Call | str], batch: int
+) -> None:
     """With authentication on from the start."""
     clear(secured)
     run(secured, [*START, Call("AuthEnable", {}), "root", *program])

@@ -72,7 +72,7 @@ def everything(server: Server) -> None:
 
 @both_ways
 @pytest.mark.parametrize("fill", [everything, nothing, only_deleted_keys])
-def test_a_store_moves(
+def test_a_snapshot_restores_on_the_other_server(
     start: Start, tmp_path: Path, source: Make, target: Make, fill: Callable[[Server], None]
 ) -> None:
     old = start(source)
@@ -93,7 +93,7 @@ def test_a_store_moves(
 
 
 @pytest.mark.parametrize("minor", ["3.7", "3.6", "3.5"])
-def test_every_release_serves_our_store(start: Start, tmp_path: Path, minor: str) -> None:
+def test_every_release_serves_a_bundled_snapshot(start: Start, tmp_path: Path, minor: str) -> None:
     """Our cluster's version does not keep an older etcd from starting."""
     chosen = release(minor)
     target = Make(chosen.etcd, (chosen.etcdutl, "snapshot", "restore"))

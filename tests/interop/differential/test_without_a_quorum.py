@@ -7,7 +7,7 @@ from tests.support.lockstep.differences import Excuses
 from tests.support.lockstep.orphan import CALLS, PAGES, STREAMS, answers
 
 
-def test_a_member_without_a_quorum_answers_as_etcd() -> None:
+def test_a_member_without_a_quorum_responds_as_etcd_does() -> None:
     assert answers().keys() == {*CALLS, *PAGES, *STREAMS}
     found = [
         Delta(f"{asked}, of a member without a quorum", etcd, bundled)

@@ -96,7 +96,7 @@ def test_without_hosts_the_environment_decides(monkeypatch: pytest.MonkeyPatch) 
     assert [each.url for each in options_of("").client.endpoints] == ["http://a:1"]
 
 
-def test_times_default_to_the_timeout_and_arguments_come_first() -> None:
+def test_ttls_default_to_the_timeout_and_arguments_take_precedence() -> None:
     options = options_of("a?timeout=5&lock_timeout=9", timeout=7, for_another_driver=True)
     times = options.client.timeout, options.membership_ttl_seconds, options.lock_ttl_seconds
     assert times == (7, 7, 9)
@@ -118,7 +118,7 @@ def test_times_default_to_the_timeout_and_arguments_come_first() -> None:
         ("me:secret@a:port", r"endpoints\[0\]"),
     ],
 )
-def test_a_bad_url_is_refused_at_once(rest: str, complaint: str) -> None:
+def test_an_invalid_url_is_rejected_immediately(rest: str, complaint: str) -> None:
     with pytest.raises(ToozError, match=complaint) as caught:
         options_of(rest)
     assert isinstance(caught.value.cause, ConfigError)
@@ -147,7 +147,7 @@ def test_tls_and_a_user_with_the_permissions_of_the_page(secured: Secured, start
 # Names
 
 
-def test_names_with_slashes_are_apart(start: Start) -> None:
+def test_names_with_slashes_stay_separate(start: Start) -> None:
     one = start(b"host/1")
     for group in (b"a", b"a/b"):
         one.join_group_create(group)
@@ -163,7 +163,7 @@ def test_names_with_slashes_are_apart(start: Start) -> None:
 # Locks
 
 
-def test_a_wait_ends_in_time_and_leaves_the_queue(etcd: Client, start: Start) -> None:
+def test_a_wait_times_out_and_leaves_the_queue(etcd: Client, start: Start) -> None:
     lock = start(b"a").get_lock(b"door")
     with start(b"b").get_lock(b"door"):
         assert not lock.acquire(blocking=0.05)
@@ -171,7 +171,9 @@ def test_a_wait_ends_in_time_and_leaves_the_queue(etcd: Client, start: Start) ->
         assert etcd.count("tooz/locks/", prefix=True) == 1
 
 
-def test_breaking_ends_all_shared_holds_and_lets_the_waiter_in(etcd: Client, start: Start) -> None:
+def test_breaking_a_lock_ends_all_shared_holds_and_admits_the_waiter(
+    etcd: Client, start: Start
+) -> None:
     coordinator = start(b"a")
     *readers, writer = (coordinator.get_lock(b"door") for _ in range(3))
     assert not writer.break_()
@@ -213,7 +215,7 @@ def test_a_waiter_whose_lease_has_expired_queues_again(etcd: Client, start: Star
 # Faults
 
 
-def test_a_member_comes_back_after_its_lease_has_expired(etcd: Client, start: Start) -> None:
+def test_a_member_rejoins_after_its_lease_expires(etcd: Client, start: Start) -> None:
     one, elections = start(b"one"), []
     for group in (b"kept", b"left", b"deleted"):
         one.join_group_create(group)
@@ -234,9 +236,7 @@ def test_a_member_comes_back_after_its_lease_has_expired(etcd: Client, start: St
     assert len(elections) == 2
 
 
-def test_a_member_may_join_again_itself_and_leads_no_group_it_left(
-    etcd: Client, start: Start
-) -> None:
+def test_a_member_may_rejoin_and_leads_no_group_that_it_left(etcd: Client, start: Start) -> None:
     one = start(b"one")
     one.join_group_create(b"group")
     expire(etcd, "tooz/groups/group/one")
@@ -248,7 +248,7 @@ def test_a_member_may_join_again_itself_and_leads_no_group_it_left(
     assert one.get_leader(b"group").get() is None
 
 
-def test_a_thread_whose_lock_was_broken_leaves_the_next_one_alone(start: Start) -> None:
+def test_a_thread_whose_lock_was_broken_does_not_release_the_next_holder(start: Start) -> None:
     lock = start(b"one").get_lock(b"door")
     assert lock.acquire()
     assert lock.break_()
@@ -259,7 +259,9 @@ def test_a_thread_whose_lock_was_broken_leaves_the_next_one_alone(start: Start) 
     assert lock.release(), "any thread may release it"
 
 
-def test_a_lost_answer_does_not_make_a_member_its_own_rival(etcd: Client, start: Start) -> None:
+def test_a_lost_response_does_not_cause_a_conflict_with_the_member_itself(
+    etcd: Client, start: Start
+) -> None:
     with ResponseDropper(etcd) as way:
         one = start(b"one", way.endpoint)
         try:
@@ -274,7 +276,7 @@ def test_a_lost_answer_does_not_make_a_member_its_own_rival(etcd: Client, start:
     assert way.lost == 3
 
 
-def test_all_goes_on_when_the_leader_of_the_cluster_is_killed(start: Start) -> None:
+def test_the_driver_survives_a_killed_leader(start: Start) -> None:
     with LocalCluster("--unsafe-no-fsync", size=3) as cluster:
         one, other = (start(name, ",".join(cluster.endpoints)) for name in (b"one", b"other"))
         one.join_group_create(b"g")
@@ -290,7 +292,7 @@ def test_all_goes_on_when_the_leader_of_the_cluster_is_killed(start: Start) -> N
         other.stop()
 
 
-def test_stop_ends_while_etcd_is_away(shared_endpoint: str, start: Start) -> None:
+def test_stop_returns_while_etcd_is_down(shared_endpoint: str, start: Start) -> None:
     with FaultProxy(shared_endpoint) as proxy:
         one = start(b"one", f"{proxy.endpoint}?timeout=5")
         one.join_group_create(b"g")

@@ -115,7 +115,9 @@ def next_round(*agents: Agent, after: list[Worker] | None = None) -> list[Worker
     return workers
 
 
-def test_a_job_outlives_a_member_a_worker_and_an_agent(launch: Launch, tmp_path: Path) -> None:
+def test_a_job_survives_losing_a_member_a_worker_and_an_agent(
+    launch: Launch, tmp_path: Path
+) -> None:
     with (
         LocalCluster("--unsafe-no-fsync", binary=ETCD) as cluster,
         Client(cluster.endpoints) as etcd,
@@ -149,7 +151,7 @@ def test_a_job_outlives_a_member_a_worker_and_an_agent(launch: Launch, tmp_path:
         assert all(kv.lease and kv.key.startswith(b"torchrun/") for kv in keys)
 
 
-def test_the_store_does_what_a_tcp_store_does(variables: dict[str, str]) -> None:
+def test_the_store_behaves_like_a_tcp_store(variables: dict[str, str]) -> None:
     with LocalMember("--unsafe-no-fsync", binary=ETCD) as member:
         command = ["python", Path(__file__).with_name("torch_store.py"), member.endpoint]
         finished = subprocess.run(command, env=variables, capture_output=True, text=True)
@@ -157,7 +159,7 @@ def test_the_store_does_what_a_tcp_store_does(variables: dict[str, str]) -> None
 
 
 @pytest.mark.parametrize("backend", ["etcd", "etcd-v2"])
-def test_the_back_ends_of_torch_fail_since_3_6(backend: str, launch: Launch) -> None:
+def test_torchs_own_backends_fail_since_etcd_3_6(backend: str, launch: Launch) -> None:
     with LocalMember("--unsafe-no-fsync", binary=release("3.6").etcd) as member:
         agent = launch([member.endpoint], f"--rdzv-backend={backend}")
         assert agent.process.wait(WAIT_SECONDS) == 1

@@ -85,7 +85,7 @@ def test_endpoints(endpoints: str, given: dict[str, str], urls: list[str]) -> No
     assert [each.url for each in Options.of(endpoints, given).client.endpoints] == urls
 
 
-def test_the_timeout_that_torchrun_always_adds_is_not_that_of_a_call() -> None:
+def test_torchruns_timeout_option_is_not_the_request_timeout() -> None:
     assert Options.of("a", {"timeout": 900}).client.timeout == 60
 
 
@@ -118,7 +118,7 @@ def test_tls_and_a_user_who_has_only_the_prefix(
 # The state
 
 
-def test_the_state_is_set_only_with_the_present_token(agent: Agents) -> None:
+def test_the_state_is_set_only_with_the_current_token(agent: Agents) -> None:
     one, other = agent(), agent()
     assert one.get_state() is None
     assert one.set_state(b"never", 7) == (None, False)
@@ -132,7 +132,7 @@ def test_the_state_is_set_only_with_the_present_token(agent: Agents) -> None:
     assert one.get_state() == second
 
 
-def test_jobs_are_apart(agent: Agents) -> None:
+def test_jobs_are_isolated(agent: Agents) -> None:
     agent("a/store").set_state(b"first", None)
     job = agent("a")
     job.set("key", b"value")
@@ -140,7 +140,7 @@ def test_jobs_are_apart(agent: Agents) -> None:
     assert agent("a/store", prefix="elsewhere").get_state() is None
 
 
-def test_lost_answers_change_no_result(etcd: Client, agent: Agents) -> None:
+def test_lost_responses_change_no_result(etcd: Client, agent: Agents) -> None:
     with ResponseDropper(etcd) as way, ExitStack() as stack:
         stack.callback(agent.close)
         job = agent(at=way.endpoint)
@@ -193,7 +193,7 @@ def test_keys_live_as_long_as_any_agent_that_has_written(etcd: Client, agent: Ag
     assert reader.count() == 0
 
 
-def test_a_job_begins_anew_after_its_lease_has_ended(etcd: Client, agent: Agents) -> None:
+def test_a_job_restarts_after_its_lease_ends(etcd: Client, agent: Agents) -> None:
     job = agent()
     state, _ = job.set_state(b"first", None)
     assert state is not None

@@ -66,7 +66,7 @@ def worker(shell: Shell, export: Callable[[str], object]) -> Iterator[subprocess
         yield process
 
 
-def test_a_task_runs_once_at_a_time_and_to_its_end(
+def test_a_task_runs_to_completion_on_one_worker_at_a_time(
     shell: Shell, etcd: Client, worker: subprocess.Popen[bytes], export: Callable[[str], object]
 ) -> None:
     export("ann")

@@ -61,7 +61,7 @@ def test_compose_accepts_the_file(tmp_path: Path) -> None:
     assert "readonly" in read.stderr
 
 
-def test_the_manifests_fit_the_schemas() -> None:
+def test_the_manifests_match_the_schemas() -> None:
     schemas = pytest.importorskip("kubernetes_validate")
     assert MANIFESTS.keys() == {"Deployment", "Service", "StatefulSet"}
     for manifest in MANIFESTS.values():
@@ -71,7 +71,7 @@ def test_the_manifests_fit_the_schemas() -> None:
         schemas.validate(json.loads(misspelt), "1.37", strict=True)
 
 
-def test_the_manifests_fit_each_other() -> None:
+def test_the_manifests_are_consistent() -> None:
     """What no schema knows, and the run below takes for granted."""
     service, members = MANIFESTS["Service"], MANIFESTS["StatefulSet"]["spec"]
     assert members["serviceName"] == service["metadata"]["name"]

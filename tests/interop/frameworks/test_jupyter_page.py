@@ -110,7 +110,7 @@ def notebook(shell: Shell) -> Iterator[Notebook]:
         reserved.release()
 
 
-def test_the_cells_in_their_order(notebook: Notebook, etcd: Client, shell: Shell) -> None:
+def test_the_cells_run_in_order(notebook: Notebook, etcd: Client, shell: Shell) -> None:
     assert notebook.run(CONNECT) == []
     assert notebook.run(OPEN) == []
     holder = etcd.lock("gpu-0", ttl=10).holder()

@@ -128,7 +128,7 @@ def test_django_with_the_reloader(project: Shell, etcd: Client) -> None:
     project.assert_no_complaints()
 
 
-def test_django_migrates_in_its_turn(project: Shell, etcd: Client) -> None:
+def test_django_migrates_under_a_lock(project: Shell, etcd: Client) -> None:
     with (
         etcd.lock("migrate", ttl=60) as other_machine,
         project.start(DJANGO.command("pinwheel lock")) as migration,

@@ -98,7 +98,7 @@ def test_an_etcd_joins_under_a_bundled_leader(etcd):
         assert_alike(cluster)
 
 
-def test_users_travel_in_snapshots_both_ways(newest):
+def test_users_are_transferred_in_snapshots_both_ways(newest):
     with LocalCluster(*STEADY, *short_log(newest), "--bcrypt-cost=4", binaries=[newest]) as cluster:
         for binary in (None, newest):
             giver = cluster[-1]
@@ -114,7 +114,7 @@ def test_users_travel_in_snapshots_both_ways(newest):
                     assert etcd.auth.roles_of(name) == ()
 
 
-def test_a_cluster_of_3_4_is_refused_before_anything_is_written():
+def test_a_3_4_cluster_is_rejected_before_anything_is_written():
     with LocalCluster(*QUICK, binaries=[release("3.4").etcd]) as cluster:
         with pytest.raises(LocalMemberError, match=r"the cluster has etcd 3\.4.*upgrade all"):
             cluster.add_learner(binary=None)
@@ -123,7 +123,7 @@ def test_a_cluster_of_3_4_is_refused_before_anything_is_written():
             etcd.put("still", "alive")
 
 
-def test_a_founder_of_3_4_that_starts_later_gets_no_entry():
+def test_a_late_initial_member_of_3_4_gets_no_entry():
     cluster = LocalCluster(*QUICK, binaries=[None, None, release("3.4").etcd])
     *bundled, old = cluster
     try:
@@ -183,7 +183,7 @@ def test_300_megabytes_are_converted_both_ways_while_others_are_served(newest):
         {"binaries": [None], "binary": "etcd"},
     ],
 )
-def test_binaries_that_do_not_fit_are_refused(wrong):
+def test_incompatible_binaries_are_rejected(wrong):
     with pytest.raises(LocalMemberError, match="binaries "):
         LocalCluster(**wrong)
 

@@ -71,7 +71,7 @@ def test_leases_are_renewed_through_a_follower_and_expire(etcd):
         assert_alike(cluster)
 
 
-def test_a_follower_passes_on_promotions_and_their_refusals(etcd):
+def test_a_follower_forwards_promotions_and_their_rejections(etcd):
     with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
         with client_of(cluster[0]) as client:
             client.auth.add_user("root", "secret")
@@ -151,7 +151,7 @@ def reads(member, token):
         return client.get("by").text
 
 
-def test_txns_that_etcd_mistakes_do_not_reach_the_log(etcd):
+def test_txns_that_etcd_mishandles_do_not_reach_the_log(etcd):
     with LocalCluster(*STEADY, "--bcrypt-cost=4", binaries=[None, etcd]) as cluster:
         with client_of(cluster[0]) as client:
             revision = [client.put("k", "v") for _ in range(4)][-1].revision
@@ -249,7 +249,7 @@ def test_there_is_no_standby_while_an_etcd_is_a_member(newest):
         assert_alike(cluster)
 
 
-def test_both_kinds_go_back_to_the_former_release(newest):
+def test_both_kinds_downgrade_to_the_previous_release(newest):
     """etcd's program is replaced, the bundled one only restarted."""
     former = release("3.6").etcd
     flags = (*STEADY, "--downgrade-check-time=100ms")

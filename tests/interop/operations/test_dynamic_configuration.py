@@ -55,7 +55,7 @@ def test_the_commands_of_the_page_work(server: LocalMember, direct: Client, tmp_
     ]
 
 
-def test_a_program_may_follow_and_not_publish(own_server: LocalMember) -> None:
+def test_an_application_may_read_settings_without_publishing(own_server: LocalMember) -> None:
     with Client(own_server.endpoint) as admin:
         admin.releases("billing", env="prod").publish({"pool_size": 10})
         auth = admin.auth

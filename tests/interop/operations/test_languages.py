@@ -94,7 +94,7 @@ def assert_it_does_the_steps(
     assert online.lease, "it stays for the minute of its lease"
 
 
-def test_the_page_shows_what_runs() -> None:
+def test_the_pages_examples_run() -> None:
     blocks = re.findall(r"^```(go|java|js|bash)\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
     assert blocks
     assert all(name in PAGE.read_text() for name in FILES.values())

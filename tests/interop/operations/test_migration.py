@@ -40,7 +40,7 @@ def zookeeper() -> Iterator[KazooClient]:
 
 
 @pytest.mark.process
-def test_a_tree_comes_from_zookeeper(
+def test_a_tree_is_imported_from_zookeeper(
     zookeeper: KazooClient, direct: Client, run_example: Callable[..., str]
 ) -> None:
     """Again and again, until the programs have moved."""
@@ -133,7 +133,7 @@ def test_an_export_of_consul_is_read(
     assert read_export(export) == KEYS
 
 
-def test_consul_had_no_keys(read_export: Callable[..., dict[str, bytes]]) -> None:
+def test_an_empty_consul_export_is_handled(read_export: Callable[..., dict[str, bytes]]) -> None:
     assert read_export(b"[]") == {}
 
 
@@ -148,13 +148,15 @@ def test_consul_had_no_keys(read_export: Callable[..., dict[str, bytes]]) -> Non
         b"Error! Failed to export",
     ],
 )
-def test_what_is_no_export(export: bytes, read_export: Callable[..., dict[str, bytes]]) -> None:
+def test_an_invalid_export_is_rejected(
+    export: bytes, read_export: Callable[..., dict[str, bytes]]
+) -> None:
     with pytest.raises((AttributeError, TypeError, ValueError)):
         read_export(export)
 
 
 @pytest.mark.process
-def test_keys_come_from_consul(
+def test_keys_are_imported_from_consul(
     direct: Client, run_example: Callable[..., str], tmp_path: Path
 ) -> None:
     (tmp_path / "consul.json").write_text(TEXT)

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.process
 VALUE = r'{"Op":0,"Addr":"10.0.0.7:80","Metadata":{"weight":1,"metadata":{}}}'
 
 
-def test_a_key_comes_and_goes(run_example: Callable[..., str]) -> None:
+def test_a_key_is_registered_and_expires(run_example: Callable[..., str]) -> None:
     lines = run_example("registry.py").splitlines()
     changes = [line.split(maxsplit=2) for line in lines if "services/web/" in line]
     assert [kind for kind, *_ in changes] == ["put", "put", "delete", "put", "delete"]

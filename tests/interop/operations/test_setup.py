@@ -146,7 +146,7 @@ def fill(etcd: Client) -> None:
         etcd.put("k", b"v" * 1_000_000)
 
 
-def test_one_member_and_the_way_out_when_its_store_is_full(machines: Machines) -> None:
+def test_one_member_recovers_from_a_full_store(machines: Machines) -> None:
     machines.serve({"a": block("--initial-cluster a=http://10.0.0.1:2380 \\")}, **SMALL)
     with Client(machines.on("a", "10.0.0.1:2379")) as etcd:
         with pytest.raises(NoSpace, match="mvcc: database space exceeded"):
@@ -164,7 +164,7 @@ def on_each_machine(typed: str) -> dict[str, str]:
     return commands
 
 
-def test_three_members_and_a_new_one_for_one_that_died(machines: Machines) -> None:
+def test_a_dead_member_of_three_is_replaced(machines: Machines) -> None:
     commands = on_each_machine(block("etcd --name $NAME"))
     # Otherwise a member is refused until the others have been connected for five seconds
     machines.serve(commands, ETCD_STRICT_RECONFIG_CHECK="false")

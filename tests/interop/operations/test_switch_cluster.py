@@ -82,7 +82,7 @@ def read_until_asked(process: subprocess.Popen[str]) -> str:
     return said
 
 
-def test_nothing_is_lost(direct: Client, other: Client) -> None:
+def test_switching_clusters_loses_nothing(direct: Client, other: Client) -> None:
     direct.put(
         "app/registered", "by a program that has to do it again", lease=direct.leases.grant(60)
     )
@@ -106,7 +106,7 @@ def test_nothing_is_lost(direct: Client, other: Client) -> None:
         assert contents(direct) == contents(other)
 
 
-def test_a_writer_that_was_forgotten(direct: Client, other: Client) -> None:
+def test_a_forgotten_writer_is_detected(direct: Client, other: Client) -> None:
     with program(direct, other) as process, writer(direct):
         said, _ = process.communicate("\n\n", timeout=60)
     assert "was written too late" in said

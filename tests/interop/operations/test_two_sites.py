@@ -11,7 +11,7 @@ pytestmark = pytest.mark.process
 
 
 @pytest.mark.parametrize("server_kind", ["bundled"])  # it starts its own
-def test_the_programs_move_to_the_copy_and_back(run_example: Callable[..., str]) -> None:
+def test_applications_fail_over_to_the_copy_and_back(run_example: Callable[..., str]) -> None:
     said = run_example(Path("two_sites.py"))
     first, complete, *others = said.splitlines()
     assert first == "the second site has blue"

@@ -56,7 +56,7 @@ def printed(python: Path | str, program: str) -> str:
     return run.stdout
 
 
-def test_a_program_prints_the_same() -> None:
+def test_a_program_prints_the_expected_output() -> None:
     program = TOUR.read_text().replace("import etcd3\n", "from etcd_pinwheel.compat import etcd3\n")
     assert printed(sys.executable, program).splitlines() == PRINTED.read_text().splitlines()
 
@@ -66,7 +66,7 @@ def original_python(_directory):
     return interpreter(ORIGINAL)
 
 
-def test_that_is_what_python_etcd3_prints(original_python) -> None:
+def test_python_etcd3_prints_the_expected_output(original_python) -> None:
     assert printed(original_python, TOUR.read_text()) == PRINTED.read_text()
 
 

@@ -122,7 +122,7 @@ def run_suite(tests: Path, binary: Path | None, folder: Path) -> str:
 
 @pytest.mark.process
 @pytest.mark.timeout(600)
-def test_their_tests_pass(etcd3_sources, tmp_path: Path) -> None:
+def test_python_etcd3s_test_suites_pass(etcd3_sources, tmp_path: Path) -> None:
     """All four runs are one test: they sleep most of the time, and would each hold a worker."""
     with ThreadPoolExecutor(4) as pool:
         runs = {}
@@ -170,7 +170,7 @@ def takes(function: Callable[..., object], theirs: ast.arguments) -> bool:
 
 
 @pytest.mark.parametrize("requirement", SOURCES)
-def test_every_public_name_is_there_with_its_arguments(requirement: str, etcd3_sources) -> None:
+def test_every_public_name_exists_with_its_arguments(requirement: str, etcd3_sources) -> None:
     modules = sorted((etcd3_sources[requirement] / "etcd3").glob("[a-z]*.py"))
     assert len(modules) == 9
     found = set()

@@ -17,7 +17,7 @@ def page_tools(directory):
     return with_packages(directory, "typescript@5.9.3", "prettier@3.10.3")
 
 
-def test_typescript_accepts_it(page_tools):
+def test_the_page_code_type_checks(page_tools):
     """It finds names that do not exist, and arguments that make no sense."""
     compiler = page_tools / "typescript" / "bin" / "tsc"
     command = ["node", compiler, "--project", HERE / "tsconfig.json"]
@@ -26,7 +26,7 @@ def test_typescript_accepts_it(page_tools):
     assert [line for line in errors if "console/page/vendor/" not in line] == []
 
 
-def test_all_of_it_has_one_format(page_tools):
+def test_the_page_code_is_formatted(page_tools):
     """``npx prettier`` with the same arguments, and ``--write``, formats it."""
     prettier = page_tools / "prettier" / "bin" / "prettier.cjs"
     pages = ["console/page/**/*.{js,css}", "!console/page/vendor/**"]

@@ -43,7 +43,7 @@ def is_valid(text: str) -> bool:
     )
 
 
-def test_commands_work_as_they_stand() -> None:
+def test_documented_install_commands_are_valid() -> None:
     texts = {str(path.relative_to(ROOT)): path.read_text("utf-8") for path in (*PAGES, *SOURCES)}
     invalid = [name for name, text in texts.items() if not is_valid(text)]
     assert not invalid, f"write pip install './etcd-pinwheel[extra]' in {invalid}"

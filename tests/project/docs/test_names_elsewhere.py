@@ -57,7 +57,7 @@ def test_the_page_has_all_clients() -> None:
 
 @pytest.mark.process
 @pytest.mark.filterwarnings("ignore:.* was never opened")
-def test_our_names_run(tmp_path: Path) -> None:
+def test_this_clients_listed_names_run(tmp_path: Path) -> None:
     with LocalMember() as member, Client(member.endpoint) as etcd, etcd.lease(60) as lease:
         names: dict[str, object] = {"etcd": etcd}
         names |= {"key": "a/1", "end": "b", "prefix": "a/", "value": "v", "name": "name"}
@@ -77,6 +77,6 @@ def other_clients_python(_directory):
 
 @pytest.mark.process
 @pytest.mark.slow
-def test_their_names_exist(other_clients_python) -> None:
+def test_other_clients_listed_names_exist(other_clients_python) -> None:
     for name, made in CLIENTS.items():
         subprocess.run([other_clients_python, "-c", FIND, made, *columns()[name]], check=True)

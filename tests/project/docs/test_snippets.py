@@ -151,7 +151,7 @@ def test_a_false_claim_is_found() -> None:
         exec(with_claims("1 + 1  # -> 3", ""))
 
 
-def test_claims_are_made() -> None:
+def test_the_pages_contain_checked_results() -> None:
     """Pages whose claims are not recognised any more would pass unnoticed."""
     claims = Counter[str]()
     for page, text in PAGES.items():

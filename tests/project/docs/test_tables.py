@@ -90,7 +90,7 @@ WORDS = {
 }
 
 
-def test_verdicts() -> None:
+def test_the_retry_decision_table_is_current() -> None:
     expected = [
         [f"`{cause.name.lower()}`", WORDS[repeatable], WORDS[other]]
         for cause, (repeatable, other) in HEALTH_AWARE_TABLE.rows.items()
@@ -131,7 +131,7 @@ SHORT = {
 }
 
 
-def test_verdicts_of_the_policies() -> None:
+def test_the_policy_decision_table_is_current() -> None:
     tables = (PINNED_MULTI_TABLE, PINNED_SINGLE_TABLE, ROUND_ROBIN_TABLE, HEALTH_AWARE_TABLE)
 
     def cell(row: tuple[RetryDecision, RetryDecision]) -> str:
@@ -249,7 +249,7 @@ def test_metrics() -> None:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_links_lead_somewhere(page: Path) -> None:
+def test_links_resolve(page: Path) -> None:
     text = re.sub(r"^```.*?^```$", "", page.read_text(), flags=re.M | re.S)
     for target in re.findall(r"\]\(([^)\s]+)\)", text):
         if target.startswith(("http:", "https:")):

@@ -55,7 +55,7 @@ def change_users(endpoints: list[str], enough: threading.Event, done: list[str])
 
 
 @pytest.mark.parametrize("inject", [kill_the_leader, isolate_the_leader])
-def test_histories_under_changes_of_users(
+def test_histories_stay_consistent_while_users_change(
     inject: Callable[[Secured, Callable[[float], object]], None],
 ) -> None:
     seed = random.randrange(2**32)

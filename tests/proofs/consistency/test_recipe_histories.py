@@ -148,7 +148,7 @@ def count_watchers(cluster: LocalCluster) -> int:
 
 
 @each_seed
-def test_a_lock_is_held_by_one(cluster: LocalCluster, etcd: Client, seed: int) -> None:
+def test_a_lock_has_one_holder(cluster: LocalCluster, etcd: Client, seed: int) -> None:
     rng = random.Random(seed)
     with Workers("lock", cluster, 4) as workers, etcd.watch("history") as watch:
         faults(cluster, seed, more=lambda: workers.kill_one(rng))
@@ -222,7 +222,9 @@ def test_transfers_keep_the_sum(cluster: LocalCluster, etcd: Client, seed: int) 
 
 
 @each_seed
-def test_a_mirror_tells_every_step_in_order(cluster: LocalCluster, etcd: Client, seed: int) -> None:
+def test_a_watch_cache_reports_every_change_in_order(
+    cluster: LocalCluster, etcd: Client, seed: int
+) -> None:
     numbers = iter(range(10**9))
     lock = threading.Lock()
 
@@ -249,7 +251,9 @@ def test_a_mirror_tells_every_step_in_order(cluster: LocalCluster, etcd: Client,
 
 
 @each_seed
-def test_a_barrier_opens_once_for_all(cluster: LocalCluster, etcd: Client, seed: int) -> None:
+def test_a_barrier_releases_all_waiters_at_once(
+    cluster: LocalCluster, etcd: Client, seed: int
+) -> None:
     barrier, passed = etcd.barrier("b"), []
     barrier.hold()
     threads = [

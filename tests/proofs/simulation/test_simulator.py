@@ -52,7 +52,7 @@ def test_every_fault_has_a_method() -> None:
         assert callable(getattr(Nemesis, name))
 
 
-def test_events_happen_in_order_of_time_and_planning() -> None:
+def test_events_run_in_order_of_time_and_scheduling() -> None:
     clock, happened = Clock(), []
     clock.after(2.0, happened.append, "later")
     clock.after(1.0, happened.append, "first")
@@ -110,7 +110,7 @@ def test_a_backend_loses_only_uncommitted_writes() -> None:
     assert backend.range(Bucket.META, b"") == [(b"kept", b"2"), (b"new", b"1")]
 
 
-def test_links_are_cut_one_way_or_both_and_proposals_not_duplicated() -> None:
+def test_links_are_partitioned_one_way_or_both_and_proposals_are_not_duplicated() -> None:
     clock, arrived = Clock(), []
     network = Network(clock, Random(1))
     network.message_faults.duplicate = 1.0

@@ -101,7 +101,7 @@ def test_a_thousand_changes_of_endpoints_leave_nothing_behind(policy: str) -> No
         ("health_aware", [150, 150, 150], [250, 250, 250]),
     ],
 )
-def test_the_share_of_each_endpoint(policy: str, least: list[int], most: list[int]) -> None:
+def test_each_endpoint_gets_its_share(policy: str, least: list[int], most: list[int]) -> None:
     """Equal shares, except for the pinned policies."""
     for seed in range(5):
         driver = settled(policy, A, B, C, seed=seed)
@@ -151,7 +151,7 @@ def call(driver: Driver, works: set[str], cause: Cause) -> str:
         ("health_aware", range(1, 10)),  # one or two for each member
     ],
 )
-def test_how_many_calls_fail_if_one_of_three_members_works(
+def test_few_calls_fail_if_one_of_three_members_works(
     policy: str, failed: range, cause: Cause
 ) -> None:
     """The generations differ in what a failure changes."""
@@ -167,7 +167,7 @@ def test_how_many_calls_fail_if_one_of_three_members_works(
 
 
 @pytest.mark.parametrize("policy", POLICIES)
-def test_refused_and_canceled_calls_change_nothing(policy: str) -> None:
+def test_rejected_and_canceled_calls_change_nothing(policy: str) -> None:
     shares = []
     for failure in (None, Failure.REFUSED, Failure.CANCELLED):
         driver = settled(policy, A, B, C)

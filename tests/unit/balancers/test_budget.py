@@ -15,7 +15,7 @@ FIVE = tuple(f"http://m{number}:2379" for number in range(5))
 NO_RESPONSE = Health(serving=False, reason="Deadline Exceeded", answered=False)
 
 
-def test_missing_answers_drain_the_budget_and_answers_fill_it() -> None:
+def test_missing_responses_drain_the_budget_and_responses_refill_it() -> None:
     budget = Budget()
     lasted = 0
     while not budget.exhausted:
@@ -56,7 +56,7 @@ def overload(harness: Any, seconds: float) -> int:
     return asked
 
 
-def test_if_no_member_answers_almost_no_probes_are_sent(make_harness: Callable[..., Any]) -> None:
+def test_almost_no_probes_are_sent_if_no_member_responds(make_harness: Callable[..., Any]) -> None:
     """When each late call caused a probe, 20,000 clients kept five members down forever."""
     for seed in range(5):
         harness = make_harness(*FIVE, options=HealthAwareOptions(), seed=seed)
@@ -87,7 +87,7 @@ def test_a_late_member_is_not_suspected_if_others_are_late_too(
     assert harness.reason(a).startswith("silent") is found
 
 
-def test_a_routine_probe_is_postponed_once_while_answers_are_slow(
+def test_a_routine_probe_is_postponed_once_while_responses_are_slow(
     make_harness: Callable[..., Any],
 ) -> None:
     first_asked = []

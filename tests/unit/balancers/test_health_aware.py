@@ -48,7 +48,7 @@ def test_all_endpoints_are_connected_and_probed_later(make_harness: MakeHarness)
     assert {A, B} == set(harness.probed)
 
 
-def test_endpoints_come_and_go(harness: Any) -> None:
+def test_endpoints_are_added_and_removed(harness: Any) -> None:
     harness.executed.clear()
     harness.send(EndpointsChanged((B, "http://d:2379")))
     connected = [Connect(B), Connect("http://d:2379")]
@@ -62,7 +62,7 @@ def test_endpoints_come_and_go(harness: Any) -> None:
 
 
 @pytest.mark.parametrize("endpoints", [(A, B), (A, B, C)])
-def test_members_that_differ_little_share_evenly(
+def test_members_with_similar_latency_share_evenly(
     make_harness: MakeHarness, endpoints: tuple[str, ...]
 ) -> None:
     harness = make_harness(*endpoints)
@@ -139,20 +139,20 @@ def test_only_consecutive_failures_count(harness: Any) -> None:
 
 
 @pytest.mark.parametrize("failure", [Failure.REFUSED, Failure.CANCELLED])
-def test_refused_and_canceled_calls_are_no_failures(harness: Any, failure: Failure) -> None:
+def test_rejected_and_canceled_calls_are_not_failures(harness: Any, failure: Failure) -> None:
     for _ in range(20):
         harness.fail_at(A, failure)
     assert harness.reason(A) == ""
 
 
-def test_a_short_deadline_is_no_failure(harness: Any) -> None:
+def test_a_short_deadline_is_not_a_failure(harness: Any) -> None:
     """clientv3 on grpc 1.7 switched on any exceeded deadline, however short."""
     for _ in range(50):
         harness.fail_at(A, Failure.TIMED_OUT, seconds=0.02)
     assert harness.reason(A) == ""
 
 
-def test_serializable_answers_do_not_clear_failures(harness: Any) -> None:
+def test_serializable_responses_do_not_clear_failures(harness: Any) -> None:
     """A member that is partitioned serves only these calls."""
     harness.fail_at(A, Failure.TIMED_OUT)
     assert harness.call(need=Consistency.ANY_MEMBER, tried=[B, C]) == A
@@ -160,9 +160,7 @@ def test_serializable_answers_do_not_clear_failures(harness: Any) -> None:
     assert harness.reason(A).startswith("2 calls")
 
 
-def test_failures_remove_only_a_part_of_the_members(
-    make_harness: MakeHarness, harness: Any
-) -> None:
+def test_failures_eject_only_some_of_the_members(make_harness: MakeHarness, harness: Any) -> None:
     for endpoint in (A, A, B, B, C, C):
         harness.fail_at(endpoint, Failure.TIMED_OUT)
     assert [bool(harness.reason(each)) for each in (A, B, C)] == [True, False, False]
@@ -172,7 +170,7 @@ def test_failures_remove_only_a_part_of_the_members(
     assert alone.reason(A) == ""
 
 
-def test_a_failover_removes_a_member_until_a_probe_succeeds(harness: Any) -> None:
+def test_a_failover_ejects_a_member_until_a_probe_succeeds(harness: Any) -> None:
     harness.send(FailedOver(A, Failure.UNAVAILABLE))
     assert A not in harness.shares(50)
     assert harness.probes() == [Probe(A, 1.0, linearizable=True)]
@@ -183,7 +181,7 @@ def test_a_failover_removes_a_member_until_a_probe_succeeds(harness: Any) -> Non
 # Silent members: hung or behind a black hole
 
 
-def test_a_silent_member_is_removed_and_probed(harness: Any) -> None:
+def test_a_silent_member_is_ejected_and_probed(harness: Any) -> None:
     harness.hang(A, 2)
     for _ in range(40):
         harness.call(seconds=0.01)
@@ -214,7 +212,7 @@ def test_few_calls_are_lost_on_a_member_that_hangs(make_harness: MakeHarness) ->
         assert lost <= 15, f"seed {seed}"
 
 
-def test_no_member_is_silent_if_none_answers(harness: Any) -> None:
+def test_no_member_counts_as_silent_if_none_responds(harness: Any) -> None:
     """An election, a stalled event loop, a sleeping laptop: the members are not to blame."""
     for endpoint in (A, B, C):
         harness.hang(endpoint, 2)

@@ -51,7 +51,7 @@ CORRUPT = Health(serving=True, corrupt=True)
         (Health(serving=True, corrupt=True, has_leader=False), "corrupt", False),
     ],
 )
-def test_unhealthy_members_leave_until_a_probe_succeeds(
+def test_unhealthy_members_are_ejected_until_a_probe_succeeds(
     harness: Any, health: Health, reason: str, serves_any: bool
 ) -> None:
     harness.health[A] = health
@@ -64,7 +64,7 @@ def test_unhealthy_members_leave_until_a_probe_succeeds(
     assert A in harness.shares(60)
 
 
-def test_a_removed_member_is_probed_soon_then_less_often(harness: Any) -> None:
+def test_an_ejected_member_is_probed_with_backoff(harness: Any) -> None:
     harness.health[A] = NO_RESPONSE
     harness.send(FailedOver(A, Failure.BROKEN))
     harness.run(1.0)
@@ -74,7 +74,7 @@ def test_a_removed_member_is_probed_soon_then_less_often(harness: Any) -> None:
     assert 10 <= harness.probed.count(A) <= 20, "every 5 s"
 
 
-def test_a_removed_member_is_probed_as_often_as_it_would_get_calls(
+def test_an_ejected_member_is_probed_as_often_as_it_would_get_calls(
     make_harness: MakeHarness,
 ) -> None:
     """A busy client finds out soon that it is back; an idle one sends fewer probes."""
@@ -143,7 +143,7 @@ def test_a_disk_that_hangs_for_writes_is_found_although_probes_succeed(harness: 
     assert harness.reason(A).startswith("2 calls in a row")
 
 
-def test_a_member_that_lags_leaves(harness: Any) -> None:
+def test_a_lagging_member_is_ejected(harness: Any) -> None:
     def all_have(indexes: dict[str, int]) -> None:
         for endpoint, index in indexes.items():
             harness.health[endpoint] = Health(serving=True, raft_term=2, applied_index=index)
@@ -222,7 +222,7 @@ def test_a_reconnected_member_serves_at_once_without_a_probe(make_harness: MakeH
     assert 80 < harness.shares(300)[A] < 120, "an equal share after slow_start"
 
 
-def test_a_reconnected_member_gets_one_call_until_it_answers(
+def test_a_reconnected_member_gets_one_call_until_it_responds(
     make_harness: MakeHarness,
 ) -> None:
     harness = make_harness(A, B, C, options=HealthAwareOptions(slow_start=2.0))
@@ -234,7 +234,7 @@ def test_a_reconnected_member_gets_one_call_until_it_answers(
 
 
 @pytest.mark.scaled
-def test_calls_find_soon_that_a_member_has_recovered(make_harness: MakeHarness) -> None:
+def test_calls_detect_a_recovered_member_quickly(make_harness: MakeHarness) -> None:
     for seed in range(scaled(2, 10)):
         harness = make_harness(A, B, C, seed=seed, options=HealthAwareOptions())
         harness.health[A] = NO_LEADER
@@ -281,7 +281,7 @@ def test_a_pending_probe_of_an_earlier_connection_causes_no_busy_loop(harness: A
     assert harness.wake_at > harness.now
 
 
-def test_an_answered_call_brings_a_member_back(harness: Any) -> None:
+def test_a_successful_call_readmits_a_member(harness: Any) -> None:
     """After an outage of all members, the first response ends it without delay."""
     for endpoint in (A, B, C):
         harness.health[endpoint] = NO_RESPONSE
@@ -294,7 +294,7 @@ def test_an_answered_call_brings_a_member_back(harness: Any) -> None:
     assert not any(harness.reason(each) for each in picked)
 
 
-def test_a_later_answer_outweighs_a_lost_probe(harness: Any) -> None:
+def test_a_later_response_outweighs_a_lost_probe(harness: Any) -> None:
     harness.fail_at(A, Failure.UNAVAILABLE)
     assert [probe.endpoint for probe in harness.probes()] == [A]
     harness.now += 0.5

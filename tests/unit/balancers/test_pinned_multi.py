@@ -72,7 +72,7 @@ def test_without_a_connection_there_is_no_address() -> None:
     assert not any(status.eligible for status in balancer.standings(0.0).values())
 
 
-def test_the_first_to_connect_is_the_pin_and_later_ones_are_only_recorded() -> None:
+def test_the_first_to_connect_is_pinned_and_later_ones_are_only_recorded() -> None:
     balancer = over(B, A, C)
     assert {pick(balancer) for _ in range(20)} == {B}
     standings = balancer.standings(0.0)
@@ -178,7 +178,7 @@ MOVING = (Failure.NOT_SENT, Failure.BROKEN, Failure.TIMED_OUT, Failure.UNAVAILAB
 
 
 @pytest.mark.parametrize("failure", MOVING)
-def test_switch_an_error_pins_a_random_other_endpoint(failure: Failure) -> None:
+def test_with_switch_an_error_pins_a_random_other_endpoint(failure: Failure) -> None:
     successors: Counter[str | None] = Counter()
     for seed in range(50):
         balancer = over(A, B, C, seed=seed, on_error="switch")
@@ -188,13 +188,13 @@ def test_switch_an_error_pins_a_random_other_endpoint(failure: Failure) -> None:
 
 
 @pytest.mark.parametrize("failure", [None, *sorted(set(Failure) - set(MOVING), key=str)])
-def test_switch_a_refusal_is_not_the_endpoints_fault(failure: Failure | None) -> None:
+def test_with_switch_a_rejection_does_not_move_the_pin(failure: Failure | None) -> None:
     balancer = over(A, B, C, on_error="switch")
     balancer.done(A, failure, 1.0, 0.0)
     assert pick(balancer) == A
 
 
-def test_switch_many_errors_of_one_pin_switch_once() -> None:
+def test_with_switch_many_errors_of_one_pin_switch_once() -> None:
     balancer = over(A, B, C, on_error="switch")
     balancer.done(A, Failure.BROKEN, 1.0, 0.0)
     successor = pick(balancer)
@@ -203,12 +203,12 @@ def test_switch_many_errors_of_one_pin_switch_once() -> None:
         assert pick(balancer) == successor
 
 
-def test_switch_the_only_connected_endpoint_stays_the_pin() -> None:
+def test_with_switch_the_only_connected_endpoint_stays_pinned() -> None:
     balancer = over(A, on_error="switch")
     balancer.done(A, Failure.TIMED_OUT, 1.0, 0.0)
     assert pick(balancer) == A
 
 
-def test_a_bad_option() -> None:
+def test_an_invalid_option_is_rejected() -> None:
     with pytest.raises(ValueError, match="on_error must be one of 'stay', 'switch'; got 'move'"):
         PinnedMulti(Random(0), on_error="move")

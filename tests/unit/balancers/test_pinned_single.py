@@ -477,6 +477,6 @@ def test_an_earlier_health_check_does_not_count() -> None:
     ("value", "error"),
     [(-1, ValueError), (float("inf"), ValueError), ("5", TypeError), (True, TypeError)],
 )
-def test_a_bad_option(value: object, error: type[Exception]) -> None:
+def test_an_invalid_option_is_rejected(value: object, error: type[Exception]) -> None:
     with pytest.raises(error, match="dial_timeout_seconds"):
         PinnedSingle(dial_timeout_seconds=value)

@@ -79,7 +79,7 @@ def test_a_disconnected_endpoint_drops_out_and_comes_back() -> None:
     assert set(picks(balancer, 6)) == {A, B, C}
 
 
-def test_nothing_but_the_connection_counts() -> None:
+def test_only_connectivity_counts() -> None:
     """A known weakness: a member that fails every call still gets its share."""
     balancer = over(A, B)
     for _ in range(50):
@@ -89,7 +89,7 @@ def test_nothing_but_the_connection_counts() -> None:
     assert Counter(picks(balancer, 10)) == {A: 5, B: 5}
 
 
-def test_need_and_tried_endpoints_do_not_matter() -> None:
+def test_consistency_and_tried_endpoints_do_not_matter() -> None:
     balancer = over(A, B, C)
     turns = [
         balancer.pick(need, 0.0, [A, B, C][:tried]) for need in Consistency for tried in range(3)

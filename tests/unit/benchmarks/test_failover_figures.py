@@ -67,7 +67,7 @@ def test_percentiles_are_values_that_occurred() -> None:
     assert percentile_ms([], 99) is None
 
 
-def test_the_audit_finds_what_was_lost_doubled_and_missed() -> None:
+def test_the_audit_finds_lost_duplicated_and_missed_writes() -> None:
     calls = [
         put(0, 0.0),
         put(1, 0.1),
@@ -91,7 +91,7 @@ def test_events_are_compared_with_the_store() -> None:
     assert found.wrong == 3
 
 
-def test_members_are_counted_by_the_calls_they_answered() -> None:
+def test_members_are_counted_by_the_calls_they_served() -> None:
     calls = [put(0, 1.0, member="a"), put(1, 6.0, member="b"), put(2, 6.0, error="x", member="a")]
     run = outcome(calls)
     assert [responses_by_member(run, phase) for phase in PHASES] == [{"a": 1}, {"b": 1}, {}]
@@ -105,7 +105,7 @@ def test_a_request_in_flight_at_the_fault_is_not_part_of_the_baseline() -> None:
     assert measures.SERVED_BY_FAULTED.of(run) == 1
 
 
-def test_a_recording_survives_its_file(tmp_path: Path) -> None:
+def test_a_recording_round_trips_through_its_file(tmp_path: Path) -> None:
     recording = Recording(
         [put(0, 0.0), put(1, 0.1, error="TimedOut")],
         12.5,
@@ -125,7 +125,7 @@ def test_a_recording_survives_its_file(tmp_path: Path) -> None:
     assert Recording.load(tmp_path / "recording.json") == recording
 
 
-def test_members_are_called_by_their_names() -> None:
+def test_members_are_labeled_with_their_names() -> None:
     recording = Recording(
         [put(0, 0.0, member="cafe")],
         sockets=[Sample(0.0, {"127.0.0.1:1": 1})],
@@ -212,11 +212,13 @@ SWITCH = [
         ),
     ],
 )
-def test_what_is_measured(measure: Measure, run: Outcome, value: float | None) -> None:
+def test_each_measure_is_computed_from_a_run(
+    measure: Measure, run: Outcome, value: float | None
+) -> None:
     assert measure.of(run) == (None if value is None else pytest.approx(value))
 
 
-def test_load_is_even_if_all_members_answer_as_many_calls() -> None:
+def test_load_is_even_if_all_members_serve_as_many_calls() -> None:
     calls = [put(number, 0.5, member=f"m{number % 3 + 1}") for number in range(30)]
     assert measures.IMBALANCE.of(outcome(calls)) == 1.0
     more = [put(number, 0.5, member="m2") for number in range(10)]

@@ -43,7 +43,7 @@ def test_a_variable_chooses_the_release(
 
 
 @pytest.mark.parametrize("name", ["3.6", "3.5.10", "latest"])
-def test_a_release_that_is_not_here(name: str) -> None:
+def test_a_missing_release_is_reported(name: str) -> None:
     with pytest.raises(LookupError, match=f"etcd {name} is not installed"):
         release(name)
 

@@ -27,7 +27,7 @@ def test_durations(text, seconds):
 
 
 @pytest.mark.parametrize("text", ["5", "s", "5 s", "-5s", "5x", ""])
-def test_what_is_no_duration(text):
+def test_an_invalid_duration_is_rejected(text):
     with pytest.raises(click.BadParameter, match="1m30s"):
         DURATION.convert(text, None, None)
 
@@ -49,7 +49,7 @@ OPTIONS = [
         ("--prefix=0 --prefix", "--prefix", []),
     ],
 )
-def test_flags_in_the_spelling_of_go(words, written, denied):
+def test_flags_accept_go_syntax(words, written, denied):
     assert to_click_syntax(words.split(), OPTIONS) == (written.split(), denied)
 
 
@@ -74,7 +74,7 @@ def test_any_flag_value_is_converted_or_rejected(text):
             assert 0 <= parse(text) < 2**64
 
 
-def test_flags_after_a_command_are_its_own():
+def test_flags_after_a_child_command_belong_to_it():
     words = ["--write-out", "get", "--prefix=0", "serve", "--prefix=0"]
     written = ["--write-out", "get", "serve", "--prefix=0"]
     assert to_click_syntax(words, OPTIONS, stops_at_command=True) == (written, ["prefix"])
@@ -92,7 +92,7 @@ def test_a_flag_is_true_or_false():
         (FILES, [Endpoint("a:1", TLS), Endpoint("http://b:1"), Endpoint("https://c:1", TLS)]),
     ],
 )
-def test_the_scheme_of_an_endpoint_decides_about_tls(flags, endpoints):
+def test_an_endpoints_scheme_selects_tls(flags, endpoints):
     given = {"endpoints": "a:1, http://b:1,https://c:1,a:1,", **flags}
     assert settings_of(given) == {"endpoints": endpoints}
 
@@ -106,18 +106,18 @@ def test_the_scheme_of_an_endpoint_decides_about_tls(flags, endpoints):
         ({"insecure_skip_tls_verify": True}, True),
     ],
 )
-def test_a_flag_asks_for_tls_wherever_the_addresses_are_from(flags, is_secured):
+def test_a_tls_flag_applies_to_endpoints_from_any_source(flags, is_secured):
     assert with_tls(Config(), flags).endpoints[0].secure is is_secured
     written = Config.from_environment({"ETCD_PINWHEEL_ENDPOINTS": "a:1,http://b:1,https://c:1"})
     found = [each.secure for each in with_tls(written, flags).endpoints]
     assert found == [is_secured, False, True]
 
 
-def test_certificates_for_endpoints_from_elsewhere():
+def test_certificate_flags_apply_to_endpoints_from_other_sources():
     assert settings_of(FILES) == {"ca": "ca.pem", "cert": "c.pem", "key": "c.key"}
 
 
-def test_addresses_from_dns_may_have_to_be_secure():
+def test_discovered_endpoints_may_require_tls():
     found = Config(discovery_srv="example.com", srv_resolver=lambda name: [SrvRecord(name, 2379)])
     resolve = with_secure_discovery(found).srv_resolver
     assert [*resolve("_etcd-client._tcp.example.com")] == []
@@ -127,7 +127,7 @@ def test_addresses_from_dns_may_have_to_be_secure():
 
 
 @pytest.mark.parametrize(("seconds", "used"), [(2.0, 10.0), (30.0, 30.0), (0.0, None)])
-def test_pings_are_as_rare_as_those_of_grpc(seconds, used):
+def test_the_ping_interval_has_grpcs_minimum(seconds, used):
     assert settings_of({"keepalive_time": seconds}) == {"keepalive_time": used}
 
 
@@ -149,7 +149,7 @@ def test_endpoints_may_be_given_one_by_one(pinwheel, etcd_member):
         ("get --discovery-srv=a", {"discovery_srv", "auth_jwt_token", "password"}),
     ],
 )
-def test_a_typed_flag_comes_before_the_variable_of_another_one(words, left, monkeypatch):
+def test_an_explicit_flag_overrides_a_conflicting_variable(words, left, monkeypatch):
     for name in ("AUTH_JWT_TOKEN", "ENDPOINTS", "PASSWORD"):
         monkeypatch.setenv(f"ETCDCTL_{name}", "from a variable")
     found = {}

@@ -64,7 +64,7 @@ def test_a_script_for_powershell(capfd):
         ("pinwheel watch a -- s", {""}),  # nothing, and no error
     ],
 )
-def test_what_is_completed(words, expected, monkeypatch, capfd):
+def test_commands_and_flags_are_completed(words, expected, monkeypatch, capfd):
     """As the script for bash asks for it."""
     monkeypatch.setenv("_PINWHEEL_COMPLETE", "bash_complete")
     monkeypatch.setenv("COMP_WORDS", words)
@@ -110,7 +110,7 @@ def test_tables_on_a_terminal(columns, decorate, is_turned, monkeypatch):
 
 
 @pytest.mark.parametrize("name", ["pinwheel", "etcdctl"])
-def test_no_colours_under_the_name_of_etcdctl(name, pinwheel, monkeypatch):
+def test_no_colors_under_the_name_etcdctl(name, pinwheel, monkeypatch):
     """Scripts read the keys, e.g. through ``kubectl exec -it``."""
     pinwheel("put", "a", "1")
     shown = io.BytesIO()
@@ -120,7 +120,7 @@ def test_no_colours_under_the_name_of_etcdctl(name, pinwheel, monkeypatch):
     assert shown.getvalue() == {"pinwheel": b"\x1b[36ma\x1b[0m\n1\n", "etcdctl": b"a\n1\n"}[name]
 
 
-def test_an_empty_input_is_no_value(pinwheel, monkeypatch):
+def test_empty_input_is_not_a_value(pinwheel, monkeypatch):
     """A job without an input must not empty the key."""
     pinwheel("put", "a", "1")
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO()))
@@ -145,12 +145,12 @@ def test_the_key_to_watch_may_be_a_variable(pinwheel, monkeypatch):
     ("words", "meant"),
     [(["compact"], "compaction"), (["mem", "li"], "member list"), (["role", "gr"], "role grant")],
 )
-def test_the_beginning_of_a_name_is_enough(words, meant, capfd):
+def test_a_unique_command_prefix_is_accepted(words, meant, capfd):
     assert run([*words, "--help"], "pinwheel") == 0
     assert capfd.readouterr().out.startswith(f"Usage: pinwheel {meant}")
 
 
-def test_a_beginning_that_two_commands_have(capfd):
+def test_an_ambiguous_command_prefix_is_rejected(capfd):
     assert run(["del", "--help"], "pinwheel") == 0  # not delete or the like
     assert run(["e"], "pinwheel") == 1
     assert "unknown command 'e' for 'pinwheel'" in capfd.readouterr().err
@@ -186,13 +186,13 @@ def test_certificates_that_do_not_exist(pinwheel):
     assert (ended.code, "nothing.pem" in ended.err) == (128, True)
 
 
-def test_the_endpoint_that_does_not_answer():
+def test_an_unresponsive_endpoint_is_named():
     reasons = {"http://a:1": "connecting, no reason known", "http://b:2": "b:2: refused"}
     error = CallError("not sent", code=Code.UNAVAILABLE, rpc="/KV/Range", reasons=reasons)
     assert error_message(error) == "not sent: a:1: connecting, no reason known; b:2: refused"
 
 
-def test_a_password_in_the_open(pinwheel, monkeypatch):
+def test_a_plaintext_password_causes_a_warning(pinwheel, monkeypatch):
     """The warning has no line of code, as it has in programs."""
     monkeypatch.setattr(Endpoint, "in_the_open", True)
     with warnings.catch_warnings():
@@ -202,7 +202,7 @@ def test_a_password_in_the_open(pinwheel, monkeypatch):
     assert told.startswith("Warning: the password is sent in plaintext to http://")
 
 
-def test_a_job_without_standard_streams(monkeypatch):
+def test_commands_run_without_standard_streams(monkeypatch):
     """As after ``<&-`` in a shell."""
     for name in ("stdin", "stdout"):
         monkeypatch.setattr(sys, name, None)

@@ -49,7 +49,7 @@ def test_conditions(line, expected):
         'value("\\q") = "0"',
     ],
 )
-def test_a_condition_that_is_none_is_shown(line):
+def test_an_invalid_condition_is_shown(line):
     with pytest.raises(Failure) as raised:
         condition(line)
     assert raised.value.exit_code == 3
@@ -84,7 +84,7 @@ def test_operations_take_the_flags_of_their_commands():
         "get --help",
     ],
 )
-def test_an_operation_that_is_none_is_shown(line):
+def test_an_invalid_operation_is_shown(line):
     with pytest.raises(Failure) as raised:
         operation(line)
     assert raised.value.exit_code == 3

@@ -63,7 +63,7 @@ def test_a_file_with_a_table_around_the_settings(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["keepalive_time", "sync_interval"])
-def test_what_may_be_off_is_off_in_a_file(tmp_path: Path, name: str) -> None:
+def test_none_disables_an_optional_duration_in_a_file(tmp_path: Path, name: str) -> None:
     path = tmp_path / "etcd.toml"
     path.write_text(f"{name} = 'none'")
     assert getattr(Config.from_toml(path), name) is None
@@ -116,7 +116,7 @@ def test_a_config_object_is_complete(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("api", [Client, AsyncClient])
-def test_clients_take_all_of_them(
+def test_clients_accept_every_source(
     api: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "etcd.toml"
@@ -205,7 +205,7 @@ def test_an_error_names_the_field(settings: dict[str, Any], field: str) -> None:
     assert str(field) in str(caught.value)
 
 
-def test_a_name_and_a_password_from_anywhere(tmp_path: Path) -> None:
+def test_username_and_password_may_come_from_any_source(tmp_path: Path) -> None:
     path = tmp_path / "etcd.toml"
     path.write_text('username = "alice"\npassword = "secret"')
     environ = {"ETCD_PINWHEEL_USERNAME": "alice", "ETCD_PINWHEEL_PASSWORD": "secret"}
@@ -215,7 +215,7 @@ def test_a_name_and_a_password_from_anywhere(tmp_path: Path) -> None:
     assert (mixed.username, mixed.password) == ("bob", "secret")
 
 
-def test_a_ready_token_from_anywhere(tmp_path: Path) -> None:
+def test_a_preissued_token_may_come_from_any_source(tmp_path: Path) -> None:
     path = tmp_path / "etcd.toml"
     path.write_text('token = "a.b.c"')
     environ = {"ETCD_PINWHEEL_TOKEN": "a.b.c"}
@@ -232,7 +232,7 @@ def test_a_ready_token_from_anywhere(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("api", [Client, AsyncClient])
-def test_nothing_tells_the_ready_token(api: Any) -> None:
+def test_no_output_shows_the_preissued_token(api: Any) -> None:
     client = api(token="se.cr.et")
     for thing in (client, client.config, client._caller.credentials, vars(client._caller)):
         assert "se.cr.et" not in repr(thing)
@@ -242,7 +242,7 @@ def test_nothing_tells_the_ready_token(api: Any) -> None:
 
 
 @pytest.mark.parametrize("api", [Client, AsyncClient])
-def test_objects_of_grpcs_own_are_channel_arguments(api: Any) -> None:
+def test_grpc_objects_are_valid_channel_arguments(api: Any) -> None:
     options = {"grpc.ssl_session_cache": ssl_session_cache_lru(4), "grpc.enable_retries": True}
     client = api("https://127.0.0.1:1", grpc_options=options)
     arguments = client._runtime.endpoint_set.setup(client.config.endpoints[0]).options
@@ -250,7 +250,7 @@ def test_objects_of_grpcs_own_are_channel_arguments(api: Any) -> None:
 
 
 @pytest.mark.parametrize("api", [Client, AsyncClient])
-def test_nothing_tells_the_password(api: Any) -> None:
+def test_no_output_shows_the_password(api: Any) -> None:
     client = api(username="alice", password="secret")
     assert "alice" in repr(client.config)
     for thing in (client, client.config, client._caller.credentials, vars(client._caller)):
@@ -258,7 +258,7 @@ def test_nothing_tells_the_password(api: Any) -> None:
 
 
 @pytest.mark.parametrize("api", [Client, AsyncClient])
-def test_nothing_tells_the_private_key(api: Any, tmp_path: Path) -> None:
+def test_no_output_shows_the_private_key(api: Any, tmp_path: Path) -> None:
     key, cert = sign(tmp_path, "alice").pems
     endpoint = Endpoint("https://a", Tls(cert=cert, key=key))
     client = api([endpoint, "https://b"], cert=cert, key=key)
@@ -275,7 +275,7 @@ def test_nothing_tells_the_private_key(api: Any, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "password", [b"secret", 5252, ["secret"], "secret\udc80"], ids=["bytes", "int", "list", "lone"]
 )
-def test_nor_does_the_error_about_a_bad_one(password: Any) -> None:
+def test_the_error_about_an_invalid_key_does_not_show_it(password: Any) -> None:
     with pytest.raises(ConfigError) as caught:
         Config(username="alice", password=password)
     assert caught.value.field == "password"
@@ -298,7 +298,9 @@ def test_nor_does_the_error_about_a_bad_one(password: Any) -> None:
     ],
 )
 @pytest.mark.parametrize("api", [Client, AsyncClient])
-def test_what_other_clients_call_it(api: Any, given: dict[str, Any], instead: str) -> None:
+def test_setting_names_of_other_clients_get_a_suggestion(
+    api: Any, given: dict[str, Any], instead: str
+) -> None:
     with pytest.raises(ConfigError) as caught:
         api(**given)
     assert caught.value.field == next(iter(given))
@@ -326,7 +328,7 @@ DOCKER_LINK = {
 
 @pytest.mark.parametrize("made", [KUBERNETES, DOCKER_LINK])
 @pytest.mark.parametrize("service", ["", "SERVER_", "TIMEOUT_", "NODE_1_"])
-def test_variables_that_others_make_are_left_alone(made: dict[str, str], service: str) -> None:
+def test_injected_variables_are_ignored(made: dict[str, str], service: str) -> None:
     """Of services and containers called etcd-pinwheel, etcd-pinwheel-server, ..."""
     environ = {f"ETCD_PINWHEEL_{service}{name}": text for name, text in made.items()}
     environ |= {"ETCD_PINWHEEL_VERSION": "0.1.0", "ETCD_PINWHEEL_TIMEOUT": "7"}
@@ -426,7 +428,7 @@ def test_an_empty_file_has_no_settings(tmp_path: Path) -> None:
         ("[service]\ntimeout = 3", "valid settings: endpoints, "),
     ],
 )
-def test_names_that_are_nearly_right(tmp_path: Path, text: str, instead: str) -> None:
+def test_misspelled_names_get_a_suggestion(tmp_path: Path, text: str, instead: str) -> None:
     path = tmp_path / "etcd.toml"
     path.write_text(text)
     with pytest.raises(ConfigError) as caught:
@@ -434,7 +436,7 @@ def test_names_that_are_nearly_right(tmp_path: Path, text: str, instead: str) ->
     assert instead in str(caught.value)
 
 
-def test_files_that_are_not_there_or_not_toml(tmp_path: Path) -> None:
+def test_missing_and_malformed_files_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="cannot be read"):
         Config.from_toml(tmp_path / "missing.toml")
     broken = tmp_path / "broken.toml"

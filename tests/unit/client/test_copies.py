@@ -148,7 +148,7 @@ def test_a_value_equals_its_copy(value: Any, way: Callable[[Any], Any]) -> None:
 
 
 @pytest.mark.parametrize("client_class", [Client, AsyncClient])
-def test_a_transaction_leaves_its_client_behind(
+def test_a_copied_transaction_has_no_client(
     client_class: Callable[[], Client | AsyncClient],
 ) -> None:
     written = client_class().txn().when(version("k") == 0).then(put("k", "v"))
@@ -202,7 +202,7 @@ KINDS = sorted(set(error_classes()), key=lambda kind: kind.__name__)  # alike fo
 
 @each_way
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.__name__)
-def test_an_error_keeps_all_that_it_tells(
+def test_a_copied_error_keeps_its_attributes(
     kind: type[BaseException], way: Callable[[Any], Any]
 ) -> None:
     error = example(kind)
@@ -245,14 +245,14 @@ def chained(*, hidden: bool = False) -> Exception:
             return error
 
 
-def test_causes_go_along_as_far_as_they_can() -> None:
+def test_causes_are_copied_where_possible() -> None:
     found = pickle.loads(pickle.dumps(chained()))
     assert isinstance(found.__context__, LeaseNotFound)
     assert isinstance(found.__context__.__cause__, NotSent)
     assert "Unpicklable: the wire's own words" in str(found.__context__.__cause__.__cause__)
 
 
-def test_what_was_hidden_stays_so() -> None:
+def test_a_suppressed_context_stays_suppressed() -> None:
     found = pickle.loads(pickle.dumps(chained(hidden=True)))
     assert (found.__context__, found.__suppress_context__) == (None, True)
 
@@ -268,7 +268,7 @@ def test_a_copy_has_the_cause_itself_and_a_pickled_error_its_text(cause: Excepti
 
 
 @each_way
-def test_the_errors_below_survive_too(way: Callable[[Any], Any]) -> None:
+def test_internal_errors_can_be_copied_too(way: Callable[[Any], Any]) -> None:
     refused = way(Refused(KEY_NOT_FOUND))
     assert (refused.refusal, str(refused)) == (KEY_NOT_FOUND, KEY_NOT_FOUND.text)
     failed = way(AttemptFailed(Code.UNAVAILABLE, "broken"))

@@ -44,7 +44,7 @@ def test_a_wrong_address_is_refused(wrong: Any) -> None:
         etcd3.client(**wrong)
 
 
-def test_variables_tune_the_client_but_give_it_no_user(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_variables_configure_the_client_but_supply_no_user(monkeypatch: pytest.MonkeyPatch) -> None:
     variables = {"BALANCER": "round_robin", "ENDPOINTS": "other:1", "CA": "ca.pem", "TOKEN": "t"}
     for name, value in variables.items():
         monkeypatch.setenv(f"ETCD_PINWHEEL_{name}", value)
@@ -70,7 +70,7 @@ def test_only_options_that_need_grpcio_are_passed_on() -> None:
     ("timeout", "error", "attempts"),
     [(None, TimedOut, [5, 55]), (9, TimedOut, [5, 4]), (2, TimedOut, [2]), (None, NotSent, [5])],
 )
-def test_only_a_member_that_was_reached_gets_all_the_time(
+def test_only_a_reached_member_gets_the_whole_timeout(
     timeout: Any, error: Any, attempts: Any
 ) -> None:
     made = []

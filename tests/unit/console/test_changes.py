@@ -55,7 +55,7 @@ def test_changes_after_the_selected_revision_are_left_out(bursts):
         (2 * HOUR, 80, HOUR / 2),
     ],
 )
-def test_how_long_the_changes_are_known(noted_seconds, since, span):
+def test_the_known_span_of_changes_is_reported(noted_seconds, since, span):
     """Revisions 20 to 100, the latest, have been timed for ``noted_seconds``."""
     clock = ManualClock(1_000_000.0)
     notes = Notes(clock=clock)

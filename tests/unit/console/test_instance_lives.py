@@ -173,7 +173,7 @@ def test_the_most_recently_removed_come_first():
     assert [each["address"] for each in found["gone"]] == ["c:80", "b:80", "a:80"]
 
 
-def test_columns_tell_groups_apart():
+def test_columns_distinguish_groups():
     labels = [{"pod": str(n), "zone": "ab"[n % 2], "version": "1"} for n in range(40)]
     found = columns(labels)
     assert [(each.name, len(each.choices)) for each in found] == [
@@ -185,13 +185,13 @@ def test_columns_tell_groups_apart():
     assert [each.name for each in four] == ["team", "zone", "version"]
 
 
-def test_a_dot_for_each_instance_but_few_for_many():
+def test_instance_dots_are_capped():
     assert dots(["here", "here", "vanished"]) == [("here", 2), ("vanished", 1)]
     many = dots(["here"] * 999 + ["vanished"])
     assert dict(many) == {"here": 19, "vanished": 1}
 
 
-def test_addresses_are_in_order_whatever_they_are():
+def test_addresses_of_any_form_are_sorted():
     expected = ["[::1]:1", "web-2:1", "web-10:1", "²:1", "10.0.0.9:1", "10.0.0.10:1"]
     assert sorted(expected, key=in_order) == expected
 

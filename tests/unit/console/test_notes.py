@@ -88,7 +88,7 @@ def test_a_delayed_response_is_ignored(clock):
     assert notes.revision_at(clock.now) == 200
 
 
-def test_notes_outlive_the_console(clock, tmp_path):
+def test_notes_survive_a_console_restart(clock, tmp_path):
     notes = noted(clock, (0, 100), (10, 200), folder=tmp_path)
     clock.now += 10
     notes.note_roles({"alder": "leads", "birch": "follows"})

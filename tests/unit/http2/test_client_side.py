@@ -102,7 +102,7 @@ class Pair:
 ANSWERED = [({b":status": b"200"}, False), b"answer", ({b"grpc-status": b"0"}, True)]
 
 
-def test_requests_are_sent_and_answered() -> None:
+def test_requests_get_responses() -> None:
     pair = Pair()
     assert not pair.client.is_ready
     pair.exchange()
@@ -132,7 +132,7 @@ def test_frames_may_be_split_and_joined_anywhere(cuts: list[int], requests: int)
     assert [request.events for request in asked] == [ANSWERED] * requests
 
 
-def test_every_byte_by_itself() -> None:
+def test_frames_may_arrive_byte_by_byte() -> None:
     pair = Pair().exchange()
     for _ in range(2):
         (request,) = pair.start()
@@ -149,7 +149,7 @@ def test_every_byte_by_itself() -> None:
 
 @pytest.mark.parametrize("size", [0, 100, 4095])
 @pytest.mark.parametrize("data", [b"question", bytes(50_000)])
-def test_a_server_with_a_small_table_is_told_that_none_is_used(size: int, data: bytes) -> None:
+def test_no_header_table_is_used_with_a_server_whose_table_is_small(size: int, data: bytes) -> None:
     pair = Pair(HEADER_TABLE_SIZE=size).exchange()
     for request in (*pair.start(2, data), *pair.start(1, data)):
         pair.answer(request.id)
@@ -201,7 +201,7 @@ def test_only_one_ping_is_in_flight():
 
 
 @pytest.mark.parametrize(("size", "can_wait"), [(1_000, True), (60_000, False)])
-def test_the_answer_to_a_ping_can_wait_for_a_call_unless_much_was_sent(
+def test_a_ping_acknowledgment_may_wait_for_a_call_unless_much_was_sent(
     size: int, can_wait: bool
 ) -> None:
     """By the answer's time, a server decides how much data it accepts at once."""
@@ -234,7 +234,7 @@ def test_a_bandwidth_ping_waits_only_during_small_requests(ended_by):
     assert ack not in client.take()
 
 
-def test_a_server_may_give_back_all_of_the_largest_window() -> None:
+def test_a_server_may_restore_the_largest_window_at_once() -> None:
     pair = Pair(INITIAL_WINDOW_SIZE=frames.MAX_WINDOW).exchange()
     (request,) = pair.start()
     pair.client.receive(frames.window_update(request.id, len(request.data)))
@@ -255,7 +255,7 @@ def test_smaller_windows_hold_for_streams_that_are_open() -> None:
     assert small.pending
 
 
-def test_what_is_received_is_credited_padding_and_late_data_too() -> None:
+def test_padding_and_late_data_are_credited_to_the_window() -> None:
     pair = Pair().exchange()
     for number in range(300):
         (request,) = pair.start()
@@ -317,7 +317,7 @@ def test_a_server_may_allow_no_streams_for_a_while() -> None:
     assert pair.opened() == [1]
 
 
-def test_the_connection_is_left_before_stream_ids_run_out() -> None:
+def test_the_connection_is_retired_before_stream_ids_run_out() -> None:
     pair = Pair().exchange()
     pair.client._next_id = frames.MAX_STREAM_ID - 2**20 + 2
     (request,) = pair.start()
@@ -331,7 +331,7 @@ def test_the_connection_is_left_before_stream_ids_run_out() -> None:
 # What became of a request
 
 
-def test_goaway_spares_what_it_covers() -> None:
+def test_goaway_keeps_the_streams_that_it_covers() -> None:
     pair = Pair(MAX_CONCURRENT_STREAMS=3).exchange()
     requests = pair.start(4)
     pair.client.receive(frames.goaway(3, ErrorCode.NO_ERROR, "restarting"))
@@ -369,7 +369,7 @@ def test_only_a_refused_stream_was_not_processed(code: ErrorCodes) -> None:
     assert request.failure.code == code
 
 
-def test_a_lost_connection_proves_only_what_was_never_written() -> None:
+def test_after_a_lost_connection_only_unwritten_requests_count_as_unsent() -> None:
     pair = Pair(MAX_CONCURRENT_STREAMS=2).exchange()
     (written,) = pair.start()
     unwritten, waiting = Request(pair.client), Request(pair.client)
@@ -381,7 +381,7 @@ def test_a_lost_connection_proves_only_what_was_never_written() -> None:
     assert waiting.failure.delivery is Delivery.NOT_SENT
 
 
-def test_a_reset_does_not_take_back_an_answer() -> None:
+def test_a_reset_does_not_discard_a_response() -> None:
     pair = Pair().exchange()
     (request,) = pair.start()
     pair.answer(request.id)
@@ -389,7 +389,7 @@ def test_a_reset_does_not_take_back_an_answer() -> None:
     assert request.events == ANSWERED
 
 
-def test_an_answer_before_the_end_of_the_request_ends_it() -> None:
+def test_an_early_response_ends_the_request() -> None:
     pair = Pair().exchange()
     (request,) = pair.start(data=bytes(200_000))
     pair.answer(request.id)
@@ -432,7 +432,7 @@ HOSTILE = {
 
 
 @pytest.mark.parametrize("case", HOSTILE)
-def test_a_server_that_breaks_the_rules_is_left(case: str) -> None:
+def test_a_protocol_violation_closes_the_connection(case: str) -> None:
     pair = Pair().exchange()
     pair.start()
     attack, code = HOSTILE[case]

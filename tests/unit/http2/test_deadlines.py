@@ -33,7 +33,9 @@ async def deadlines(clock: ManualClock) -> AsyncIterator[Deadlines]:
     watched.close()
 
 
-async def test_expires_never_early_and_soon_after(clock: ManualClock, deadlines: Deadlines) -> None:
+async def test_deadlines_expire_promptly_and_never_early(
+    clock: ManualClock, deadlines: Deadlines
+) -> None:
     dues = [Due(1000.0 + n / 997) for n in range(1000)]
     for due in dues:
         deadlines.add(due)

@@ -93,7 +93,7 @@ def test_pings_at_the_allowed_rate() -> None:
     assert all(policy.allows(now * 5.0, 1, False) for now in range(100))
 
 
-def test_the_third_strike_is_refused() -> None:
+def test_the_third_strike_is_rejected() -> None:
     policy = PingPolicy(5.0, False)
     assert judge(policy, (0, 1, False), (1, 1, False), (2, 1, False)) == [True, True, True]
     assert not policy.allows(3, 1, False)

@@ -46,7 +46,7 @@ def refusal(data: bytes, limit: int = 100, encoding: str = "identity") -> tuple[
     return caught.value.refusal.code, caught.value.refusal.text
 
 
-def test_a_large_message_is_refused_by_its_prefix() -> None:
+def test_a_large_message_is_rejected_by_its_prefix() -> None:
     assert MessageReader(100).feed(framed(b"x" * 100)) == [b"x" * 100]
     assert refusal(framed(b"x" * 101)[:5]) == (
         Code.RESOURCE_EXHAUSTED,

@@ -58,7 +58,7 @@ def test_the_cache_is_bounded() -> None:
     assert len(decoder.known) <= 256
 
 
-def test_a_large_head_is_refused_and_a_bomb_is_not_decoded() -> None:
+def test_a_large_head_is_rejected_and_a_bomb_is_not_decoded() -> None:
     encoder = hpack.Encoder()
     decoder = HeadDecoder(1000, parse)
     large = decoder.decode(encoder.encode([*BASE, (b"x", b"y" * 1000)]))
@@ -70,7 +70,7 @@ def test_a_large_head_is_refused_and_a_bomb_is_not_decoded() -> None:
         HeadDecoder(1000, parse).decode(bomb)
 
 
-def test_malformed_heads_keep_the_table_in_step() -> None:
+def test_malformed_heads_keep_the_table_in_sync() -> None:
     encoder, decoder = hpack.Encoder(), HeadDecoder(1000, parse)
     assert isinstance(decoder.decode(encoder.encode([(b"token", b"t")])), Malformed)
     head = decoder.decode(encoder.encode([*BASE, (b"token", b"t")]))

@@ -15,7 +15,7 @@ async def run(loop, seconds=1.0, stopped=None):
     await loop.run(time.monotonic() - LONG_AGO, seconds, stopped or asyncio.Event())
 
 
-async def test_a_call_begins_whether_or_not_earlier_ones_were_answered():
+async def test_a_call_starts_whether_or_not_earlier_ones_have_completed():
     last_began = asyncio.Event()
 
     async def call(number):
@@ -38,7 +38,7 @@ async def test_a_call_begins_whether_or_not_earlier_ones_were_answered():
     assert LONG_AGO - 1.0 <= loop.late_seconds <= LONG_AGO + elapsed
 
 
-async def test_calls_fail_and_the_loop_goes_on():
+async def test_the_loop_continues_after_failed_calls():
     async def call(number):
         raise TimeoutError if number else ConnectionError
 
@@ -47,7 +47,7 @@ async def test_calls_fail_and_the_loop_goes_on():
     assert [each.error for each in loop.calls] == ["ConnectionError", "TimeoutError"]
 
 
-async def test_an_error_that_is_no_failure_ends_the_loop():
+async def test_an_unexpected_error_ends_the_loop():
     async def call(number):
         raise ValueError
 
@@ -67,7 +67,7 @@ async def test_no_call_begins_once_it_is_stopped():
     assert len(loop.calls) == 1
 
 
-async def test_calls_without_an_answer_count_when_the_loop_is_cancelled():
+async def test_pending_calls_count_when_the_loop_is_canceled():
     begun = asyncio.Event()
 
     async def call(number):

@@ -4,7 +4,7 @@ from etcd_pinwheel.loadgen.stats import Call
 from etcd_pinwheel.loadgen.threaded import SteadyCalls, first_success
 
 
-def test_an_outage_ends_with_a_call_that_began_in_it_and_worked() -> None:
+def test_an_outage_ends_with_a_successful_call_that_began_during_it() -> None:
     calls = [
         Call(0.9, 1.3),  # began before
         Call(1.1, 1.2, "NoLeader"),

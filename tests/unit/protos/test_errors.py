@@ -33,7 +33,7 @@ def test_codes_match_grpc() -> None:
     }
 
 
-def test_a_refused_call_carries_its_row() -> None:
+def test_a_rejected_call_carries_its_row() -> None:
     refused = Refused(errors.COMPACTED)
     assert refused.refusal is errors.COMPACTED
     assert str(refused) == "etcdserver: mvcc: required revision has been compacted"

@@ -9,13 +9,13 @@ from google.protobuf import descriptor_pool
 from etcd_pinwheel.protos import etcdserverpb, rpcs
 
 
-def test_the_default_pool_has_none_of_our_messages() -> None:
+def test_the_default_pool_has_none_of_the_private_messages() -> None:
     assert rpcs.ALL  # imported
     with pytest.raises(KeyError):
         descriptor_pool.Default().FindFileByName("etcd_pinwheel/protos/etcdserverpb.proto")
 
 
-def test_another_etcdserverpb_can_register_after_ours() -> None:
+def test_another_etcdserverpb_can_register_afterward() -> None:
     """In a child process, since a process has only one default pool."""
     code = """
 from etcd_pinwheel.protos import etcdserverpb

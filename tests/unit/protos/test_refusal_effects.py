@@ -11,12 +11,12 @@ from etcd_pinwheel.protos.refusal_effects import (
 
 
 @pytest.mark.parametrize("row", table.BY_TEXT.values(), ids=lambda row: row.text)
-def test_every_refusal_has_one_answer_and_a_reason(row: table.Refusal) -> None:
+def test_every_error_has_one_effect_and_a_reason(row: table.Refusal) -> None:
     answers = [effects[row] for effects in (NOTHING_CHANGED, POSSIBLY_APPLIED) if row in effects]
     assert len(answers) == 1
     assert answers[0]
 
 
-def test_only_refusals_that_change_nothing_have_exceptions() -> None:
+def test_only_rejections_that_change_nothing_have_exceptions() -> None:
     assert {row for _, row in POSSIBLY_APPLIED_BY} <= NOTHING_CHANGED.keys()
     assert all(POSSIBLY_APPLIED_BY.values())

@@ -89,7 +89,7 @@ async def test_a_replaced_authority_no_longer_counts(port: Port) -> None:
     assert not is_accepted(port, port.caller)
 
 
-async def test_members_call_with_a_renewed_certificate(
+async def test_members_dial_with_a_renewed_certificate(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(tls, "FRESH_SECONDS", 0.001)

@@ -92,7 +92,7 @@ WRITES: dict[str, tuple[Write, int]] = {
 
 
 @pytest.mark.parametrize("name", WRITES)
-async def test_small_calls_are_answered_from_the_state_before(served: Served, name: str) -> None:
+async def test_small_calls_are_served_from_the_previous_state(served: Served, name: str) -> None:
     write, left = WRITES[name]
     await served(rpcs.LEASE_LEASE_GRANT, ID=LEASE + 1, TTL=60)
     before = served.member.store.revision

@@ -32,12 +32,14 @@ def fixtures(tmp_path: Path) -> Fixtures:
     return Fixtures(tmp_path)
 
 
-def test_it_is_made_once(fixtures: Fixtures) -> None:
+def test_the_certificate_is_generated_once(fixtures: Fixtures) -> None:
     assert fixtures.made("10.0.0.1") == fixtures.made("10.0.0.2")
 
 
 @pytest.mark.parametrize("content", [b"", b"-----BEGIN CERTIFICATE-----\nMIIB", None])
-def test_a_damaged_or_missing_one_is_replaced(fixtures: Fixtures, content: bytes | None) -> None:
+def test_a_damaged_or_missing_certificate_is_replaced(
+    fixtures: Fixtures, content: bytes | None
+) -> None:
     first = fixtures.made()
     if content is None:
         fixtures.key.unlink()
@@ -48,7 +50,7 @@ def test_a_damaged_or_missing_one_is_replaced(fixtures: Fixtures, content: bytes
     assert fixtures.made() == second
 
 
-def test_one_beside_another_key_is_replaced(fixtures: Fixtures) -> None:
+def test_a_certificate_for_another_key_is_replaced(fixtures: Fixtures) -> None:
     """As after a power cut between writing the two files."""
     fixtures.made()
     certificate = fixtures.certificate.read_bytes()
@@ -58,7 +60,7 @@ def test_one_beside_another_key_is_replaced(fixtures: Fixtures) -> None:
     assert certificate not in fixtures.made()
 
 
-def test_an_expired_one_is_replaced(fixtures: Fixtures) -> None:
+def test_an_expired_certificate_is_replaced(fixtures: Fixtures) -> None:
     assert fixtures.made(years=0) != fixtures.made()
 
 

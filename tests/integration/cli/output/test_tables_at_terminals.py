@@ -43,7 +43,7 @@ def at_a_terminal(columns, *command):
     ("columns", "version", "is_turned"),
     [(80, "3.7", True), (0, "3.7", False), (80, "3.6", False), (80, "3.5", False)],
 )
-def test_a_wide_table(etcd, columns, version, is_turned):
+def test_a_wide_table_fits_the_terminal(etcd, columns, version, is_turned):
     server = f"--endpoints={etcd.endpoint}"
     theirs = partial(
         subprocess.check_output, [release(version).etcdctl, server, *STATUS], text=True

@@ -77,7 +77,7 @@ async def test_a_crashed_instance_does_not_deregister(config):
 
 
 @pytest.mark.process
-def test_the_demo(tmp_path):
+def test_the_demo_workload_runs(tmp_path):
     with console("--demo", TMPDIR=str(tmp_path)) as running:
         running.enter()
         about = json.load(running.ask("/api/console"))

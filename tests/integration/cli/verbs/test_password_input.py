@@ -22,7 +22,7 @@ def piped(monkeypatch):
 
 @pytest.mark.process
 @pytest.mark.skipif(not shutil.which("setsid"), reason="needs a terminal of its own")
-def test_at_a_terminal(etcd_member):
+def test_a_password_is_prompted_at_a_terminal(etcd_member):
     """What is typed does not appear."""
     keyboard, terminal = os.openpty()
     command = (sys.executable, "-m", "etcd_pinwheel.cli", "--endpoints", etcd_member.endpoint)

@@ -26,7 +26,7 @@ WAIT_SECONDS = 30.0
 TTL = 60
 
 
-def test_a_lock_is_taken_again_with_a_larger_fence(etcd: Any, direct: Client) -> None:
+def test_reacquiring_a_lock_gives_a_larger_fencing_token(etcd: Any, direct: Client) -> None:
     lock, leases = etcd.lock("door", ttl=TTL), set(direct.leases.list())
     assert not lock.locked()
     assert lock.acquire() is True
@@ -53,7 +53,7 @@ def test_a_lock_held_by_another_client_is_not_acquired(etcd: Any, direct: Client
     assert not lock.lost.is_set()
 
 
-def test_without_a_limit_it_waits_longer_than_the_locks_timeout(etcd: Any, direct: Client) -> None:
+def test_acquire_without_a_timeout_outwaits_the_locks_timeout(etcd: Any, direct: Client) -> None:
     lock = etcd.lock("door", ttl=TTL, timeout=0)
     with ThreadPoolExecutor(1) as pool:
         with direct.lock("door", ttl=TTL), direct.watch("door/", prefix=True) as queue:
@@ -89,7 +89,7 @@ def test_an_outage_is_an_error_and_the_lock_stays_usable(
     assert lock.acquire(blocking=False)
 
 
-def test_a_block_does_not_wait_for_itself(direct: Client) -> None:
+def test_a_nested_with_block_does_not_deadlock(direct: Client) -> None:
     with direct.lock("door", ttl=TTL) as lock:
         with pytest.raises(InvalidArgument, match="leave its block first"), lock:
             pass
@@ -123,7 +123,9 @@ async def test_acquiring_waits_for_a_release_in_progress(server: LocalMember) ->
         assert not await lock.locked()
 
 
-async def test_closing_the_client_ends_the_wait_for_a_shared_object(server: LocalMember) -> None:
+async def test_closing_the_client_ends_the_wait_for_a_shared_lock_object(
+    server: LocalMember,
+) -> None:
     async with AsyncClient(server.endpoint) as etcd:
         lock = await etcd.lock("door", ttl=TTL).open()
         waiting = asyncio.create_task(lock.acquire())
@@ -134,7 +136,9 @@ async def test_closing_the_client_ends_the_wait_for_a_shared_object(server: Loca
 
 
 @pytest.mark.parametrize("ends_by", ["loss", "release"])
-def test_no_other_thread_gets_the_object_within_a_block(direct: Client, ends_by: str) -> None:
+def test_no_other_thread_acquires_the_lock_within_a_with_block(
+    direct: Client, ends_by: str
+) -> None:
     """The block's writes would pass the other thread's fence, and its exit would release it."""
     with ThreadPoolExecutor(1) as pool:
         with direct.lock("door", ttl=TTL, timeout=0) as lock:
@@ -163,7 +167,7 @@ def test_threads_share_one_lock(direct: Client, on: str) -> None:
     assert len(fences) == 12
 
 
-async def test_tasks_share_one_lock_and_may_be_cancelled(server: LocalMember) -> None:
+async def test_tasks_share_one_lock_and_may_be_canceled(server: LocalMember) -> None:
     async with AsyncClient(server.endpoint) as etcd:
         lock, fences = etcd.lock("door", ttl=TTL), []
 

@@ -87,7 +87,7 @@ def await_entries(client: Client, prefix: str, count: int) -> None:
             watch.next_event(WAIT_SECONDS)
 
 
-def test_etcdctl_waits_for_our_leader(etcd: Any, direct: Client, ctl: Start) -> None:
+def test_etcdctl_waits_for_this_clients_leader(etcd: Any, direct: Client, ctl: Start) -> None:
     with etcd.election("job").observe() as leaders:
         assert leaders.next_leader(WAIT_SECONDS) is None
         with etcd.election("job").campaign("ours", ttl=TTL) as leadership:
@@ -103,7 +103,7 @@ def test_etcdctl_waits_for_our_leader(etcd: Any, direct: Client, ctl: Start) -> 
         assert leaders.next_leader(WAIT_SECONDS) is None
 
 
-def test_our_candidate_waits_for_etcdctls_leader(
+def test_a_candidate_waits_for_etcdctls_leader(
     etcd: Any, direct: Client, ctl: Start, in_thread: Any
 ) -> None:
     theirs = ctl("elect", "job", "theirs")
@@ -122,7 +122,7 @@ def test_our_candidate_waits_for_etcdctls_leader(
     ours.resign()
 
 
-def test_etcdctl_observes_our_leaders(etcd: Any, ctl: Start) -> None:
+def test_etcdctl_observes_this_clients_leaders(etcd: Any, ctl: Start) -> None:
     observer = ctl("elect", "--listen", "job")
     with etcd.election("job").campaign("first", ttl=TTL) as leadership:
         assert observer.lines(2) == [leadership.key.decode(), "first"]
@@ -132,7 +132,7 @@ def test_etcdctl_observes_our_leaders(etcd: Any, ctl: Start) -> None:
         assert observer.lines(2) == [leadership.key.decode(), "second"]
 
 
-def test_etcdctl_waits_for_our_lock(etcd: Any, direct: Client, ctl: Start) -> None:
+def test_etcdctl_waits_for_this_clients_lock(etcd: Any, direct: Client, ctl: Start) -> None:
     with etcd.lock("door", ttl=TTL) as lock:
         theirs = ctl("lock", "door")
         await_entries(direct, "door/", 2)
@@ -144,7 +144,7 @@ def test_etcdctl_waits_for_our_lock(etcd: Any, direct: Client, ctl: Start) -> No
     assert direct.count("door/", prefix=True) == 0
 
 
-def test_our_lock_waits_for_etcdctls_lock(
+def test_a_lock_waits_for_etcdctls_lock(
     etcd: Any, direct: Client, ctl: Start, in_thread: Any
 ) -> None:
     theirs = ctl("lock", "door")

@@ -340,7 +340,7 @@ def test_closing_the_client_ends_the_leadership(
 # Cancellation
 
 
-async def test_a_cancelled_candidate_leaves_the_queue(server: LocalMember, direct: Client) -> None:
+async def test_a_canceled_candidate_leaves_the_queue(server: LocalMember, direct: Client) -> None:
     """aetcd, etcd3aio: a cancelled acquire left its key in the queue until the lease expired."""
     async with AsyncClient([server.endpoint]) as client:
         leases = set(await client.leases.list())
@@ -354,7 +354,7 @@ async def test_a_cancelled_candidate_leaves_the_queue(server: LocalMember, direc
         assert set(await client.leases.list()) == leases
 
 
-async def test_a_cancelled_observer_loses_nothing(server: LocalMember) -> None:
+async def test_a_canceled_observer_loses_nothing(server: LocalMember) -> None:
     async with (
         AsyncClient([server.endpoint]) as client,
         client.election("job").observe() as leaders,

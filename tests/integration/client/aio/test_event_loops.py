@@ -68,7 +68,9 @@ def test_a_with_block_may_end_after_its_loop(endpoint: str, new_loop: NewLoop) -
         run(new_loop, use(client))
 
 
-def test_while_its_loop_is_open_a_client_is_closed_there(endpoint: str, new_loop: NewLoop) -> None:
+def test_a_client_is_closed_on_its_loop_while_that_is_open(
+    endpoint: str, new_loop: NewLoop
+) -> None:
     client = AsyncClient(endpoint)
     with asyncio.Runner(loop_factory=new_loop) as runner:
         runner.run(use(client))
@@ -158,7 +160,7 @@ CANCELLED = """
 """
 
 
-def test_cancelled_calls_leave_nothing_to_the_next_loop(endpoint: str, new_loop: NewLoop) -> None:
+def test_canceled_calls_leave_nothing_to_the_next_loop(endpoint: str, new_loop: NewLoop) -> None:
     done = run_script(CANCELLED, endpoint, new_loop)
     assert (done.stderr, done.returncode) == ("", 0)
 

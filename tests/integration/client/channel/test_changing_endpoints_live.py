@@ -37,7 +37,7 @@ def urls(*ways: FaultProxy) -> set[str]:
 
 
 @policies
-def test_streams_move_and_lose_nothing(
+def test_streams_move_to_new_endpoints_without_loss(
     policy: str, ways: tuple[FaultProxy, FaultProxy], direct: Client, connect: Connect
 ) -> None:
     client = connect(ways[0].endpoint, balancer=policy)
@@ -59,7 +59,7 @@ def test_streams_move_and_lose_nothing(
 
 
 @policies
-def test_calls_under_way_end_as_they_would_have(
+def test_calls_in_flight_complete_normally(
     policy: str, ways: tuple[FaultProxy, FaultProxy], api: str, connect: Connect
 ) -> None:
     stalled, other = ways
@@ -93,7 +93,7 @@ def test_a_call_that_waits_for_a_connection_finds_the_new_ones(
         connect("127.0.0.1:1").put("k", "v", timeout=0.2)
 
 
-def test_what_is_wrong_changes_nothing(server: LocalMember, connect: Connect) -> None:
+def test_invalid_endpoints_change_nothing(server: LocalMember, connect: Connect) -> None:
     client = connect([server.endpoint])
     for wrong, field in (
         ([], "endpoints"),
@@ -108,7 +108,9 @@ def test_what_is_wrong_changes_nothing(server: LocalMember, connect: Connect) ->
     assert set(client.endpoints) == {f"http://{server.endpoint}"}
 
 
-def test_before_the_first_use_and_after_closing(server: LocalMember, connect: Connect) -> None:
+def test_endpoints_can_be_set_before_first_use_but_not_after_closing(
+    server: LocalMember, connect: Connect
+) -> None:
     client = connect("127.0.0.1:1")
     client.set_endpoints({"url": server.endpoint})
     client.put("k", "v")

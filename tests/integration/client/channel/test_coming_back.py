@@ -47,7 +47,7 @@ def an_hour(monkeypatch: pytest.MonkeyPatch) -> float:
     return 3600.0
 
 
-def test_a_call_connects_to_a_member_that_has_come_back(
+def test_a_call_connects_to_a_recovered_member(
     own_server: LocalMember, connect: Connect, an_hour: float
 ) -> None:
     client = connect([own_server.endpoint], reconnect_backoff_max=an_hour, timeout=WAIT_SECONDS)
@@ -62,7 +62,9 @@ def test_a_call_connects_to_a_member_that_has_come_back(
     assert client.maintenance.status(own_server.endpoint).version
 
 
-def test_the_first_call_after_a_pause_finds_a_way(server: LocalMember, connect: Connect) -> None:
+def test_the_first_call_after_an_idle_period_succeeds(
+    server: LocalMember, connect: Connect
+) -> None:
     """What stands between has forgotten the connection, and drops what comes on it."""
     with Forwarder(server.endpoint) as way:
         client = connect([way.endpoint], timeout=WAIT_SECONDS)
@@ -81,9 +83,7 @@ def test_the_first_call_after_a_pause_finds_a_way(server: LocalMember, connect: 
         assert view_of(client).failures == 0
 
 
-def test_a_connection_that_grpc_lets_go_of_is_made_again(
-    server: LocalMember, connect: Connect
-) -> None:
+def test_a_connection_that_grpc_drops_is_reopened(server: LocalMember, connect: Connect) -> None:
     with Forwarder(server.endpoint) as way:
         options = {"grpc.client_idle_timeout_ms": 1000}
         client = connect([way.endpoint], timeout=WAIT_SECONDS, grpc_options=options)
@@ -106,7 +106,7 @@ def dropping() -> Iterator[tuple[str, Callable[[], int]]]:
         yield f"127.0.0.1:{server.port}", lambda: len(accepted)
 
 
-def test_a_member_that_hangs_up_is_connected_to_ever_more_rarely(
+def test_reconnects_to_a_member_that_disconnects_back_off(
     dropping: tuple[str, Callable[[], int]], connect: Connect
 ) -> None:
     endpoint, count = dropping
@@ -116,7 +116,7 @@ def test_a_member_that_hangs_up_is_connected_to_ever_more_rarely(
         assert count() < 20  # grpc alone connects 160 times a second
 
 
-def test_certificates_are_those_on_disk_when_a_connection_is_made(
+def test_each_connection_reloads_the_certificates(
     server_kind: str, tmp_path: Path, connect: Connect
 ) -> None:
     """All of them renewed, by another authority; and before that, one half written for a while."""
@@ -148,9 +148,7 @@ def test_certificates_are_those_on_disk_when_a_connection_is_made(
         client.put("k", "v")
 
 
-def test_a_certificate_for_another_name_is_told_with_the_way_out(
-    tmp_path: Path, connect: Connect
-) -> None:
+def test_a_certificate_name_mismatch_names_the_fix(tmp_path: Path, connect: Connect) -> None:
     own = sign(tmp_path, "other.example", dns="other.example")
     flags = f"--cert-file={own.certificate_file}", f"--key-file={own.key_file}"
     with LocalMember(QUICK, *flags, client_scheme="https") as member:
@@ -164,7 +162,7 @@ def test_a_certificate_for_another_name_is_told_with_the_way_out(
         connect([url], ca=own.certificate_file, server_name="other.example").put("k", "v")
 
 
-def test_the_latest_reason_is_told(tmp_path: Path, connect: Connect) -> None:
+def test_the_latest_connection_error_is_reported(tmp_path: Path, connect: Connect) -> None:
     own, other = sign(tmp_path, "own"), sign(tmp_path, "other")
     flags = f"--cert-file={own.certificate_file}", f"--key-file={own.key_file}"
     with LocalMember(QUICK, *flags, client_scheme="https") as member:

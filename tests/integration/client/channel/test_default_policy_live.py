@@ -42,7 +42,7 @@ def follower(cluster: LocalCluster) -> AnyMember:
     return next(member for member in cluster if member is not leader)
 
 
-def test_only_the_corrupt_member_leaves(cluster: LocalCluster, connect: Connect) -> None:
+def test_only_the_corrupt_member_is_ejected(cluster: LocalCluster, connect: Connect) -> None:
     """All members report the alarm, and one about space, which ejects no member."""
     faulted, other = follower(cluster), cluster.wait_for_leader()
     url = f"http://{faulted.endpoint}"

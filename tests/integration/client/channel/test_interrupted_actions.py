@@ -121,7 +121,7 @@ def test_a_separate_connection_that_failed_to_open_is_forgotten() -> None:
     assert {subchannel.url for subchannel in channel.close()} == {A, B}
 
 
-def test_closing_again_returns_the_links_of_an_interrupted_close() -> None:
+def test_closing_again_releases_the_connections_of_an_interrupted_close() -> None:
     _, channel = connected(Runtime())
     registration = channel.pool.register(channel.pool.current[A], interrupt)
     with pytest.raises(KeyboardInterrupt):
@@ -135,7 +135,7 @@ def test_closing_again_returns_the_links_of_an_interrupted_close() -> None:
 
 
 @pytest.mark.process
-def test_a_call_outlasts_an_attempt_that_cannot_begin(
+def test_a_call_survives_a_connection_attempt_that_cannot_start(
     server: LocalMember,
     api: str,
     connect: Callable[..., Any],
@@ -206,7 +206,7 @@ def test_closing_that_is_interrupted_closes_the_connections(
 
 
 @pytest.mark.process
-async def test_closing_that_is_cancelled_ends_and_may_be_repeated(server: LocalMember) -> None:
+async def test_a_canceled_close_can_be_repeated(server: LocalMember) -> None:
     before = asyncio.all_tasks()
     client = AsyncClient([server.endpoint])
     async with client.watch("k"):

@@ -34,9 +34,7 @@ def has_namespaces() -> bool:
 
 
 @pytest.mark.skipif(not has_namespaces(), reason="a hosts file of its own needs root and unshare")
-def test_a_name_leads_to_one_member_and_to_another_when_that_is_gone(
-    api: str, tmp_path: Path
-) -> None:
+def test_a_dns_name_fails_over_to_another_member(api: str, tmp_path: Path) -> None:
     hosts = tmp_path / "hosts"
     hosts.touch()
     program = [sys.executable, "-m", "tests.support.client.hosts_file_program"]

@@ -90,7 +90,9 @@ def counts(client: Any) -> dict[str, int]:
 
 
 @pytest.mark.parametrize("policy", PINNED)
-def test_everything_goes_to_the_pin(policy: str, cluster: LocalCluster, connect: Connect) -> None:
+def test_all_requests_go_to_the_pinned_member(
+    policy: str, cluster: LocalCluster, connect: Connect
+) -> None:
     client = connect(cluster.endpoints, balancer=policy)
     with client.watch("w/", prefix=True) as watch:
         for number in range(10):
@@ -106,7 +108,7 @@ def test_everything_goes_to_the_pin(policy: str, cluster: LocalCluster, connect:
 
 
 @pytest.mark.timing
-def test_single_a_watch_stays_on_the_connection_that_all_others_have_left(
+def test_pinned_single_keeps_a_watch_on_the_old_connection(
     cluster: LocalCluster, connect: Connect
 ) -> None:
     """As in clientv3 (etcd#9212); what is on a connection outlives the switch."""
@@ -142,7 +144,7 @@ def background() -> list[threading.Thread]:
 
 
 @pytest.mark.parametrize(("policy", "count"), [("pinned_multi", 3), ("pinned_single", 1)])
-def test_sockets_before_and_after_switches_and_when_closed(
+def test_switching_and_closing_leak_no_sockets(
     policy: str, count: int, cluster: LocalCluster, connect: Connect
 ) -> None:
     eventually(lambda: sockets(cluster) == 0)
@@ -163,7 +165,7 @@ def test_sockets_before_and_after_switches_and_when_closed(
 
 
 @pytest.mark.parametrize("policy", PINNED)
-def test_a_member_is_asked_directly_even_where_no_connection_is_kept(
+def test_a_direct_call_reaches_a_member_without_a_kept_connection(
     policy: str, cluster: LocalCluster, connect: Connect
 ) -> None:
     client = connect(cluster.endpoints, balancer=policy)

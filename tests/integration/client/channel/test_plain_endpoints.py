@@ -24,7 +24,7 @@ def secured(server_kind: str, tmp_path: Path) -> Iterator[tuple[LocalMember, Sig
 
 
 @pytest.mark.process
-def test_a_member_with_tls_serves_it(
+def test_an_endpoint_without_a_scheme_reaches_a_tls_member(
     secured: tuple[LocalMember, Signed], connect: Callable[..., Any], tmp_path: Path
 ) -> None:
     member, authority = secured

@@ -89,7 +89,7 @@ def test_writes_go_to_the_leader_or_around_it(stable, connect):
         assert known_leader(client) is None
 
 
-def test_a_hedge_serves_a_read_that_its_member_never_answers(stable, connect):
+def test_a_hedge_serves_a_read_whose_member_never_responds(stable, connect):
     """The policy gives the first attempt all the time, so only a hedge can succeed."""
     near = followers(stable)[0]
     with FaultProxy(near.endpoint) as proxy:

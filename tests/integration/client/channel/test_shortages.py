@@ -79,13 +79,15 @@ print(late)
 """
 
 
-def test_no_file_descriptors_left(own_server: LocalMember, api: str, transport: str) -> None:
+def test_the_client_survives_running_out_of_file_descriptors(
+    own_server: LocalMember, api: str, transport: str
+) -> None:
     told = run_with_restart(BEGINNING + NO_FILES, own_server, api, own_server.endpoint, "")
     assert [line for line in told.splitlines() if "posix" not in line] == ["True", "v"]
 
 
 @pytest.mark.parametrize("secure", [False, True])
-def test_nothing_is_imported_once_there_is_a_client(
+def test_nothing_is_imported_after_the_client_is_created(
     server_kind: str, api: str, transport: str, secure: bool, tmp_path: Path
 ) -> None:
     """Else it could fail for good where packages are replaced, or a frozen program lacks them."""

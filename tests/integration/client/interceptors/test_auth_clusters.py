@@ -114,7 +114,7 @@ def test_the_leader_dies_with_a_watch_open(connect: Connect, server_kind: str, p
 
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
-def test_a_learner_refuses_to_authenticate_and_another_is_asked(
+def test_a_login_rejected_by_a_learner_moves_to_another_member(
     connect: Connect, server_kind: str, policy: str
 ) -> None:
     with secured(size=1, server_kind=server_kind) as etcds:
@@ -130,7 +130,7 @@ def test_a_learner_refuses_to_authenticate_and_another_is_asked(
 
 
 @pytest.mark.parametrize("policy", POLICIES)
-def test_signed_tokens_are_old_after_any_change_of_users(
+def test_signed_tokens_are_invalidated_by_any_user_change(
     connect: Connect, server_kind: str, tmp_path: Path, policy: str
 ) -> None:
     """clientv3 learnt the words for it with 3.4, but not those that 3.5 has for writes."""

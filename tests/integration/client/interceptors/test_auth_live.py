@@ -39,7 +39,7 @@ def alice(guarded: Secured, connect: Connect) -> Any:
     return connect(guarded.endpoints, **ALICE)
 
 
-def test_every_kind_of_call_before_and_after_the_token_is_forgotten(
+def test_every_kind_of_call_works_before_and_after_a_token_is_invalidated(
     guarded: Secured, alice: Any, connect: Connect
 ) -> None:
     """python-etcd3's 580, 1315 and 2301: "invalid auth token", and every later call fails."""
@@ -75,7 +75,7 @@ def test_a_token_serves_many_calls(guarded: Secured, alice: Any) -> None:
     assert guarded.authenticates() - before == 1
 
 
-def test_of_many_threads_or_tasks_one_authenticates(guarded: Secured, alice: Any) -> None:
+def test_concurrent_callers_share_one_login(guarded: Secured, alice: Any) -> None:
     alice.get("a")
     with ThreadPoolExecutor(50) as pool:
         for _ in range(2):
@@ -86,7 +86,7 @@ def test_of_many_threads_or_tasks_one_authenticates(guarded: Secured, alice: Any
 
 
 @pytest.mark.parametrize("policy", POLICIES)
-def test_a_forgotten_token_under_each_policy(
+def test_an_invalidated_token_is_renewed_under_each_policy(
     guarded: Secured, connect: Connect, policy: str
 ) -> None:
     alice = connect(guarded.endpoints, balancer=policy, **ALICE)
@@ -118,7 +118,7 @@ def test_a_password_from_a_file_may_end_with_a_newline(guarded: Secured, connect
             stranger.get("a")
 
 
-def test_permission_denied_is_told_and_costs_no_new_token(guarded: Secured, alice: Any) -> None:
+def test_permission_denied_is_raised_without_a_new_login(guarded: Secured, alice: Any) -> None:
     alice.get("a")
     before = guarded.authenticates()
     for call in (lambda: alice.get("b"), lambda: alice.put("b", ""), lambda: alice.get_prefix("")):
@@ -139,9 +139,7 @@ def test_roots_maintenance_calls_refresh_their_token(guarded: Secured, connect: 
     assert root.maintenance.hash_kv(endpoint).hash == first.hash
 
 
-def test_without_a_password_the_server_says_what_it_misses(
-    guarded: Secured, connect: Connect
-) -> None:
+def test_a_missing_password_is_reported(guarded: Secured, connect: Connect) -> None:
     nobody = connect(guarded.endpoints)
     with pytest.raises(Unauthenticated, match="user name is empty"):
         nobody.get("a")

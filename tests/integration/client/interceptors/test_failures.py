@@ -83,7 +83,7 @@ def web() -> Iterator[str]:
 
 
 @pytest.mark.parametrize("who", ["nobody", "mute", "chatterer", "web"])
-def test_where_no_etcd_is_nothing_is_sent_and_the_reason_is_told(
+def test_an_endpoint_without_a_server_raises_not_sent_with_the_cause(
     who: str, request: pytest.FixtureRequest, connect: Connect
 ) -> None:
     endpoint = request.getfixturevalue(who)
@@ -112,7 +112,7 @@ def test_a_name_that_does_not_resolve(connect: Connect) -> None:
             client.get("k")
 
 
-def test_a_grpc_server_that_is_no_etcd(connect: Connect) -> None:
+def test_a_grpc_server_that_is_not_etcd_is_reported(connect: Connect) -> None:
     from concurrent.futures import ThreadPoolExecutor
 
     server = grpc.server(ThreadPoolExecutor(1))
@@ -150,13 +150,15 @@ def grpc_server() -> Iterator[Callable[[bytes], str]]:
         server.stop(None).wait()
 
 
-def test_an_answer_that_is_no_message(grpc_server: Any, connect: Connect) -> None:
+def test_a_malformed_response_is_reported(grpc_server: Any, connect: Connect) -> None:
     with pytest.raises(OutcomeUnknown) as caught:
         connect([grpc_server(b"\xff\xff\xff")]).put("k", "v")
     assert isinstance(caught.value, CallError)
 
 
-def test_a_reply_larger_than_asked_for(etcd: Any, server: LocalMember, connect: Connect) -> None:
+def test_a_response_over_the_size_limit_is_rejected(
+    etcd: Any, server: LocalMember, connect: Connect
+) -> None:
     for number in range(4):
         etcd.put(f"large/{number}", b"x" * 50_000)
     small = connect([server.endpoint], max_receive_bytes=100_000)
@@ -210,7 +212,7 @@ def test_a_write_to_a_member_that_hangs_has_an_unknown_outcome(
 
 
 @pytest.mark.timing
-def test_a_write_whose_member_is_killed_under_it_is_sent_once(
+def test_a_write_is_not_resent_when_its_member_is_killed(
     own_server: LocalMember, connect: Connect, paused: Any
 ) -> None:
     client = connect([own_server.endpoint])
@@ -233,7 +235,7 @@ def test_a_write_whose_member_is_killed_under_it_is_sent_once(
     assert isinstance(caught.value, OutcomeUnknown)
 
 
-def test_a_read_whose_member_is_killed_under_it_goes_to_another(
+def test_a_read_fails_over_when_its_member_is_killed(
     own_server: LocalMember, server: LocalMember, connect: Connect, paused: Any
 ) -> None:
     # The servers are separate clusters, which health_aware would not mix
@@ -248,7 +250,7 @@ def test_a_read_whose_member_is_killed_under_it_goes_to_another(
         killer.join()
 
 
-def test_a_connection_failure_is_known_by_its_text(nobody: str) -> None:
+def test_a_connection_failure_is_classified_by_its_text(nobody: str) -> None:
     """Pins the texts that error_handler.py goes by to the grpcio that is installed."""
     for policy in ("round_robin", "pick_first"):
         with grpc.insecure_channel(nobody, [("grpc.lb_policy_name", policy)]) as channel:
@@ -282,7 +284,7 @@ def tls_member(tmp_path: Path, authority: Signed) -> Iterator[LocalMember]:
         yield member
 
 
-def test_tls_with_a_name_and_a_client_certificate_of_the_endpoints_own(
+def test_per_endpoint_tls_uses_its_server_name_and_certificate(
     tmp_path: Path, tls_member: LocalMember, authority: Signed, connect: Connect
 ) -> None:
     caller = sign(tmp_path, "client", authority, dns="client.example")
@@ -302,7 +304,7 @@ def test_tls_with_a_name_and_a_client_certificate_of_the_endpoints_own(
 
 
 @pytest.mark.parametrize("wrong", ["name", "authority", "no certificate", "no TLS"])
-def test_tls_that_does_not_match_is_told(
+def test_a_tls_mismatch_is_reported(
     wrong: str, tls_member: LocalMember, authority: Signed, tmp_path: Path, connect: Connect
 ) -> None:
     caller = sign(tmp_path, "client", authority, dns="client.example")
@@ -323,7 +325,7 @@ def test_tls_that_does_not_match_is_told(
     assert "no reason known" not in reason
 
 
-def test_a_server_of_plain_text_for_a_client_of_tls(server: LocalMember, connect: Connect) -> None:
+def test_a_tls_client_reports_a_plaintext_server(server: LocalMember, connect: Connect) -> None:
     with connect(f"https://{server.endpoint}", timeout=1.0) as client:
         wait_for_reason(client)
         # grpcio before 1.63 does not say that it was in the handshake

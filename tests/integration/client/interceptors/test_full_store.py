@@ -58,7 +58,7 @@ def bursts(etcd: Any, small: LocalMember, **how: Any) -> Iterator[dict[str, Etcd
 
 
 @pytest.mark.parametrize("server_kind", ["etcd"])
-def test_a_write_may_be_carried_out_and_answered_with_no_space(
+def test_a_write_may_be_applied_and_still_raise_no_space(
     small: LocalMember, connect: Callable[..., Any]
 ) -> None:
     etcd = connect([small.endpoint], timeout=30)
@@ -77,7 +77,7 @@ def test_a_write_may_be_carried_out_and_answered_with_no_space(
     pytest.fail("no write was carried out and refused")
 
 
-def test_exactly_once_finds_out_which_writes_were_carried_out(
+def test_exactly_once_determines_which_writes_were_applied(
     small: LocalMember, connect: Callable[..., Any]
 ) -> None:
     etcd = connect([small.endpoint], timeout=30, retry="exactly_once")

@@ -24,7 +24,7 @@ WAIT_SECONDS = 30.0
         (b"\xff", b"x", b"\0", (b"\xffx", b"\0")),
     ],
 )
-def test_ranges_stay_inside(
+def test_ranges_stay_inside_the_namespace(
     prefix: bytes, key: bytes, end: bytes, whole: tuple[bytes, bytes]
 ) -> None:
     request = RangeRequest(key=key, range_end=end)
@@ -36,7 +36,7 @@ def test_ranges_stay_inside(
 pytestmark = pytest.mark.process
 
 
-def test_keys_are_those_without_the_prefix(etcd: Any, direct: Client) -> None:
+def test_returned_keys_omit_the_prefix(etcd: Any, direct: Client) -> None:
     direct.put("other", "1")
     direct.put("a/", "not a key of the namespace, where it would have no name")
     inside = etcd.namespace("a/")

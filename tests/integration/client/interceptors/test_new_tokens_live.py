@@ -70,7 +70,7 @@ ROOTS_CALLS: dict[str, Callable[[Any], Any]] = {
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 @pytest.mark.parametrize("name", [*FIRST_CALLS, *ROOTS_CALLS])
-def test_the_first_call_of_a_client(
+def test_the_first_call_succeeds_with_a_new_token(
     cluster: LocalCluster, connect: Connect, policy: str, name: str
 ) -> None:
     user = ALICE if name in FIRST_CALLS else {**ALICE, "username": "root"}
@@ -78,7 +78,9 @@ def test_the_first_call_of_a_client(
     assert {**FIRST_CALLS, **ROOTS_CALLS}[name](etcd)
 
 
-def test_a_user_without_the_permission_is_told_so(cluster: LocalCluster, connect: Connect) -> None:
+def test_a_user_without_permission_gets_permission_denied(
+    cluster: LocalCluster, connect: Connect
+) -> None:
     etcd = connect(cluster.endpoints, timeout=WAIT_SECONDS, **ALICE)
     with pytest.raises(PermissionDenied):
         etcd.put("b", "x")

@@ -53,7 +53,7 @@ def test_a_token_serves_every_kind_of_call(signing: Secured, connect: Connect) -
     assert signing.authenticates() == before
 
 
-def test_a_function_is_asked_again_once_its_token_is_refused(
+def test_the_token_function_is_called_again_after_a_rejection(
     signing: Secured, connect: Connect
 ) -> None:
     """Such a token is old after any change of users."""
@@ -74,7 +74,7 @@ def test_a_function_is_asked_again_once_its_token_is_refused(
             signing.ctl("user", "revoke-role", "alice", "root")
 
 
-def test_what_a_slow_function_returns_is_for_the_next_call(
+def test_a_slow_token_functions_result_serves_the_next_call(
     signing: Secured, connect: Connect
 ) -> None:
     present, may_return = token_of_alice(signing), threading.Event()
@@ -93,7 +93,7 @@ def test_what_a_slow_function_returns_is_for_the_next_call(
     assert len(asked) == 1
 
 
-def test_a_watch_goes_on_when_the_function_has_another_token_later(
+def test_a_watch_continues_once_the_function_returns_a_new_token(
     signing: Secured, connect: Connect
 ) -> None:
     """Something else rewrites the file that it reads, some time after the users were changed."""
@@ -117,7 +117,7 @@ def test_a_watch_goes_on_when_the_function_has_another_token_later(
 
 
 @pytest.mark.parametrize("token", ["no.such.token", "abcdefghijklmnop.12"])
-def test_a_refused_token_without_another_is_told(
+def test_a_rejected_token_without_a_replacement_raises(
     signing: Secured, connect: Connect, token: str
 ) -> None:
     stranger = connect(signing.endpoints, token=token)

@@ -134,7 +134,7 @@ def lose_answers(client: Any, lost: int) -> None:
 
 @pytest.mark.process
 @pytest.mark.parametrize("lost", [0, 1, 2])
-def test_a_repeat_is_told_what_the_first_attempt_did(lost: int, etcd: Any) -> None:
+def test_a_retry_returns_the_first_attempts_result(lost: int, etcd: Any) -> None:
     def told(write: Callable[..., Any], *args: Any, **how: Any) -> Any:
         lose_answers(etcd, lost)
         return write(*args, retry="exactly_once", **how)
@@ -172,7 +172,7 @@ def test_a_repeat_is_told_what_the_first_attempt_did(lost: int, etcd: Any) -> No
 
 
 @pytest.mark.process
-def test_what_it_leaves_behind_is_on_one_lease(etcd: Any) -> None:
+def test_all_markers_share_one_lease(etcd: Any) -> None:
     for number in range(5):
         etcd.put(f"k/{number}", "v", retry="exactly_once")
     assert etcd.count("__etcd_pinwheel/", prefix=True) == 1

@@ -17,7 +17,9 @@ Connect = Callable[..., Any]
 @pytest.mark.process
 @pytest.mark.parametrize("seconds", [math.inf, 1e10, 2.0**70])
 @pytest.mark.parametrize("whose", ["the call's", "the client's"])
-def test_no_timeout(whose: str, seconds: float, server: LocalMember, connect: Connect) -> None:
+def test_an_infinite_timeout_is_accepted(
+    whose: str, seconds: float, server: LocalMember, connect: Connect
+) -> None:
     settings = {"timeout": seconds}
     mine, theirs = (settings, {}) if whose == "the call's" else ({}, settings)
     etcd = connect([server.endpoint], **theirs)
@@ -47,6 +49,6 @@ def test_no_timeout(whose: str, seconds: float, server: LocalMember, connect: Co
         lambda etcd, seconds: etcd.maintenance.disarm(timeout=seconds),
     ],
 )
-def test_what_is_no_timeout(etcd: Any, call: Any, seconds: float) -> None:
+def test_an_invalid_timeout_is_rejected(etcd: Any, call: Any, seconds: float) -> None:
     with pytest.raises(InvalidArgument, match="timeout"):
         call(etcd, seconds)

@@ -116,7 +116,7 @@ def test_batches_shrink_for_the_proxys_send_limit(etcd, root, connect, tmp_path)
     assert root.count("a/", prefix=True) == 100
 
 
-def test_an_applied_write_with_an_oversized_response_is_not_refused(root, connect):
+def test_an_applied_write_with_an_oversized_response_is_not_rejected(root, connect):
     root.put_many({f"a/{number}": bytes(500_000) for number in range(5)})
     with pytest.raises((ReplyTooLarge, OutcomeUnknown)):
         connect().delete_prefix("a/", prev_kv=True)

@@ -57,7 +57,7 @@ def test_a_lease_is_kept_alive_and_revoked_on_leaving(etcd: Any) -> None:
         lease.lost.check()
 
 
-def test_calls_about_leases(etcd: Any) -> None:
+def test_lease_rpcs_work(etcd: Any) -> None:
     granted = etcd.leases.grant(60, id=4711)
     assert (granted.id, granted.ttl) == (4711, 60)
     with pytest.raises(LeaseExists):
@@ -122,7 +122,7 @@ def test_a_lease_is_lost_before_it_expires_on_the_server(
         proxy.heal()
 
 
-def test_closing_leaves_the_lease_to_expire(etcd: Any) -> None:
+def test_closing_lets_the_lease_expire(etcd: Any) -> None:
     lease = etcd.lease(ttl=TTL)
     lease.open()
     lease.close()
@@ -157,7 +157,9 @@ def test_opening_can_be_retried_after_a_failure(etcd: Any) -> None:
                 lease.open()
 
 
-def test_leaving_during_an_outage_raises_nothing(proxy: FaultProxy, connect: Connect) -> None:
+def test_leaving_the_block_during_an_outage_raises_nothing(
+    proxy: FaultProxy, connect: Connect
+) -> None:
     """The lease expires."""
     client = connect([proxy.endpoint], timeout=0.5)
     lease = client.lease(ttl=5, timeout=WAIT_SECONDS)

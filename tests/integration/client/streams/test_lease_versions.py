@@ -22,7 +22,7 @@ def server() -> Iterator[LeaseServer]:
         yield server
 
 
-def test_a_lease_that_may_not_be_renewed_does_not_end_others(
+def test_a_denied_renewal_does_not_end_other_leases(
     server: LeaseServer, connect: Callable[..., Any]
 ) -> None:
     client = connect(server.endpoint)

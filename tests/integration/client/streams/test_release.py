@@ -85,7 +85,7 @@ def test_sigterm_ends_a_program_whose_etcd_is_unresponsive(example: str, proxy: 
 
 
 @pytest.mark.process
-def test_closing_releases_what_the_client_made(
+def test_closing_releases_the_clients_leases_and_locks(
     server: LocalMember, connect: Callable[..., Any], direct: Client
 ) -> None:
     given = direct.leases.grant(60)
@@ -188,7 +188,7 @@ def test_closing_can_let_everything_expire(
 
 
 @pytest.mark.process
-def test_what_is_not_released_in_time_is_released_in_the_background(
+def test_an_unfinished_release_continues_in_the_background(
     proxy: FaultProxy, connect: Callable[..., Any], direct: Client
 ) -> None:
     client = connect([proxy.endpoint], timeout=NEVER)
@@ -213,9 +213,7 @@ sys.exit()
 
 
 @pytest.mark.process
-def test_a_client_outside_of_any_block_is_closed_at_exit(
-    server: LocalMember, direct: Client
-) -> None:
+def test_an_unclosed_client_is_closed_at_exit(server: LocalMember, direct: Client) -> None:
     program = [sys.executable, "-W", "error", "-c", PROGRAM, server.endpoint]
     done = subprocess.run(program, capture_output=True, text=True, timeout=60, check=False)
     assert (done.stderr, done.returncode) == ("", 0)

@@ -99,7 +99,9 @@ def serving(guard: Guard) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin", "health_aware"])
-def test_a_keep_alive_is_opened_with_another_token(connect: Connect, api: str, policy: str) -> None:
+def test_a_keep_alive_stream_reopens_with_a_new_token(
+    connect: Connect, api: str, policy: str
+) -> None:
     guard = Guard(good_from=2)
     with serving(guard) as endpoint:
         alice = connect([endpoint], balancer=policy, **ALICE)
@@ -110,7 +112,7 @@ def test_a_keep_alive_is_opened_with_another_token(connect: Connect, api: str, p
 
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin", "health_aware"])
-def test_a_watch_is_opened_with_another_token(connect: Connect, api: str, policy: str) -> None:
+def test_a_watch_stream_reopens_with_a_new_token(connect: Connect, api: str, policy: str) -> None:
     guard = Guard(good_from=2)
     with serving(guard) as endpoint:
         alice = connect([endpoint], balancer=policy, **ALICE)

@@ -129,7 +129,7 @@ def test_compaction_raises_after_the_buffered_events(
             watch.next_event(WAIT_SECONDS)
 
 
-def test_starting_in_the_compacted_past(etcd: Any) -> None:
+def test_starting_at_a_compacted_revision_raises(etcd: Any) -> None:
     first = etcd.put("w", "1").revision
     latest = etcd.put("w", "2").revision
     etcd.compact(latest)
@@ -245,7 +245,7 @@ def test_invalid_filters_are_rejected(etcd: Any) -> None:
             etcd.watch("w", filters=filters)
 
 
-def test_wrong_use_raises_at_once(etcd: Any) -> None:
+def test_misuse_raises_immediately(etcd: Any) -> None:
     with pytest.raises(InvalidArgument, match="one of range_end"):
         etcd.watch("w", prefix=True, from_key=True)
     with pytest.raises(InvalidArgument, match="open the watch first"):

@@ -80,7 +80,7 @@ def test_a_revision_is_one_batch(etcd: Any) -> None:
     assert [event.key for event in batch.events] == [b"w/%d" % n for n in range(5)]
 
 
-def test_stopping_in_mid_revision_loses_nothing(etcd: Any) -> None:
+def test_stopping_within_a_revision_loses_nothing(etcd: Any) -> None:
     for number in range(4):
         etcd.put(f"w/{number}", "x")
     with etcd.watch("w/", prefix=True) as watch:
@@ -106,7 +106,7 @@ def test_filters_exclude_event_types(etcd: Any) -> None:
         assert values(puts, 2) == [b"1", b"2"]
 
 
-def test_the_past_is_delivered_from_its_revision_on(etcd: Any) -> None:
+def test_history_is_delivered_from_the_start_revision(etcd: Any) -> None:
     first = etcd.put("w", "0").revision
     for number in range(1, 5):
         etcd.put("w", str(number))
@@ -138,7 +138,7 @@ def test_a_response_that_is_too_large_raises(server: LocalMember, connect: Conne
         watch.next_event(WAIT_SECONDS)
 
 
-def test_entering_returns_when_it_is_established(etcd: Any) -> None:
+def test_entering_returns_once_the_watch_is_created(etcd: Any) -> None:
     """No event after entering is missed, however early."""
     for number in range(20):
         with etcd.watch("w") as watch:
@@ -201,7 +201,7 @@ def test_a_watch_continues_after_a_wait_timed_out(etcd: Any) -> None:
         assert values(watch, 1) == [b"1"]
 
 
-def test_the_clients_timeout_does_not_cut_a_watch(
+def test_the_clients_timeout_does_not_end_a_watch(
     server: LocalMember, connect: Connect, direct: Client
 ) -> None:
     """martyanov/aetcd PR 13: one global timeout that also killed watches."""
@@ -289,7 +289,9 @@ def test_progress_without_a_request(server_kind: str, connect: Connect) -> None:
 # Limits and leaks
 
 
-def test_a_slow_consumer_needs_little_and_delays_no_other(etcd: Any, direct: Client) -> None:
+def test_a_slow_consumer_uses_little_memory_and_delays_no_other_watch(
+    etcd: Any, direct: Client
+) -> None:
     """#291: the queue of a watch that is not read grows, or stalls all others."""
     with (
         etcd.watch("w", buffer_events=10) as slow,
@@ -302,7 +304,7 @@ def test_a_slow_consumer_needs_little_and_delays_no_other(etcd: Any, direct: Cli
         assert values(forgotten, 1) == [b"0"]
 
 
-def test_nothing_is_left_behind(server: LocalMember, api: str, connect: Connect) -> None:
+def test_closed_watches_leak_nothing(server: LocalMember, api: str, connect: Connect) -> None:
     """#291, #1411, #62: threads, connections and watchers leaked."""
     before = set(threading.enumerate())
     client = connect([server.endpoint])
@@ -388,7 +390,7 @@ def test_a_forked_child_cannot_use_the_watch(server: LocalMember) -> None:
     assert subprocess.run(command, timeout=60, check=False).returncode == 7
 
 
-async def test_a_cancelled_wait_loses_nothing(server: LocalMember) -> None:
+async def test_a_canceled_wait_loses_nothing(server: LocalMember) -> None:
     import asyncio
 
     async with AsyncClient([server.endpoint]) as client, client.watch("w") as watch:
@@ -412,7 +414,7 @@ async def test_iterating_batches_in_asyncio(server: LocalMember) -> None:
         assert seen == [(revision, 1)]
 
 
-def test_a_watch_on_another_stream_holds_up_no_progress(etcd: Any) -> None:
+def test_a_watch_on_another_stream_does_not_delay_progress(etcd: Any) -> None:
     revision = etcd.put("other", "x").revision
     with (
         etcd.watch("x") as other,

@@ -85,7 +85,7 @@ class Interrupting:
             assert self._lines > before, "no line of the client was traced"
 
 
-def test_a_call_works_wherever_it_interrupts_another(client: Client) -> None:
+def test_a_reentrant_call_works_at_any_point(client: Client) -> None:
     interrupting = Interrupting(lambda: client.put("within", "y"), every=3)
     interrupting.during(lambda: client.put("outer", "x"))
     outer, within = client.get("outer"), client.get("within")
@@ -156,7 +156,7 @@ def test_reentrant_calls_keep_their_namespace_prefix(client: Client) -> None:
     assert [each.key for each in client.get_prefix("inner/")] == [b"inner/within"]
 
 
-def test_a_watch_can_be_closed_anywhere(client: Client) -> None:
+def test_a_watch_can_be_closed_reentrantly(client: Client) -> None:
     watches = [client.watch("w").open() for _ in range(12)]
     closing = iter(watches)
 
@@ -188,7 +188,7 @@ def test_open_objects_reject_reentrant_calls(client: Client) -> None:
 
 
 @pytest.mark.parametrize("kind", ["lease", "lock", "lock on a lease"])
-def test_leases_and_locks_can_be_left_anywhere(client: Client, kind: str) -> None:
+def test_leases_and_locks_can_be_released_reentrantly(client: Client, kind: str) -> None:
     """Another thread ends them soon after."""
     with client.lease(60) as lease, client.watch("left/", prefix=True) as watch:
 
@@ -388,11 +388,11 @@ def run(program: str, *arguments: str) -> str:
     return done.stdout
 
 
-def test_objects_clean_up_after_themselves(server: LocalMember) -> None:
+def test_finalizers_release_their_resources(server: LocalMember) -> None:
     assert run(COLLECTED, server.endpoint) == "0 0\n"
 
 
-def test_a_program_ends_whose_object_closes_the_client(server: LocalMember) -> None:
+def test_a_program_exits_when_a_finalizer_closes_the_client(server: LocalMember) -> None:
     assert run(CLOSED_BY_ITS_OWNER, server.endpoint) == "the last line\n"
     with Client([server.endpoint]) as client:
         assert client.get("last") is not None
@@ -409,7 +409,7 @@ def test_grpcio_rejects_a_call_while_python_exits(server):
     assert "during interpreter shutdown" in run(FINALIZED_WITH_GRPCIO, server.endpoint)
 
 
-def test_a_method_may_be_called_without_a_python_function(server: LocalMember) -> None:
+def test_a_method_may_be_called_without_a_python_frame(server: LocalMember) -> None:
     assert run(CALLED_BY_C, server.endpoint) == "b'thread'\n"
     with Client([server.endpoint]) as client:
         assert client.get("at") is not None

@@ -52,7 +52,7 @@ RESULTS = """
 
 
 @pytest.mark.process
-def test_no_result_is_lost_on_the_way_to_its_caller() -> None:
+def test_an_interrupt_loses_no_result() -> None:
     """The result must reach the caller no matter when the signal arrives."""
     seed = random.randrange(2**32)
     print("seed", seed)
@@ -89,7 +89,7 @@ FORK = """
 
 @pytest.mark.process
 @not_applicable(not hasattr(os, "fork"), "no fork here")
-def test_the_thread_that_forks_is_the_main_one_of_the_child() -> None:
+def test_the_forking_thread_becomes_the_childs_main_thread() -> None:
     program = [sys.executable, "-c", textwrap.dedent(FORK)]
     done = subprocess.run(
         program, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False
@@ -118,7 +118,7 @@ EXITS = """
 
 @pytest.mark.process
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
-def test_a_program_ends_at_once(own_server: LocalMember, name: str) -> None:
+def test_an_interrupted_program_exits_immediately(own_server: LocalMember, name: str) -> None:
     """An interrupt must not leave grpc's lock held, which would make closing hang."""
     seed = random.randrange(2**32)
     print("seed", seed)
@@ -172,7 +172,7 @@ LIMITS = """
 
 
 @pytest.mark.process
-def test_time_limits_lose_no_event_and_hold_up_no_other_thread(server: LocalMember) -> None:
+def test_signal_based_timeouts_lose_no_event_and_block_no_thread(server: LocalMember) -> None:
     seed = random.randrange(2**32)
     print("seed", seed)
     program = [sys.executable, "-c", textwrap.dedent(LIMITS), server.endpoint, str(seed)]
@@ -200,7 +200,7 @@ def test_an_undelivered_leader_is_reported_again(
 
 @pytest.mark.process
 @pytest.mark.parametrize("kind", ["lease", "lock"])
-def test_a_signal_before_anything_is_released_does_not_prevent_that(
+def test_an_early_signal_does_not_prevent_the_release(
     server: LocalMember, on_alarm: Any, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:
     on_alarm(reach_limit)

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.release_independent
 WAIT_SECONDS = 60.0
 
 
-def test_no_timer_is_set_after_the_end() -> None:
+def test_no_timer_is_set_after_closing() -> None:
     """A call that was ended by closing the client may still try to set one."""
     others = set(threading.enumerate())
     timers = Timers(lambda: 0.0)

@@ -37,7 +37,9 @@ def value(registry: CollectorRegistry, name: str, **labels: str) -> float:
     return registry.get_sample_value(f"etcd_client_{name}", labels) or 0.0
 
 
-def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRegistry) -> None:
+def test_a_call_that_fails_over_is_counted_and_traced(
+    connect: Connect, registry: CollectorRegistry
+) -> None:
     """A read waits for a member that hangs; when that is killed, another one answers it."""
     exporter, provider = InMemorySpanExporter(), TracerProvider(shutdown_on_exit=False)
     provider.add_span_processor(SimpleSpanProcessor(exporter))
@@ -78,7 +80,7 @@ def test_a_call_that_survives_its_member(connect: Connect, registry: CollectorRe
         assert [line["response type"] for line in lines] == ["/etcdserverpb.KV/Range"]
 
 
-def test_the_background_is_no_part_of_the_first_request(server: LocalMember) -> None:
+def test_background_work_is_not_traced_under_the_first_request(server: LocalMember) -> None:
     """Its trace would never end: a client that is first used in a request outlives that."""
     exporter, provider = InMemorySpanExporter(), TracerProvider(shutdown_on_exit=False)
     provider.add_span_processor(SimpleSpanProcessor(exporter))
@@ -185,7 +187,9 @@ for transport in ("auto", "grpcio"):
 """
 
 
-def test_an_instrumentation_of_grpcio_adds_its_spans_only_to_grpcio(server: LocalMember) -> None:
+def test_grpcio_instrumentation_adds_spans_only_to_the_grpcio_transport(
+    server: LocalMember,
+) -> None:
     command = [sys.executable, "-c", INSTRUMENTED, server.endpoint]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.stdout.splitlines() == [

@@ -89,7 +89,9 @@ def between(
 
 
 @pytest.mark.parametrize("idle_seconds", [60])  # haproxy would cut a put that a stall delays
-def test_calls_go_on_while_a_proxy_closes_its_connections(between: str, connect: Connect) -> None:
+def test_calls_continue_while_a_proxy_closes_its_connections(
+    between: str, connect: Connect
+) -> None:
     client = connect([between], timeout=WAIT_SECONDS)
 
     def work(name: int) -> None:
@@ -120,7 +122,7 @@ def test_a_request_above_the_limit_of_nginx_is_rejected_as_too_large(between, co
 
 
 @pytest.mark.timing
-def test_a_connection_that_was_cut_while_idle_fails_no_call(between: str, connect: Connect) -> None:
+def test_a_connection_dropped_while_idle_fails_no_call(between: str, connect: Connect) -> None:
     client = connect([between], timeout=WAIT_SECONDS)
     for number in range(3):
         client.put("k", f"{number}")
@@ -135,7 +137,7 @@ def be_silent() -> None:
 
 
 @pytest.mark.timing
-def test_a_watch_survives_a_proxy_that_cuts_silent_streams(between: str, connect: Connect) -> None:
+def test_a_watch_survives_a_proxy_that_closes_idle_streams(between: str, connect: Connect) -> None:
     client = connect([between], timeout=WAIT_SECONDS)
     with client.watch("w") as watch:
         for number in range(3):
@@ -144,7 +146,7 @@ def test_a_watch_survives_a_proxy_that_cuts_silent_streams(between: str, connect
             assert watch.next_event(timeout=WAIT_SECONDS).value == f"{number}".encode()
 
 
-def test_an_http_proxy_is_used_only_if_asked_for(
+def test_an_http_proxy_is_used_only_if_configured(
     server: LocalMember, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with closing(Tunnel()) as tunnel:
@@ -165,7 +167,7 @@ def test_an_http_proxy_is_used_only_if_asked_for(
         client.close()
 
 
-def test_a_proxy_that_refuses_is_the_reason(server: LocalMember, connect: Connect) -> None:
+def test_a_proxys_rejection_is_reported_as_the_cause(server: LocalMember, connect: Connect) -> None:
     with closing(Tunnel(b"HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")) as tunnel:
         client = connect([server.endpoint], proxy=f"127.0.0.1:{tunnel.port}", timeout=4.0)
         with pytest.raises(NotSent) as caught:

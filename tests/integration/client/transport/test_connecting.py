@@ -29,7 +29,7 @@ WAIT_SECONDS = 20.0
 
 
 @pytest.mark.process
-def test_an_address_that_does_not_answer_holds_up_nobody(
+def test_an_unresponsive_address_delays_no_call(
     server: LocalMember, connect: Connect, monkeypatch: pytest.MonkeyPatch, transport: str
 ) -> None:
     if transport == "grpcio":
@@ -57,7 +57,9 @@ def test_an_address_that_does_not_answer_holds_up_nobody(
 
 @pytest.mark.process
 @pytest.mark.parametrize("family", ["unix", "IPv6"])
-def test_other_families(family: str, server: LocalMember, connect: Connect, tmp_path: Path) -> None:
+def test_other_address_families_connect(
+    family: str, server: LocalMember, connect: Connect, tmp_path: Path
+) -> None:
     if family == "unix":
         listener = socket.socket(socket.AF_UNIX)
         listener.bind(str(tmp_path / "etcd"))
@@ -77,7 +79,7 @@ def test_other_families(family: str, server: LocalMember, connect: Connect, tmp_
 
 
 @pytest.mark.process
-def test_a_member_that_wants_another_certificate_is_the_reason(
+def test_a_rejected_client_certificate_is_reported_as_the_cause(
     tmp_path: Path, connect: Connect, server_kind: str
 ) -> None:
     """In TLS 1.3 the client's handshake succeeds before the server rejects its certificate."""
@@ -101,7 +103,7 @@ def test_a_member_that_wants_another_certificate_is_the_reason(
 
 
 @pytest.mark.process
-def test_a_client_without_grpc_imports_none_of_it(server: LocalMember) -> None:
+def test_the_built_in_transport_does_not_import_grpc(server: LocalMember) -> None:
     program = """
         import sys, threading
         from etcd_pinwheel import AsyncClient, Client

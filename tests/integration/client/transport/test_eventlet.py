@@ -91,7 +91,7 @@ for face in (Client, AsyncClient):
 """
 
 
-def test_grpcio_is_refused_at_once() -> None:
+def test_grpcio_is_rejected_immediately() -> None:
     assert run_with_restart(GRPCIO, None).split() == ["transport", "grpc_options"] * 2
 
 
@@ -108,7 +108,7 @@ except InvalidArgument as error:
 
 
 @pytest.mark.parametrize("part", ["thread", "select"])
-def test_threads_that_are_replaced_in_part(part: str) -> None:
+def test_partly_monkey_patched_threads_are_detected(part: str) -> None:
     output = run_with_restart(IN_PART.format(part=part), None)
     assert output == "eventlet.monkey_patch() has to replace both thread and select\n"
 
@@ -132,6 +132,6 @@ for work in (lambda: client.get("k"), lambda: Client("127.0.0.1:1")):
     ("module", "patch", "call"),
     [("gevent", "monkey", ".patch_all"), ("eventlet", "monkey_patch", "")],
 )
-def test_threads_that_are_replaced_too_late(module: str, patch: str, call: str) -> None:
+def test_threads_monkey_patched_too_late_are_detected(module: str, patch: str, call: str) -> None:
     output = run_with_restart(LATE.format(module=module, patch=patch, call=call), None).splitlines()
     assert output[:2] == [f"call {module}.{patch}{call}() before etcd_pinwheel is imported"] * 2

@@ -48,5 +48,5 @@ def test_greenlets_share_a_client(server: LocalMember, how: str, transport: str)
     assert run(server.endpoint, how, transport) == f"{[b'b'] * 5} b'b'\n"
 
 
-def test_a_call_that_would_never_end_is_refused() -> None:
+def test_a_call_that_would_deadlock_is_rejected() -> None:
     assert "grpc.experimental.gevent.init_gevent()" in run("127.0.0.1:1", "", "grpcio")

@@ -127,7 +127,7 @@ def application(environ, start_response):
 
 @not_applicable(not hasattr(os, "fork"), "no fork here")
 @pytest.mark.parametrize("tracing", SWITCH_ON)
-def test_gunicorn_forks_workers_beside_a_client_in_use(
+def test_gunicorn_forks_workers_while_a_client_is_in_use(
     server: LocalMember, tracing: str, tmp_path: Path
 ) -> None:
     (tmp_path / "served.py").write_text(SWITCH_ON[tracing] + textwrap.dedent(APPLICATION))

@@ -25,7 +25,7 @@ def test_plaintext_and_through_a_proxy() -> None:
         assert len(tunnel.asked) == 1
 
 
-def test_with_certificates_on_both_sides(tmp_path: Path) -> None:
+def test_the_version_page_is_read_over_mutual_tls(tmp_path: Path) -> None:
     authority = sign(tmp_path, "authority")
     server, client = (sign(tmp_path, name, authority) for name in ("server", "client"))
     flags = (

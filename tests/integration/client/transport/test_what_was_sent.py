@@ -154,36 +154,36 @@ def sent_once(
 
 
 @pytest.mark.parametrize("case", UNREACHED)
-def test_a_connection_that_does_not_come_about(case: str, serve: Any, connect: Connect) -> None:
+def test_a_failed_connection_means_not_sent(case: str, serve: Any, connect: Connect) -> None:
     server = serve(UNREACHED[case])
     assert sent_once(server.endpoint, connect, settings=AT_ONCE).cause is Cause.NOT_SENT
     assert not server.received
 
 
-def test_a_refused_connection(connect: Connect) -> None:
+def test_a_refused_connection_means_not_sent(connect: Connect) -> None:
     with closing(socket.socket()) as bound:
         bound.bind(("127.0.0.1", 0))
         endpoint = f"127.0.0.1:{bound.getsockname()[1]}"
         assert sent_once(endpoint, connect, settings=AT_ONCE).cause is Cause.NOT_SENT
 
 
-def test_a_host_that_does_not_answer(connect: Connect) -> None:
+def test_an_unresponsive_host_means_not_sent(connect: Connect) -> None:
     with black_hole() as endpoint:
         assert sent_once(endpoint, connect, settings=AT_ONCE).cause is Cause.NOT_SENT
 
 
-def test_a_name_that_does_not_resolve(connect: Connect) -> None:
+def test_an_unresolvable_name_means_not_sent(connect: Connect) -> None:
     assert sent_once("no.such.host.invalid:1", connect, settings=AT_ONCE).cause is Cause.NOT_SENT
 
 
-def test_a_socket_that_is_not_there(tmp_path: Any, connect: Connect) -> None:
+def test_a_missing_socket_means_not_sent(tmp_path: Any, connect: Connect) -> None:
     endpoint = f"unix:{tmp_path}/none.sock"
     client = connect([endpoint], **AT_ONCE)
     with pytest.raises(NotSent):
         client.put("k", "v", timeout=0.3)
 
 
-def test_a_connection_that_was_closed_before(serve: Any, connect: Connect) -> None:
+def test_a_previously_closed_connection_means_not_sent(serve: Any, connect: Connect) -> None:
     server = serve(Script((answer,)))
     client = connect([server.endpoint], **PATIENT)
     assert send_once(client, server.endpoint, WAIT_SECONDS) is None
@@ -236,7 +236,7 @@ def test_an_unprocessed_request(case: str, serve: Any, connect: Connect) -> None
 
 
 @pytest.mark.parametrize("case", RECEIVED)
-def test_a_request_that_was_received(case: str, serve: Any, connect: Connect) -> None:
+def test_a_received_request_counts_as_sent(case: str, serve: Any, connect: Connect) -> None:
     script, causes = RECEIVED[case]
     server = serve(script)
     error = sent_once(server.endpoint, connect)
@@ -246,7 +246,7 @@ def test_a_request_that_was_received(case: str, serve: Any, connect: Connect) ->
     assert server.received[KV_PUT.path] == 1
 
 
-def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
+def test_a_channel_closed_during_a_call_counts_as_sent(serve: Any, connect: Connect) -> None:
     server = serve(Script())
     client = connect([server.endpoint], **PATIENT)
     errors: list[AttemptError | None] = []
@@ -264,14 +264,14 @@ def test_a_channel_closed_under_a_call(serve: Any, connect: Connect) -> None:
     assert error.may_have_been_applied
 
 
-def test_a_deadline_after_sending(serve: Any, connect: Connect) -> None:
+def test_a_deadline_after_sending_counts_as_sent(serve: Any, connect: Connect) -> None:
     server = serve(Script())
     error = sent_once(server.endpoint, connect, timeout=TIME_TO_SEND)
     assert error.cause is Cause.SERVER_CANCELLED  # DEADLINE_EXCEEDED if time_left were False
     assert error.may_have_been_applied
 
 
-def test_a_deadline_before_there_is_a_connection(
+def test_a_deadline_before_connecting_means_not_sent(
     serve: Any, connect: Connect, transport: str
 ) -> None:
     """grpcio uses one message for both cases, so the request counts as possibly sent."""
@@ -290,7 +290,7 @@ def test_a_deadline_before_there_is_a_connection(
 
 
 @pytest.mark.parametrize("case", ANSWERED)
-def test_an_answer(case: str, serve: Any, connect: Connect) -> None:
+def test_unusual_but_valid_responses_succeed(case: str, serve: Any, connect: Connect) -> None:
     server = serve(ANSWERED[case])
     client = connect([server.endpoint], **PATIENT)
     client.put("k", "v", timeout=WAIT_SECONDS)
@@ -298,14 +298,14 @@ def test_an_answer(case: str, serve: Any, connect: Connect) -> None:
 
 
 @pytest.mark.parametrize("status", ["401", "403", "404", "405", "415"])
-def test_a_web_servers_refusal_is_one(status: str, serve: Any, connect: Connect) -> None:
+def test_a_web_servers_rejection_raises_refused(status: str, serve: Any, connect: Connect) -> None:
     server = serve(Script((headers((":status", status), ended=True),)))
     error = sent_once(server.endpoint, connect)
     assert (error.cause, error.may_have_been_applied) == (Cause.REFUSED, False)
     assert issubclass(error_class(error), Refused)
 
 
-def test_a_server_that_speaks_of_its_own_upstream(
+def test_a_proxys_upstream_error_is_classified_per_transport(
     serve: Any, connect: Connect, transport: str
 ) -> None:
     """With grpcio, classification relies on messages, so a proxy that imitates one is believed."""

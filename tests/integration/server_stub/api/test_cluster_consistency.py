@@ -85,7 +85,7 @@ async def test_readers_of_all_members_at_once(cluster: ServedCluster) -> None:
     await asyncio.gather(*(read_after_write(number) for number in range(18)))
 
 
-async def test_a_deposed_leader_cannot_answer(cluster: ServedCluster) -> None:
+async def test_a_deposed_leader_serves_no_reads(cluster: ServedCluster) -> None:
     old = cluster.leader
     await old.put(b"k", b"old")
     cluster.isolate(old)
@@ -99,7 +99,7 @@ async def test_a_deposed_leader_cannot_answer(cluster: ServedCluster) -> None:
     assert await value(old) == b"new"
 
 
-async def test_a_deposed_leader_that_does_not_know_it_cannot_answer(
+async def test_an_unaware_deposed_leader_serves_no_reads(
     cluster: ServedCluster,
 ) -> None:
     """As after a pause of its process: it still believes that it leads."""
@@ -123,7 +123,9 @@ async def test_a_deposed_leader_that_does_not_know_it_cannot_answer(
     assert looked is LEADER_CHANGED or len(looked.members) == 3
 
 
-async def test_a_member_without_a_leader_reads_only_what_it_has(cluster: ServedCluster) -> None:
+async def test_a_member_without_a_leader_serves_only_serializable_reads(
+    cluster: ServedCluster,
+) -> None:
     await cluster.leader.put(b"k", b"v")
     lonely = cluster.followers[0]
     assert await value(lonely) == b"v"
@@ -154,7 +156,7 @@ async def test_a_write_waits_for_a_leader(cluster: ServedCluster) -> None:
     assert await value(cluster.leader) == b"v"
 
 
-async def test_a_write_without_a_leader_gives_up(cluster: ServedCluster) -> None:
+async def test_a_write_without_a_leader_times_out(cluster: ServedCluster) -> None:
     lonely = cluster.leader
     cluster.isolate(lonely)
     writing = asyncio.create_task(lonely.put(b"k", b"v"))
@@ -164,7 +166,7 @@ async def test_a_write_without_a_leader_gives_up(cluster: ServedCluster) -> None
     assert caught.value.refusal in (TIMEOUT, TIMEOUT_CONNECTION_LOST, TIMEOUT_LEADER_FAILURE)
 
 
-async def test_calls_that_require_a_leader_are_refused_at_once(cluster: ServedCluster) -> None:
+async def test_calls_that_require_a_leader_are_rejected_immediately(cluster: ServedCluster) -> None:
     lonely, requires = cluster.followers[0], {"hasleader": "true"}
     cluster.isolate(lonely)
     await eventually_async(lambda: not lonely.member.raft.leader)
@@ -177,7 +179,7 @@ async def test_calls_that_require_a_leader_are_refused_at_once(cluster: ServedCl
         assert caught.value.refusal is NO_LEADER
 
 
-async def test_streams_that_require_a_leader_are_cut_off(cluster: ServedCluster) -> None:
+async def test_streams_that_require_a_leader_are_ended(cluster: ServedCluster) -> None:
     lonely = cluster.followers[0]
     asked = {"create_request": {"key": b"k"}}
     requiring = lonely.stream(rpcs.WATCH_WATCH, hasleader="true")
@@ -201,7 +203,7 @@ async def test_streams_that_require_a_leader_are_cut_off(cluster: ServedCluster)
     assert (await staying).events[0].kv.value == b"v"
 
 
-async def test_an_election_in_time_ends_no_stream(cluster: ServedCluster) -> None:
+async def test_a_quick_election_ends_no_stream(cluster: ServedCluster) -> None:
     watcher = cluster.followers[0]
     watching = watcher.stream(rpcs.WATCH_WATCH, hasleader="true")
     await watching.ask(create_request={"key": b"k"})
@@ -231,7 +233,7 @@ async def test_leadership_is_moved(cluster: ServedCluster) -> None:
     assert await value(new) == b"v"
 
 
-async def test_leadership_that_cannot_be_moved(cluster: ServedCluster) -> None:
+async def test_an_impossible_leader_transfer_fails(cluster: ServedCluster) -> None:
     leader = await cluster.settled()
     target = cluster.followers[0]
     cluster.isolate(target)
@@ -332,7 +334,7 @@ async def test_a_leader_that_was_stopped_renews_nothing(cluster: ServedCluster) 
 
 
 @pytest.mark.etcd_simulation("--enable-lease-checkpoint")
-async def test_a_new_leader_goes_on_from_a_checkpoint(cluster: ServedCluster) -> None:
+async def test_a_new_leader_resumes_ttls_from_a_checkpoint(cluster: ServedCluster) -> None:
     old = await cluster.settled()
     await old(rpcs.LEASE_LEASE_GRANT, ID=7, TTL=1000)
     lessor, followers = old.member.lessor, cluster.followers
@@ -359,7 +361,7 @@ async def test_a_new_leader_goes_on_from_a_checkpoint(cluster: ServedCluster) ->
 # Learners
 
 
-async def test_a_learner_serves_what_it_can(cluster: ServedCluster) -> None:
+async def test_a_learner_serves_only_permitted_rpcs(cluster: ServedCluster) -> None:
     await cluster.leader.put(b"k", b"v")
     learner = await cluster.added_learner()
     await eventually_async(

@@ -43,7 +43,7 @@ def process(member: object) -> LocalMember:
     return member
 
 
-def test_members_with_an_empty_directory_are_refused(cluster: LocalCluster) -> None:
+def test_members_with_an_empty_directory_are_rejected(cluster: LocalCluster) -> None:
     """A first member and one that joined later, each with its old id."""
     joined = process(cluster.add_learner())
     for member in (process(cluster[2]), joined):
@@ -53,7 +53,7 @@ def test_members_with_an_empty_directory_are_refused(cluster: LocalCluster) -> N
     assert cluster.statuses(), "the others go on"
 
 
-def test_an_empty_directory_is_refused_when_all_start_together(cluster: LocalCluster) -> None:
+def test_an_empty_directory_is_rejected_when_all_start_together(cluster: LocalCluster) -> None:
     """No member answers when it starts; the others tell it when they connect."""
     own_id = cluster_id_of(cluster, process(cluster[2]))
     # A member saves its commit index lazily, or with the next entry. Without that, it could restart
@@ -82,7 +82,7 @@ def cluster_id_of(cluster: LocalCluster, member: LocalMember) -> int:
     return found.id
 
 
-def test_a_removed_member_stops_and_stays_out(cluster: LocalCluster) -> None:
+def test_a_removed_member_stops_and_cannot_rejoin(cluster: LocalCluster) -> None:
     """Whether it knows from its log or from the others, and also with an empty directory."""
     removed, offline = process(cluster[1]), process(cluster[2])
     with Client(cluster[0].endpoint, timeout=30) as etcd:
@@ -99,7 +99,7 @@ def test_a_removed_member_stops_and_stays_out(cluster: LocalCluster) -> None:
     removed.close()
 
 
-def test_a_member_that_was_not_added(cluster: LocalCluster) -> None:
+def test_a_member_that_was_not_added_is_rejected(cluster: LocalCluster) -> None:
     known = ",".join(f"{member.name}={member.peer_url}" for member in cluster)
     with ExitStack() as closing:
         newcomer = LocalMember(name="x", cluster_state="existing")
@@ -112,7 +112,7 @@ def test_a_member_that_was_not_added(cluster: LocalCluster) -> None:
         assert "cannot fetch cluster info" in refusal(newcomer), "there is no other member to ask"
 
 
-def test_contradictory_initial_clusters() -> None:
+def test_contradictory_initial_clusters_are_rejected() -> None:
     with ExitStack() as closing:
         member = LocalMember(name="a")
         closing.callback(member.close)

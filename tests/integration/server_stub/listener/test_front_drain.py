@@ -63,7 +63,7 @@ async def test_running_calls_finish(serve: Any, raw: Any) -> None:
     await asyncio.wait_for(closing, 20)
 
 
-async def test_a_reply_held_back_by_the_window_is_still_sent(serve: Any, raw: Any) -> None:
+async def test_a_response_blocked_by_flow_control_is_still_sent(serve: Any, raw: Any) -> None:
     from hyperframe.frame import SettingsFrame, WindowUpdateFrame
 
     served = await serve()
@@ -79,7 +79,7 @@ async def test_a_reply_held_back_by_the_window_is_still_sent(serve: Any, raw: An
     await asyncio.wait_for(closing, 20)
 
 
-async def test_after_the_grace_period_calls_are_cancelled(serve: Any, raw: Any) -> None:
+async def test_after_the_grace_period_calls_are_canceled(serve: Any, raw: Any) -> None:
     served = await serve()
     client = await raw(served)
     client.send(client.headers(1), client.message(1, pb.PutRequest(key=b"!wait")))
@@ -123,7 +123,7 @@ async def test_grpcio_fails_no_call_during_a_shutdown(serve: Any) -> None:
         assert caught.value.code() is grpc.StatusCode.UNAVAILABLE
 
 
-async def test_nothing_is_left_behind(serve: Any, raw: Any) -> None:
+async def test_shutdown_leaks_nothing(serve: Any, raw: Any) -> None:
     served = await serve()
     before = asyncio.all_tasks()
     client = await raw(served)

@@ -117,7 +117,7 @@ FLOODS: dict[str, tuple[Callable[[Any], Callable[[], bytes]], bytes]] = {
 
 @pytest.mark.timing  # a starved client stays below the rate limit
 @pytest.mark.parametrize(("begin", "reason"), FLOODS.values(), ids=FLOODS)
-async def test_floods(
+async def test_frame_floods_are_limited(
     serve: Any, raw: Any, begin: Any, reason: bytes, caplog: pytest.LogCaptureFixture
 ) -> None:
     served = await serve(linger_seconds=30.0)  # a busy machine may need long to read the reason
@@ -169,7 +169,7 @@ async def test_a_busy_client_may_cancel_many_calls(
     ],
     ids=["in continuations", "decoded"],
 )
-async def test_endless_headers(serve: Any, raw: Any, frames: Any) -> None:
+async def test_endless_headers_are_rejected(serve: Any, raw: Any, frames: Any) -> None:
     served = await serve()
     client = await raw(served)
     parts = frames(client)
@@ -185,7 +185,7 @@ async def test_endless_headers(serve: Any, raw: Any, frames: Any) -> None:
     await still_serves(served, raw)
 
 
-async def test_an_hpack_bomb(serve: Any, raw: Any) -> None:
+async def test_an_hpack_bomb_is_rejected(serve: Any, raw: Any) -> None:
     """A few bytes refer to a large entry of the table, thousands of times."""
     served = await serve()
     client = await raw(served)
@@ -197,7 +197,7 @@ async def test_an_hpack_bomb(serve: Any, raw: Any) -> None:
     assert (goaway.error_code, goaway.additional_data) == (CALM, b"too many headers")
 
 
-async def test_metadata_over_the_limit_refuses_only_the_call(serve: Any, raw: Any) -> None:
+async def test_metadata_over_the_limit_fails_only_that_call(serve: Any, raw: Any) -> None:
     client = await raw(await serve(max_header_list_bytes=1000))
     fields = [
         (":method", "POST"),
@@ -214,7 +214,7 @@ async def test_metadata_over_the_limit_refuses_only_the_call(serve: Any, raw: An
 
 
 @pytest.mark.timing
-async def test_headers_that_are_never_complete(serve: Any, raw: Any) -> None:
+async def test_incomplete_headers_time_out(serve: Any, raw: Any) -> None:
     served = await serve(head_seconds=2.0)
     client = await raw(served)
     client.send(HeadersFrame(1, client.headers(1).data))
@@ -243,7 +243,7 @@ async def test_a_connection_may_idle_after_its_settings(serve: Any, raw: Any) ->
     assert (await client.trailers(1))["grpc-status"] == "0"
 
 
-async def test_more_streams_than_allowed_are_refused(serve: Any, raw: Any) -> None:
+async def test_streams_over_the_limit_are_rejected(serve: Any, raw: Any) -> None:
     served = await serve(max_concurrent_streams=3)
     client = await raw(served)
     wait = pb.PutRequest(key=b"!wait")
@@ -275,7 +275,7 @@ async def test_incomplete_messages_are_limited(serve: Any, raw: Any) -> None:
     await still_serves(served, raw)
 
 
-async def test_unread_replies_are_limited(serve: Any, raw: Any) -> None:
+async def test_unread_responses_are_limited(serve: Any, raw: Any) -> None:
     """A client sends requests and never opens the window."""
     served = await serve(max_buffered_bytes=100_000)
     client = await raw(served, {SettingsFrame.INITIAL_WINDOW_SIZE: 0})
@@ -341,7 +341,7 @@ async def test_the_buffer_count_returns_to_zero(serve: Any, raw: Any) -> None:
     assert connection._buffered_bytes == 0
 
 
-async def test_invalid_data_is_answered_and_logged_once(
+async def test_invalid_data_gets_an_error_and_is_logged_once(
     serve: Any, raw: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     served = await serve()
@@ -356,7 +356,7 @@ async def test_invalid_data_is_answered_and_logged_once(
     await still_serves(served, raw)
 
 
-async def test_settings_frames_are_answered_one_by_one(serve: Any, raw: Any) -> None:
+async def test_each_settings_frame_is_acknowledged(serve: Any, raw: Any) -> None:
     client = await raw(await serve())
     client.send(*[SettingsFrame(0, {})] * 50)
     await client.round_trip()

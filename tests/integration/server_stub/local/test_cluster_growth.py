@@ -73,7 +73,7 @@ def test_a_voter_joins_a_cluster_of_one(start: Start) -> None:
     assert cluster.leader() is None
 
 
-def test_a_refused_change_raises(start: Start) -> None:
+def test_a_rejected_change_raises(start: Start) -> None:
     cluster = start("--strict-reconfig-check=false")
     cluster.add_learner(start=False)
     assert not cluster[-1].is_alive

@@ -40,7 +40,7 @@ def test_all_members_accept_writes_and_agree(start: Start) -> None:
     assert leader.status(20).is_leader
 
 
-def test_members_listen_where_they_are_told_to() -> None:
+def test_members_listen_on_the_given_ports() -> None:
     free = ReservedPorts(1)
     free.release()
     (port,) = free.numbers
@@ -53,7 +53,7 @@ def test_members_listen_where_they_are_told_to() -> None:
         LocalCluster(size=1, client_ports=[port, port + 1])
 
 
-def test_a_killed_leader_is_replaced_and_comes_back(start: Start) -> None:
+def test_a_killed_leader_is_replaced_and_rejoins(start: Start) -> None:
     cluster = start()
     leader = cluster.wait_for_leader()
     put(leader, b"before")
@@ -85,7 +85,7 @@ def test_a_member_stops_and_starts_again(start: Start) -> None:
         member.launch()
 
 
-def test_a_whole_cluster_comes_back(start: Start) -> None:
+def test_a_whole_cluster_restarts(start: Start) -> None:
     cluster = start()
     put(cluster[0], b"k")
     for member in cluster:
@@ -153,6 +153,6 @@ def test_an_interrupted_start_leaves_nothing(member_kind: str) -> None:
     assert_nothing_is_left(cluster)
 
 
-def test_only_processes_have_a_process(start: Start, member_kind: str) -> None:
+def test_only_process_members_have_a_pid(start: Start, member_kind: str) -> None:
     cluster = start(size=1)
     assert isinstance(cluster[0], LocalMember) is (member_kind != "one process")

@@ -32,7 +32,7 @@ def test_an_isolated_leader_is_replaced(start: Start, resets: bool) -> None:
 
 
 @pytest.mark.timing
-def test_members_that_are_far_apart(start: Start) -> None:
+def test_latency_between_members_is_applied(start: Start) -> None:
     cluster = start(partitions=True)
     leader = cluster.wait_for_leader()
     for other in cluster:
@@ -45,7 +45,7 @@ def test_members_that_are_far_apart(start: Start) -> None:
         cluster.delay(leader, leader, -1)
 
 
-def test_members_may_be_far_apart_before_they_start() -> None:
+def test_latency_can_be_set_before_members_start() -> None:
     cluster = LocalCluster(size=2, partitions=True)
     cluster.delay(*cluster, 0.05)
     with cluster:
@@ -70,7 +70,7 @@ def test_only_a_majority_accepts_writes(start: Start) -> None:
     eventually(lambda: has(first, b"majority"), 60, ignoring=CallFailed)
 
 
-def test_one_direction_can_be_cut(start: Start) -> None:
+def test_one_direction_can_be_partitioned(start: Start) -> None:
     """A follower receives nothing, but its messages still arrive."""
     cluster = start(partitions=True)
     leader = cluster.wait_for_leader()

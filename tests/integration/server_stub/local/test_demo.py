@@ -28,7 +28,7 @@ SAID = (
 
 @pytest.mark.process
 @pytest.mark.timeout(180)
-def test_the_demo() -> None:
+def test_the_demo_runs() -> None:
     done = subprocess.run(
         [sys.executable, "-W", "error", str(DEMO)],
         capture_output=True,

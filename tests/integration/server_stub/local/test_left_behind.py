@@ -49,7 +49,7 @@ def assert_nothing_is_left(started: list[list[str]]) -> None:
 
 @pytest.mark.parametrize("options", ["size=2", "size=2, processes=True, partitions=True"])
 @pytest.mark.parametrize("body", [WITH, FORGOTTEN], ids=["interrupted", "forgotten"])
-def test_nothing_is_left_behind(body: str, options: str) -> None:
+def test_closing_leaves_no_process_or_file(body: str, options: str) -> None:
     program = PROGRAM.format(body=body.format(options=options))
     with subprocess.Popen(
         [sys.executable, "-c", program], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True

@@ -95,7 +95,7 @@ def test_a_given_directory_is_kept(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("kind", [LocalMember, LocalCluster])
-def test_an_unknown_argument_is_refused(kind: Callable[..., Any]) -> None:
+def test_an_unknown_argument_is_rejected(kind: Callable[..., Any]) -> None:
     with pytest.raises(TypeError, match="max_txn_ops"):
         kind(max_txn_ops=10)
 

@@ -20,7 +20,7 @@ FILE = re.compile(r"^```python\n(# (\S+\.py)\n.*?)^```$", re.MULTILINE | re.DOTA
 QUIET = ("-p", "no:cacheprovider", "-p", "no:asyncio", "-W", "error")
 
 
-def test_the_page_s_example_runs(pytester: pytest.Pytester) -> None:
+def test_the_documented_example_runs(pytester: pytest.Pytester) -> None:
     files = {name: code for code, name in FILE.findall(PAGE.read_text())}
     for name in ("test_jobs.py", "conftest.py"):
         (pytester.path / name).write_text(files[name])

@@ -52,7 +52,7 @@ def put_until_it_ends(member: LocalMember) -> None:
     assert member.wait() == 1
 
 
-def test_no_room_for_the_log(small_disk: Callable[[int], Path]) -> None:
+def test_a_full_disk_during_a_log_write_is_handled(small_disk: Callable[[int], Path]) -> None:
     disk = small_disk(10)
     member = LocalMember(data_dir=disk)
     with pytest.raises(LocalMemberError), member:
@@ -63,7 +63,7 @@ def test_no_room_for_the_log(small_disk: Callable[[int], Path]) -> None:
     assert f"cannot write the write-ahead log {log}: No space left on device" in last
 
 
-def test_no_room_for_the_next_file_of_the_log(
+def test_a_full_disk_during_log_rotation_is_handled(
     small_disk: Callable[[int], Path], tmp_path: Path
 ) -> None:
     disk = small_disk(100)
@@ -74,7 +74,9 @@ def test_no_room_for_the_next_file_of_the_log(
         assert "No space left on device" in last
 
 
-def test_no_room_for_the_store(small_disk: Callable[[int], Path], tmp_path: Path) -> None:
+def test_a_full_disk_during_a_store_write_is_handled(
+    small_disk: Callable[[int], Path], tmp_path: Path
+) -> None:
     disk = small_disk(5)
     with LocalMember(f"--wal-dir={tmp_path / 'wal'}", data_dir=disk) as member:
         put_until_it_ends(member)
@@ -83,7 +85,7 @@ def test_no_room_for_the_store(small_disk: Callable[[int], Path], tmp_path: Path
         assert f"backend {store}: cannot be written: No space left on device" in last
 
 
-def test_no_room_for_the_copy_that_a_snapshot_needs(
+def test_a_full_disk_during_a_snapshot_copy_is_handled(
     small_disk: Callable[[int], Path], tmp_path: Path
 ) -> None:
     """The call is refused with the reason, and the member goes on."""

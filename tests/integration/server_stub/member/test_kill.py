@@ -150,7 +150,7 @@ def test_kill_while_snapshots_are_taken() -> None:
             check(member, promised)
 
 
-def test_a_tail_torn_by_the_kill_is_cut_and_logged() -> None:
+def test_a_torn_log_tail_is_truncated_and_logged() -> None:
     promised = Acknowledged()
     with LocalMember() as member:
         with load(member, promised):
@@ -166,7 +166,7 @@ def test_a_tail_torn_by_the_kill_is_cut_and_logged() -> None:
         check(member, promised)
 
 
-def test_damage_to_what_was_acknowledged_refuses_to_start() -> None:
+def test_damage_to_acknowledged_entries_prevents_startup() -> None:
     promised = Acknowledged()
     with LocalMember() as member:
         with load(member, promised):

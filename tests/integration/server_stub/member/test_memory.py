@@ -31,7 +31,7 @@ def memory_mb(member: LocalMember, what: str) -> float:
 
 @pytest.mark.parametrize("ending", ["kill", "stop"])
 @pytest.mark.slow
-def test_what_was_written_does_not_stay_in_memory(ending: str) -> None:
+def test_written_data_does_not_stay_in_memory(ending: str) -> None:
     """200 MB of values: neither running nor starting takes as much memory."""
     with LocalMember() as member, grpc.insecure_channel(member.endpoint) as channel:
         put = channel.unary_unary(

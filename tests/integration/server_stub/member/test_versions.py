@@ -27,7 +27,7 @@ def downgrade(member: AnyMember, action: str, version: str = "") -> None:
 
 
 @pytest.mark.process
-def test_a_cluster_goes_back_to_the_former_release_and_forward_again() -> None:
+def test_a_cluster_downgrades_and_upgrades_again() -> None:
     """One member after the other, as with etcd's programs."""
     with LocalCluster("--downgrade-check-time=50ms", size=3, processes=True) as cluster:
         eventually(lambda: all(versions(each) == ("3.7", "3.7") for each in cluster))
@@ -50,7 +50,7 @@ def test_a_cluster_goes_back_to_the_former_release_and_forward_again() -> None:
 
 
 @pytest.mark.process
-def test_a_downgrade_is_cancelled() -> None:
+def test_a_downgrade_is_canceled() -> None:
     with LocalCluster("--downgrade-check-time=50ms", size=1, processes=True) as cluster:
         (member,) = cluster
         eventually(lambda: versions(member) == ("3.7", "3.7"))

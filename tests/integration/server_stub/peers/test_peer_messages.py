@@ -40,7 +40,7 @@ async def test_messages_arrive_complete_and_in_order(pair):
     await eventually_async(lambda: a.peers.traffic[B].round_trips.total_seconds)
 
 
-async def test_one_write_per_turn_of_the_loop(pair):
+async def test_messages_are_coalesced_per_loop_iteration(pair):
     a, b = pair
     connection, writes = a.writers(B)[MESSAGES].connection, []
     write = connection.write
@@ -93,7 +93,7 @@ async def test_a_message_that_is_too_large_ends_its_stream(new_member, caplog):
     assert "same --max-request-bytes" in str([vars(each).get("error") for each in caplog.records])
 
 
-async def test_a_member_that_does_not_know_the_sender_yet_gets_messages_and_answers(new_member):
+async def test_a_member_exchanges_messages_with_a_sender_it_does_not_know_yet(new_member):
     """B has not applied the addition of A, which may be the leader."""
     a, b = await new_member(A), await new_member(B)
     a.know(b)
@@ -106,7 +106,7 @@ async def test_a_member_that_does_not_know_the_sender_yet_gets_messages_and_answ
     await joined(a, b)
 
 
-async def test_nothing_is_kept_of_a_stranger_that_is_silent(new_member):
+async def test_no_state_is_kept_for_a_silent_unknown_peer(new_member):
     a, b = await new_member(A), await new_member(B, **NEVER_TICKS)
     a.know(b)
     a.peers.send([heartbeat(A, B)])
@@ -117,7 +117,7 @@ async def test_nothing_is_kept_of_a_stranger_that_is_silent(new_member):
     assert b.peers._peers == b.peers.traffic == {}
 
 
-async def test_a_member_that_is_not_found_takes_part_all_the_same(new_member):
+async def test_a_member_with_unreachable_urls_still_participates(new_member):
     """It was given URLs where it does not listen."""
     a, b = await new_member(A), await new_member(B)
     a.url = NOWHERE
@@ -140,7 +140,7 @@ async def test_single_messages_are_bounded_and_dropped_when_one_fails(new_member
     assert B in a.receiver.lost
 
 
-async def test_no_queue_for_a_member_that_is_down(pair):
+async def test_nothing_is_queued_for_a_member_that_is_down(pair):
     a, b = pair
     await b.peers.close()
     await a.disconnected(B)
@@ -214,7 +214,7 @@ async def test_urls_change(new_member, proxy):
     await eventually_async(lambda: moved.accepted)
 
 
-async def test_a_member_that_leaves_the_cluster_is_told_so(pair):
+async def test_a_removed_member_is_notified(pair):
     a, b = pair
     a.peers.send([heartbeat(A, B, commit=9)])
     a.receiver.removed_ids.add(B)

@@ -39,7 +39,7 @@ class Hanging:
             self.open -= 1
 
 
-async def test_every_question_is_answered(pair):
+async def test_every_peer_request_gets_a_response(pair):
     a, b = pair
     ask = a.peers.ask(B)
     renewed = await asyncio.gather(*(ask.renew_lease(each, SECONDS) for each in range(200)))
@@ -54,7 +54,7 @@ async def test_every_question_is_answered(pair):
     assert b.receiver.questions == [("look", 7), ("hash", 9, True), ("promote", 2**64 - 1)]
 
 
-async def test_renewals_share_requests_and_those_that_wait_hold_up_no_other(pair):
+async def test_renewals_are_batched_and_waiting_ones_block_no_others(pair):
     a, b = pair
     ask, hanging = a.peers.ask(B), Hanging()
     b.receiver.answering = hanging
@@ -83,7 +83,7 @@ async def test_only_a_legacy_member_gets_the_legacy_hash(new_member, body, expec
     assert json.loads(response)["hash"] == expected
 
 
-async def test_an_etcd_asks_in_its_own_way(new_member):
+async def test_requests_in_etcds_format_are_served(new_member):
     a = await new_member(A)
     versions = {"etcdserver": "3.7.4", "etcdcluster": "3.6.0", "storage": "3.6.0"}
     assert json.loads((await by_hand(a, request("GET /version")))[1]) == versions
@@ -108,7 +108,7 @@ async def test_an_etcd_asks_in_its_own_way(new_member):
         (errors.TIMEOUT_APPLIED_INDEX, 408),
     ],
 )
-async def test_refusals_are_raised_by_the_caller(pair, refusal, status):
+async def test_rejections_are_raised_by_the_caller(pair, refusal, status):
     a, b = pair
     b.receiver.answering = refusing(refusal)
     with pytest.raises(Refused) as caught:
@@ -117,7 +117,7 @@ async def test_refusals_are_raised_by_the_caller(pair, refusal, status):
     assert (await by_hand(b, request("POST /members/promote/1")))[0] == status
 
 
-async def test_a_question_that_times_out_ends_on_the_other_side(pair):
+async def test_a_timed_out_request_is_canceled_on_the_peer(pair):
     a, b = pair
     hanging = b.receiver.answering = Hanging()
     asking = asyncio.create_task(a.peers.ask(B).renew_lease(1, SECONDS))
@@ -130,7 +130,7 @@ async def test_a_question_that_times_out_ends_on_the_other_side(pair):
     await eventually_async(lambda: not hanging.open)
 
 
-async def test_questions_end_when_the_member_is_lost(new_member):
+async def test_requests_end_when_the_member_is_lost(new_member):
     a, b = await joined(await new_member(A, limits=PeerLimits(max_calls=2)), await new_member(B))
     hanging = b.receiver.answering = Hanging()
     asked = [asyncio.create_task(a.peers.ask(B).renew_lease(1, 1000)) for _ in range(4)]
@@ -145,7 +145,7 @@ async def test_questions_end_when_the_member_is_lost(new_member):
         a.peers.ask(C)
 
 
-async def test_too_many_questions_are_refused_and_raft_is_not(new_member):
+async def test_excess_requests_are_rejected_but_raft_messages_are_not(new_member):
     a, b = await new_member(A), await new_member(B, limits=PeerLimits(max_callers=4))
     hanging = b.receiver.answering = Hanging()
     asked = [asyncio.create_task(by_hand(b, request("POST /leases"))) for _ in range(4)]

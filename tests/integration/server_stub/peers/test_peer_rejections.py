@@ -56,7 +56,7 @@ async def still_works(a, new_member):
     ],
     ids=["gRPC", "TLS", "random", "long head", "long body", "earlier version"],
 )
-async def test_other_protocols_are_refused_at_once(new_member, garbage, text, caplog):
+async def test_other_protocols_are_rejected_immediately(new_member, garbage, text, caplog):
     a = await new_member(A)
     for _ in range(5):
         async with calling(a) as (reader, writer):
@@ -96,7 +96,7 @@ async def test_other_protocols_are_refused_at_once(new_member, garbage, text, ca
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-async def test_wrong_requests_are_answered_and_refused(new_member, asked, status, text, caplog):
+async def test_invalid_requests_get_an_error_response(new_member, asked, status, text, caplog):
     """Never with 403, for which an etcd stops."""
     a = await new_member(A)
     a.receiver.removed_ids.add(0xDEAD)
@@ -118,7 +118,7 @@ async def test_wrong_requests_are_answered_and_refused(new_member, asked, status
     ],
     ids=["a new member", "a page", "a stream", "an id", "a check of the port"],
 )
-async def test_what_may_be_normal_is_not_logged(new_member, asked, text, caplog):
+async def test_harmless_failures_are_not_logged(new_member, asked, text, caplog):
     a = await new_member(A)
     if asked:
         assert await by_hand(a, asked) == (404, text)
@@ -136,7 +136,7 @@ async def test_a_slow_caller_is_disconnected(new_member, sent):
         assert await ended(reader) == b""
 
 
-async def test_the_limit_of_connections_without_a_request(new_member):
+async def test_connections_without_a_request_are_limited(new_member):
     a = await new_member(A, limits=PeerLimits(max_pending=3))
     async with AsyncExitStack() as stack:
         streams = [await stack.enter_async_context(calling(a)) for _ in range(8)]
@@ -146,7 +146,7 @@ async def test_the_limit_of_connections_without_a_request(new_member):
         assert (await ended(streams[-1][0])).startswith(b"HTTP/1.1 200")
 
 
-async def test_a_caller_that_waits_for_an_answer_does_not_fill_the_memory(new_member):
+async def test_a_caller_waiting_for_a_response_uses_bounded_memory(new_member):
     a = await new_member(A)
     a.receiver.answering = asyncio.Event().wait
     async with calling(a) as (_, writer):
@@ -158,7 +158,7 @@ async def test_a_caller_that_waits_for_an_answer_does_not_fill_the_memory(new_me
         assert len(connection._http.trailing_data[0]) <= 1 << 20
 
 
-async def test_the_limit_of_unknown_members(new_member):
+async def test_unknown_members_are_limited(new_member):
     """Some are served, because their addition may not be applied here yet."""
     a = await new_member(A, limits=PeerLimits(max_unknown_members=2))
     senders = (0x21, 0x22, 0x23, 0x21)
@@ -208,7 +208,7 @@ def http(status, cluster="c1", text=""):
         (http(412, text="to field mismatch\n"), "unexpected response: 412 to field mismatch"),
     ],
 )
-async def test_another_server_at_a_members_port(new_member, answer, text, caplog):
+async def test_another_server_on_a_members_port_is_reported(new_member, answer, text, caplog):
     a = await new_member(A)
     async with answering(lambda _: answer) as url:
         a.peers.set_members({B: [url]})
@@ -219,7 +219,7 @@ async def test_another_server_at_a_members_port(new_member, answer, text, caplog
     assert a.receiver.removed_calls == 0
 
 
-async def test_a_member_of_an_earlier_version_that_is_called_is_named(new_member, caplog):
+async def test_a_peer_of_an_earlier_version_is_reported(new_member, caplog):
     a = await new_member(A)
     async with answering(lambda data: FORMER_GREETING * data.startswith(b"PINWHEEL")) as url:
         a.peers.set_members({B: [url]})

@@ -74,7 +74,7 @@ async def test_a_snapshot_arrives_complete(pair, database, size):
 
 
 @pytest.mark.timing
-async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(new_member, small_database):
+async def test_a_slow_receiver_is_awaited_and_shows_in_metrics(new_member, small_database):
     a, b = await joined(await new_member(A, limits=QUICK), await new_member(B))
     held = Held(b)
     sending = asyncio.create_task(a.peers.send_snapshot(snapshot(A, B), small_database))
@@ -89,7 +89,7 @@ async def test_a_slow_receiver_is_waited_for_and_shows_in_metrics(new_member, sm
 
 
 @pytest.mark.timing
-async def test_a_receiver_that_falls_silent_is_given_up(new_member, proxy, small_database):
+async def test_a_transfer_to_a_silent_receiver_is_aborted(new_member, proxy, small_database):
     a, b = await new_member(A, limits=QUICK, election_timeout_seconds=0), await new_member(B)
     proxies, held = (proxy(a), proxy(b)), Held(b)
     await joined(a, b)
@@ -100,7 +100,7 @@ async def test_a_receiver_that_falls_silent_is_given_up(new_member, proxy, small
     assert await sending is False
 
 
-async def test_a_refusal_is_held_back_and_says_why(new_member, small_database, caplog):
+async def test_a_rejection_is_delayed_and_gives_its_reason(new_member, small_database, caplog):
     a, b = await joined(
         await new_member(A), await new_member(B, limits=PeerLimits(rejection_delay_seconds=1000))
     )
@@ -208,7 +208,7 @@ async def test_concurrent_transfers_are_limited(new_member, database):
     assert await asyncio.gather(first, second) == [True, True]
 
 
-async def test_of_a_snapshot_that_is_not_needed_only_the_message_is_used(pair, database):
+async def test_only_the_message_of_an_unneeded_snapshot_is_used(pair, database):
     a, b = pair
     b.receiver.needed = False
     assert await a.peers.send_snapshot(snapshot(A, B), database)
@@ -224,7 +224,7 @@ async def test_a_receiver_that_closes_leaves_nothing(pair, database):
     assert (await sending, files(b)) == (False, [])
 
 
-async def test_what_an_earlier_process_has_left_is_deleted(new_member, tmp_path):
+async def test_files_left_by_an_earlier_process_are_deleted(new_member, tmp_path):
     (tmp_path / "b" / "tmp1.snap.db.partial").mkdir(parents=True)
     for name in ("tmp1.snap.db.partial/bbolt", "01.snap.db.partial", "02.snap.db"):
         (tmp_path / "b" / name).write_text("data")

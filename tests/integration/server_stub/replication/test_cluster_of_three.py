@@ -55,7 +55,7 @@ async def test_many_writers_at_once(cluster: ServedCluster) -> None:
 
 
 @pytest.mark.etcd_simulation("--election-timeout=5000", seeds=12)
-async def test_the_founders_need_no_timeout(cluster: ServedCluster) -> None:
+async def test_initial_members_elect_a_leader_without_a_timeout(cluster: ServedCluster) -> None:
     assert {served.member.raft.term for served in cluster.all} == {2}
     assert (await cluster.settled()).member.id == min(served.member.id for served in cluster.all)
 
@@ -138,7 +138,7 @@ async def watched(stream: Stream, count: int) -> list[tuple[bytes, int]]:
 
 @pytest.mark.parametrize("is_restarted", [True, False])
 @pytest.mark.etcd_simulation(*SHORT_LOG)
-async def test_a_member_that_was_down_for_long_gets_the_state(
+async def test_a_member_that_was_down_for_long_gets_a_snapshot(
     cluster: ServedCluster, is_restarted: bool
 ) -> None:
     await cluster.all[0](rpcs.LEASE_LEASE_GRANT, ID=7, TTL=1000)
@@ -198,7 +198,7 @@ STEPS: list[tuple[type, str]] = [
 @pytest.mark.parametrize(("owner", "step"), STEPS, ids=[step for _, step in STEPS])
 @pytest.mark.parametrize("is_done", [False, True], ids=["before", "after"])
 @pytest.mark.etcd_simulation(*SHORT_LOG)
-async def test_a_crash_while_a_state_is_installed(
+async def test_a_member_survives_a_crash_during_snapshot_installation(
     cluster: ServedCluster, monkeypatch: pytest.MonkeyPatch, owner: type, step: str, is_done: bool
 ) -> None:
     """At every step, the next start finds the old state or the new one, and goes on."""
@@ -228,7 +228,7 @@ async def test_a_crash_while_a_state_is_installed(
 
 
 @pytest.mark.etcd_simulation(*SHORT_LOG)
-async def test_a_watch_goes_on_through_an_installed_state(cluster: ServedCluster) -> None:
+async def test_a_watch_continues_across_a_snapshot_installation(cluster: ServedCluster) -> None:
     """No event is lost and none comes twice: for watchers the state is more history."""
     leader = await cluster.settled()
     away = cluster.followers[0]
@@ -257,7 +257,7 @@ async def test_leadership_is_transferred_to_the_requested_voter(cluster: ServedC
     assert caught.value.refusal is BAD_LEADER_TRANSFEREE
 
 
-async def test_writes_go_on_during_leader_transfers(cluster: ServedCluster) -> None:
+async def test_writes_continue_during_leader_transfers(cluster: ServedCluster) -> None:
     async def write(served: ServedMember, count: int) -> list[int]:
         return [await served.put(b"k") for _ in range(count)]
 
@@ -271,7 +271,7 @@ async def test_writes_go_on_during_leader_transfers(cluster: ServedCluster) -> N
     assert len(revisions) == len(set(revisions)) == 300
 
 
-async def test_a_start_without_a_quorum_can_be_cancelled(cluster: ServedCluster) -> None:
+async def test_a_start_without_a_quorum_can_be_canceled(cluster: ServedCluster) -> None:
     await asyncio.gather(*(each.stop() for each in cluster.all))
     starting = asyncio.create_task(cluster.all[0].start())
     await asyncio.sleep(3)

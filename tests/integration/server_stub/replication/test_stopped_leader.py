@@ -31,7 +31,7 @@ def others_of(cluster: LocalCluster, member: object) -> list[str]:
 
 
 @pytest.mark.parametrize("round_number", range(3))
-def test_its_reads_are_up_to_date(cluster: LocalCluster, round_number: int) -> None:
+def test_a_resumed_leader_serves_no_stale_reads(cluster: LocalCluster, round_number: int) -> None:
     """The read is waiting in its socket when it wakes up."""
     stopped = cluster.wait_for_leader()
     with (
@@ -62,7 +62,7 @@ def test_its_reads_are_up_to_date(cluster: LocalCluster, round_number: int) -> N
         assert there.get("k").value == b"new"
 
 
-def test_it_revokes_no_lease_that_its_successor_keeps_alive(cluster: LocalCluster) -> None:
+def test_a_resumed_leader_revokes_no_lease_that_its_successor_renews(cluster: LocalCluster) -> None:
     stopped = cluster.wait_for_leader()
     with (
         Client(others_of(cluster, stopped), timeout=30) as etcd,

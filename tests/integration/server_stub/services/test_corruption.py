@@ -14,7 +14,7 @@ WAIT_SECONDS = 30.0
 
 
 @pytest.mark.process
-def test_a_member_with_another_store_does_not_start() -> None:
+def test_a_member_with_a_diverged_store_does_not_start() -> None:
     with LocalCluster("--initial-corrupt-check", size=3, processes=True) as cluster:
         with Client(cluster.endpoints, timeout=WAIT_SECONDS) as etcd:
             etcd.put("balance", "100")
@@ -28,7 +28,7 @@ def test_a_member_with_another_store_does_not_start() -> None:
 
 
 @pytest.mark.process
-def test_a_running_member_with_another_store_is_named_by_an_alarm() -> None:
+def test_a_running_member_with_a_diverged_store_raises_an_alarm() -> None:
     with (
         LocalCluster("--corrupt-check-time=200ms", size=3, processes=True) as cluster,
         Client(cluster.endpoints, timeout=WAIT_SECONDS) as etcd,

@@ -43,7 +43,7 @@ async def test_a_lease_survives_a_round_trip_of_a_quarter_of_its_ttl(cluster, et
 
 
 @pytest.mark.parametrize("round_trip", [1.9, 2.4])
-async def test_a_lease_survives_while_renewals_are_answered_in_time(
+async def test_a_lease_survives_while_renewals_succeed_in_time(
     cluster, connect, policy, round_trip
 ):
     async with connect(balancer=policy).lease(5) as lease:

@@ -17,7 +17,7 @@ from etcd_pinwheel.protos.etcdserverpb import PutResponse, ResponseOp, TxnRespon
         ("é\u200b𝄞".encode(), '"é\\u200b𝄞"'),
     ],
 )
-def test_quoted_and_back(data, text):
+def test_quoting_round_trips(data, text):
     assert quoted(data) == text
     assert unquoted(text).encode("utf-8", "surrogateescape") == data
 
@@ -35,7 +35,7 @@ def test_a_terminal_gets_no_control_characters():
     assert hexadecimal(b"a\xff") == "\\x61\\xff"
 
 
-def test_json_as_go_writes_it():
+def test_json_is_formatted_as_in_go():
     reply = TxnResponse(succeeded=True, responses=[ResponseOp(response_put=PutResponse())])
     plain = go_json.plain(reply)
     assert plain == {"succeeded": True, "responses": [{"Response": {"response_put": {}}}]}
@@ -86,7 +86,7 @@ def test_a_table_that_is_too_wide():
     )
 
 
-def test_long_titles_take_two_lines_at_the_side():
+def test_long_titles_wrap_in_the_side_layout():
     lines = transposed(("endpoint", "downgrade target version"), [("10.0.0.1:2379", "3.6.0")], 80)
     assert [line.split("│")[1:3] for line in lines if "│" in line] == [
         [" ENDPOINT         ", " 10.0.0.1:2379 "],
@@ -96,7 +96,7 @@ def test_long_titles_take_two_lines_at_the_side():
 
 
 @pytest.mark.parametrize(("columns", "per_table"), [(45, 2), (44, 1), (10, 1)])
-def test_as_many_as_fit_stand_side_by_side(columns, per_table):
+def test_columns_are_placed_side_by_side_as_space_allows(columns, per_table):
     rows = [(f"10.0.0.{number}:2379", "follower", 5) for number in (1, 2, 3)]
     first, *_ = transposed(("endpoint", "role", "raft term"), rows, columns)
     assert first.count("┬") == per_table

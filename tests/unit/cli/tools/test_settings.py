@@ -68,7 +68,7 @@ def test_the_list(pinwheel, tmp_path):
     ]
 
 
-def test_trials(pinwheel, tmp_path):
+def test_canaries(pinwheel, tmp_path):
     file = tmp_path / "billing.env"
     file.write_text("DB__POOL_SIZE=7\n")
     trial = ("settings", "trial", "billing", file, "--percent", 10)

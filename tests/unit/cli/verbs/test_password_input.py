@@ -163,31 +163,31 @@ def test_argument_that_is_not_utf_8(capsys, command):
     assert "must be UTF-8" in capsys.readouterr().err
 
 
-def test_a_script_answers_the_questions(piped):
+def test_a_script_answers_the_prompts(piped):
     piped(b"a b\r\ns3cret\ns3cret\n")
     assert passwords.ask("Password") == "a b"
     assert passwords.ask_twice("alice") == "s3cret"
 
 
-def test_nobody_answers(monkeypatch):
+def test_unanswered_prompts_fail(monkeypatch):
     """As in a job without an input."""
     monkeypatch.setattr(passwords, "has_terminal", lambda: False)
     with pytest.raises(BadArguments, match="no terminal"):
         passwords.ask("Password")
 
 
-def test_no_input_is_no_password():
+def test_empty_input_is_not_a_password():
     """As when the file with the password does not exist."""
     with pytest.raises(BadArguments, match="no password"):
         passwords.read()
 
 
 @pytest.mark.parametrize("user", ["root:", ":s3cret", ":"])
-def test_empty_variables_of_a_script_are_no_login(user):
+def test_empty_variables_do_not_cause_a_login(user):
     assert Session({"user": user}).config.username is None
 
 
-def test_a_refused_user_does_not_show_the_password(pinwheel):
+def test_a_rejected_user_does_not_show_the_password(pinwheel):
     assert pinwheel("user", "add", "alice:s3cret").code == 0
     ended = pinwheel("user", "add", "alice:s3cret")
     assert ended.code == 1

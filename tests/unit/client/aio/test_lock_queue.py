@@ -47,7 +47,7 @@ def kv(key: bytes, created: int) -> KeyValue:
     return KeyValue(key, b"", created, created, 1, 1)
 
 
-def test_the_oldest_claim_holds() -> None:
+def test_the_oldest_claim_holds_the_lock() -> None:
     assert holder_among([]) is None
     a, b, c = kv(b"job/a", 7), kv(b"job/b", 5), kv(b"job/c", 5)
     assert holder_among([a, c, b]) is b

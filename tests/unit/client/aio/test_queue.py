@@ -110,7 +110,7 @@ def finish(store: Store, candidates: list[Candidate]) -> None:
             assert candidate.key_name not in store.keys
 
 
-def test_a_candidate_waits_only_for_the_one_just_ahead() -> None:
+def test_a_candidate_waits_only_for_its_predecessor() -> None:
     store = Store()
     candidates = queue_of(store, 5)
     for candidate in candidates:

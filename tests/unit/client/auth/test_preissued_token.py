@@ -23,7 +23,7 @@ def received(source: PreissuedToken, now: float = NOW) -> Token:
     return source.accept(run_flow(source.read(), lambda step: step.function()), now)
 
 
-def test_the_same_token_is_tried_once_more_and_then_refused_until_the_next_call() -> None:
+def test_the_same_token_is_retried_once_and_then_rejected_until_the_next_call() -> None:
     source = PreissuedToken("a.b.c")
     for start in (NOW, NOW + 1):
         for _ in range(2 if start == NOW else 1):
@@ -33,7 +33,7 @@ def test_the_same_token_is_tried_once_more_and_then_refused_until_the_next_call(
             received(source, start)
 
 
-def test_a_token_that_has_served_since_is_tried_again() -> None:
+def test_a_token_that_has_worked_since_is_retried() -> None:
     source = PreissuedToken("a.b.c")
     for _ in range(5):
         token = received(source)
@@ -43,7 +43,7 @@ def test_a_token_that_has_served_since_is_tried_again() -> None:
         assert received(source, NOW + later * (MAX_REJECTION_SECONDS + 1))
 
 
-def test_a_function_is_asked_for_each_token() -> None:
+def test_the_function_is_called_for_each_token() -> None:
     tokens = iter(["a.b.1", " a.b.2\n", "\ufeffa.b.3\r\n"])
     source = PreissuedToken(lambda: next(tokens))
     for number in (1, 2, 3):
@@ -51,7 +51,7 @@ def test_a_function_is_asked_for_each_token() -> None:
         assert token.metadata == (("token", f"a.b.{number}"),)
 
 
-def test_only_a_simple_token_may_be_news_to_a_member() -> None:
+def test_only_a_simple_token_may_be_unreplicated() -> None:
     simple = received(PreissuedToken(SIMPLE))
     assert simple.may_be_unknown_to("a", NOW)
     assert not simple.may_be_unknown_to("a", NOW + PREISSUED_REPLICATION_SECONDS)
@@ -68,13 +68,13 @@ def test_only_a_simple_token_may_be_news_to_a_member() -> None:
         ("secret\x00", "a string with invalid characters"),
     ],
 )
-def test_a_function_that_returns_no_token(value: Any, told: str) -> None:
+def test_a_function_that_returns_no_token_raises(value: Any, told: str) -> None:
     with pytest.raises(NotSent, match=f"the function 'token' returned {told}") as caught:
         received(PreissuedToken(lambda: value))
     assert "secret" not in str(caught.value)
 
 
-def test_a_function_that_fails_says_so_in_the_call() -> None:
+def test_a_token_functions_error_is_raised_by_the_call() -> None:
     def fail() -> str:
         raise FileNotFoundError("/run/secrets/etcd-token")
 
@@ -122,7 +122,7 @@ def test_a_slow_function_delays_neither_the_end_of_a_call_nor_closing() -> None:
         slow.may_return.set()
 
 
-async def test_nor_does_it_in_asyncio() -> None:
+async def test_a_slow_function_delays_neither_an_async_call_nor_closing() -> None:
     slow = Slow()
     try:
         async with AsyncClient("127.0.0.1:1", token=slow) as etcd:
@@ -149,7 +149,7 @@ def test_closing_ends_a_call_that_waits_for_the_function() -> None:
             slow.may_return.set()
 
 
-async def test_so_it_does_in_asyncio() -> None:
+async def test_closing_ends_an_async_call_that_waits_for_the_function() -> None:
     slow = Slow()
     try:
         async with AsyncClient("127.0.0.1:1", token=slow) as etcd:
@@ -162,7 +162,7 @@ async def test_so_it_does_in_asyncio() -> None:
         slow.may_return.set()
 
 
-def test_a_function_that_ends_the_program_ends_it_in_the_call() -> None:
+def test_system_exit_from_the_function_is_raised_by_the_call() -> None:
     def leave() -> str:
         raise SystemExit(3)
 

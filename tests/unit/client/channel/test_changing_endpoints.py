@@ -62,7 +62,7 @@ def pick(channel: Channel) -> Subchannel:
     return subchannel
 
 
-def test_calls_on_an_endpoint_that_is_gone_end_as_they_would_have(
+def test_calls_on_a_removed_endpoint_complete_normally(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     in_flight = pick(channel)
@@ -86,7 +86,7 @@ def test_an_idle_connection_is_closed_at_once(runtime: Runtime, channel: Channel
     assert runtime.did == [("close", A)]
 
 
-def test_streams_move_once_there_is_somewhere_to_go(
+def test_streams_move_once_another_endpoint_is_ready(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     at_the_move: list[list[tuple[str, str]]] = []
@@ -102,7 +102,7 @@ def test_streams_move_once_there_is_somewhere_to_go(
     assert stays.subchannel is channel.pool.current[B]
 
 
-def test_streams_on_a_connection_that_was_left_before_move_too(
+def test_streams_on_a_draining_connection_move_too(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     moved: list[str] = []
@@ -116,7 +116,7 @@ def test_streams_on_a_connection_that_was_left_before_move_too(
     assert runtime.did == [("close", A)]
 
 
-def test_a_stream_that_was_on_its_way_there_is_told_on_arrival(channel: Channel) -> None:
+def test_a_stream_opening_on_a_removed_endpoint_is_notified(channel: Channel) -> None:
     subchannel = pick(channel)
     channel.set_endpoints([b])
     moved: list[str] = []
@@ -124,7 +124,7 @@ def test_a_stream_that_was_on_its_way_there_is_told_on_arrival(channel: Channel)
     assert moved == [A]
 
 
-def test_whoever_waits_is_woken_and_finds_the_new_ones(
+def test_waiting_calls_wake_up_and_use_the_new_endpoints(
     balancer: Scripted, channel: Channel
 ) -> None:
     woken: list[str] = []
@@ -136,9 +136,7 @@ def test_whoever_waits_is_woken_and_finds_the_new_ones(
     assert channel.size == 1
 
 
-def test_the_same_endpoint_with_other_tls_settings_is_connected_anew(
-    balancer: Scripted, runtime: Runtime
-) -> None:
+def test_an_endpoint_with_new_tls_settings_reconnects(balancer: Scripted, runtime: Runtime) -> None:
     first, other = (Endpoint("https://a", Tls(server_name=name)) for name in ("one", "two"))
     url = first.url
     balancer.next = url
@@ -157,9 +155,7 @@ def test_the_same_endpoint_with_other_tls_settings_is_connected_anew(
     assert runtime.did[2:] == [("close", url)]
 
 
-def test_a_balancer_that_does_not_want_the_new_connection_has_the_last_word(
-    balancer: Scripted, runtime: Runtime
-) -> None:
+def test_the_balancer_may_decline_the_new_connection(balancer: Scripted, runtime: Runtime) -> None:
     first, other = (Endpoint("https://a", Tls(server_name=name)) for name in ("one", "two"))
     channel = Channel(balancer, runtime, lambda: NOW)
     balancer.actions[EndpointsChanged] = [Connect(first.url)]
@@ -170,7 +166,7 @@ def test_a_balancer_that_does_not_want_the_new_connection_has_the_last_word(
     assert runtime.did.count(("open", first.url)) == runtime.did.count(("close", first.url))
 
 
-def test_wishes_for_who_is_gone_are_void(
+def test_actions_for_removed_endpoints_are_ignored(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions[EndpointsChanged] = [Drain(A), Probe(A, 1.0), Connect(A), Disconnect(A)]
@@ -182,7 +178,7 @@ def test_wishes_for_who_is_gone_are_void(
     assert balancer.told[-1] == Disconnected(A, "the endpoints have changed")
 
 
-def test_wishes_are_carried_out_in_the_order_of_the_changes_that_made_them(
+def test_actions_run_in_the_order_of_their_events(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     """A second change comes in the midst of the first one."""

@@ -83,7 +83,7 @@ def test_states_become_events(balancer: Scripted, channel: Channel) -> None:
     ]
 
 
-def test_disconnect_closes_and_tells_streams_and_balancer(
+def test_disconnect_closes_and_notifies_streams_and_balancer(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     subchannel = channel.pool.current[A]
@@ -191,7 +191,7 @@ def test_a_connection_that_is_made_while_the_client_closes_is_closed(
     assert runtime.did[2:] == [("close", A), ("open", A), ("close", A)]
 
 
-def test_where_the_balancer_keeps_no_connection_one_is_opened_for_the_time_being(
+def test_a_temporary_connection_is_opened_where_the_balancer_keeps_none(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     assert reach_now(channel, A) is channel.pool.current[A]
@@ -221,14 +221,16 @@ def test_callers_are_woken_before_connections_are_made_and_closed(
     assert runtime.did[2:] == [("woken", ""), ("close", B)]
 
 
-def test_a_link_just_closed_was_sent_nothing(runtime: Runtime, channel: Channel) -> None:
+def test_a_call_on_a_closed_connection_counts_as_not_sent(
+    runtime: Runtime, channel: Channel
+) -> None:
     subchannel = channel.pool.current[A]
     runtime.close(subchannel)
     with pytest.raises(AttemptFailed, match="before the call was sent"):
         subchannel.callables[KV_RANGE]
 
 
-def test_drain_tells_the_streams_of_that_link_only(balancer: Scripted, channel: Channel) -> None:
+def test_drain_notifies_only_that_connections_streams(balancer: Scripted, channel: Channel) -> None:
     moved: list[str] = []
     registration = channel.pool.register(channel.pool.current[A], lambda: moved.append(A))
     channel.pool.register(channel.pool.current[B], lambda: moved.append(B))
@@ -240,7 +242,9 @@ def test_drain_tells_the_streams_of_that_link_only(balancer: Scripted, channel: 
     assert channel.view()[B].streams == 1
 
 
-def test_probes_are_answered(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
+def test_probe_results_reach_the_balancer(
+    balancer: Scripted, runtime: Runtime, channel: Channel
+) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0)]
     channel.done(channel.pool.current[A], DoneInfo(READ, None, 0.1), 50.0)
     assert ("probe", B) in runtime.did
@@ -248,7 +252,7 @@ def test_probes_are_answered(balancer: Scripted, runtime: Runtime, channel: Chan
     assert balancer.told[-1] == Probed(B, health)
 
 
-def test_a_brief_probe_asks_one_question(
+def test_a_brief_probe_sends_one_request(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0, linearizable=True, brief=True)]
@@ -257,7 +261,7 @@ def test_a_brief_probe_asks_one_question(
     assert balancer.told[-1] == Probed(B, Health(serving=True))
 
 
-def test_a_probe_over_a_connection_of_its_own(
+def test_a_probe_may_use_a_dedicated_connection(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions_when_done = [Probe(B, timeout_seconds=1.0, fresh_connection=True)]
@@ -266,7 +270,7 @@ def test_a_probe_over_a_connection_of_its_own(
     assert isinstance(balancer.told[-1], Probed)
 
 
-def test_the_balancer_is_woken(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
+def test_the_balancers_timer_fires(balancer: Scripted, runtime: Runtime, channel: Channel) -> None:
     balancer.actions_when_done = [SetBalancerTimer(60.0)]
     channel.done(channel.pool.current[A], DoneInfo(READ, None, 0.1), 50.0)
     assert runtime.did[-1] == ("wake_at", "60.0")
@@ -275,7 +279,7 @@ def test_the_balancer_is_woken(balancer: Scripted, runtime: Runtime, channel: Ch
     assert balancer.told[-1] == TimerFired()
 
 
-def test_wishes_are_carried_out_in_order_even_when_they_make_new_ones(
+def test_actions_run_in_order_even_when_they_cause_new_ones(
     balancer: Scripted, runtime: Runtime, channel: Channel
 ) -> None:
     balancer.actions[FailedOver] = [Disconnect(A), Disconnect(B)]
@@ -284,7 +288,7 @@ def test_wishes_are_carried_out_in_order_even_when_they_make_new_ones(
     assert runtime.did[2:] == [("close", A), ("close", B), ("open", A)]
 
 
-def test_picks_are_counted_when_paid_back(balancer: Scripted, channel: Channel) -> None:
+def test_picks_are_counted_on_completion(balancer: Scripted, channel: Channel) -> None:
     subchannel = channel.pick(READ, 50.0)
     assert subchannel is not None
     channel.done(subchannel, DoneInfo(READ, Failure.BROKEN, 0.5), 50.0)
@@ -293,7 +297,7 @@ def test_picks_are_counted_when_paid_back(balancer: Scripted, channel: Channel) 
     assert (view.calls, view.failures) == (1, 1)
 
 
-def test_closing_ends_streams_refuses_calls_and_wakes_waiters(channel: Channel) -> None:
+def test_closing_ends_streams_rejects_calls_and_wakes_waiters(channel: Channel) -> None:
     ended: list[str] = []
     channel.pool.register(channel.pool.current[A], lambda: ended.append("stream"))
     channel.dispatcher.when_changed(channel.dispatcher.version, lambda: ended.append("waiter"))
@@ -306,7 +310,7 @@ def test_closing_ends_streams_refuses_calls_and_wakes_waiters(channel: Channel) 
         reach_now(channel, A)
 
 
-def test_a_fork_leaves_a_used_client_useless_even_if_its_lock_was_held(
+def test_a_fork_invalidates_a_used_client_even_if_its_lock_was_held(
     channel: Channel,
 ) -> None:
     channel.dispatcher.lock.acquire()
@@ -322,7 +326,7 @@ def test_a_fork_leaves_an_unused_client_alone(balancer: Scripted, runtime: Runti
     assert unused.pick(READ, 0.0) is not None
 
 
-def test_many_threads_may_pick_and_pay(balancer: Scripted, channel: Channel) -> None:
+def test_many_threads_may_pick_and_complete(balancer: Scripted, channel: Channel) -> None:
     def work() -> None:
         for _ in range(500):
             subchannel = channel.pick(READ, 0.0)

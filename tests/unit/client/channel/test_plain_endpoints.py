@@ -31,7 +31,7 @@ def urls(config: Config) -> list[str]:
     return [endpoint.url for endpoint in config.endpoints]
 
 
-def test_with_tls_settings_it_speaks_tls(tmp_path: Path) -> None:
+def test_an_endpoint_without_a_scheme_uses_tls_with_tls_settings(tmp_path: Path) -> None:
     """Wherever the two come from."""
     file = tmp_path / "etcd.toml"
     file.write_text(f'endpoints = ["{BARE}"]\nserver_name = "etcd.example"')
@@ -53,7 +53,7 @@ def test_with_tls_settings_it_speaks_tls(tmp_path: Path) -> None:
     assert urls(Config(**NAME)) == ["https://127.0.0.1:2379"]
 
 
-def test_without_them_it_does_not() -> None:
+def test_an_endpoint_without_a_scheme_is_plaintext_by_default() -> None:
     for config in [
         resolve_config({"endpoints": BARE}),
         resolve_config({"endpoints": BARE, "ca": ""}),
@@ -61,13 +61,13 @@ def test_without_them_it_does_not() -> None:
         assert urls(config) == [PLAIN]
 
 
-def test_a_unix_socket_may_do_without() -> None:
+def test_a_unix_socket_may_stay_plaintext() -> None:
     config = resolve_config({"endpoints": "unix:///run/etcd.sock", **NAME})
     assert config.tls_of(config.endpoints[0]) is None
 
 
 @CLIENT_CLASSES
-def test_so_it_is_with_endpoints_that_come_later(api: Any) -> None:
+def test_tls_settings_apply_to_endpoints_added_later(api: Any) -> None:
     client = api(SECURE, **NAME)
     client.set_endpoints(["10.0.0.2", "https://10.0.0.3"])
     assert "https://10.0.0.2:2379, https://10.0.0.3:2379" in repr(client)
@@ -76,7 +76,7 @@ def test_so_it_is_with_endpoints_that_come_later(api: Any) -> None:
     assert "10.0.0.2" in repr(client)
 
 
-def test_a_call_may_name_it_as_it_was_written() -> None:
+def test_a_call_may_name_an_endpoint_as_it_was_written() -> None:
     assert find_url(BARE, [PLAIN]) == PLAIN
     assert find_url(BARE, [SECURE]) == SECURE
     assert find_url(BARE, [PLAIN, SECURE]) == PLAIN
@@ -95,7 +95,7 @@ USER = {"username": "alice", "password": "secret"}
 
 
 @CLIENT_CLASSES
-def test_a_password_in_the_open_is_warned_of_once(api: Any, logged: list[dict[str, Any]]) -> None:
+def test_a_plaintext_password_warns_once(api: Any, logged: list[dict[str, Any]]) -> None:
     def use() -> None:
         client = api(["127.0.0.1", "10.0.0.1", "https://10.0.0.2"], **USER)
         client.set_endpoints("http://10.0.0.3")
@@ -109,13 +109,13 @@ def test_a_password_in_the_open_is_warned_of_once(api: Any, logged: list[dict[st
 
 
 @CLIENT_CLASSES
-def test_so_is_a_ready_token(api: Any) -> None:
+def test_a_plaintext_preissued_token_warns(api: Any) -> None:
     (warning,) = warned(lambda: api("10.0.0.1", token="a.b.c"))
     assert str(warning.message).startswith("the token is sent in plaintext to http://10.0.0.1")
 
 
 @CLIENT_CLASSES
-def test_so_it_is_when_the_endpoints_come_later(api: Any) -> None:
+def test_plaintext_endpoints_added_later_warn(api: Any) -> None:
     client = api("127.0.0.1", **USER)
     (warning,) = warned(lambda: client.set_endpoints("etcd.example"))
     assert warning.filename == __file__
@@ -127,7 +127,7 @@ def test_so_it_is_when_the_endpoints_come_later(api: Any) -> None:
 
 
 @CLIENT_CLASSES
-def test_so_it_is_before_a_member_is_asked_that_is_no_endpoint_yet(api: Any) -> None:
+def test_a_direct_call_to_a_plaintext_member_warns(api: Any) -> None:
     """Discovery does that, with the token."""
     endpoint_set = api("127.0.0.1", **USER)._runtime.endpoint_set
     (warning,) = warned(lambda: endpoint_set.setup(Endpoint("http://10.0.0.1")))
@@ -136,7 +136,7 @@ def test_so_it_is_before_a_member_is_asked_that_is_no_endpoint_yet(api: Any) -> 
 
 
 @CLIENT_CLASSES
-def test_there_is_none_where_nobody_can_read_it(api: Any) -> None:
+def test_local_and_tls_endpoints_do_not_warn(api: Any) -> None:
     here = ["127.0.0.1", "127.1.2.3", "localhost", "[::1]", "0.0.0.0", "unix:///run/etcd.sock"]
     assert not warned(lambda: api([*here, "https://10.0.0.1"], **USER))
     assert not warned(lambda: api("10.0.0.1"))

@@ -60,13 +60,13 @@ def asked(
     raise AssertionError(f"more is asked: {step}")
 
 
-def test_a_member_that_is_well_is_asked_three_things() -> None:
+def test_a_healthy_member_gets_three_requests() -> None:
     rpcs, health = asked(SERVING, FOLLOWER, RangeResponse())
     assert rpcs == [HEALTH_CHECK, MAINTENANCE_STATUS, KV_RANGE]
     assert health == Health(serving=True, raft_term=3, applied_index=90, leads=False)
 
 
-def test_the_leader_is_known_by_its_own_id() -> None:
+def test_the_leader_is_recognized_by_its_id() -> None:
     status = StatusResponse(header=ResponseHeader(member_id=7), leader=7)
     _, health = asked(SERVING, status, linearizable=False)
     assert health.leads is True
@@ -74,7 +74,7 @@ def test_the_leader_is_known_by_its_own_id() -> None:
     assert health.leads is False
 
 
-def test_a_read_is_asked_only_if_wished() -> None:
+def test_a_read_is_sent_only_if_requested() -> None:
     rpcs, health = asked(SERVING, FOLLOWER, linearizable=False)
     assert rpcs == [HEALTH_CHECK, MAINTENANCE_STATUS]
     assert health.serving
@@ -89,13 +89,13 @@ def test_a_read_is_asked_only_if_wished() -> None:
         AttemptFailed(Code.FAILED_PRECONDITION, table.NOT_SUPPORTED_FOR_LEARNER.text),
     ],
 )
-def test_without_a_health_service_the_other_answers_count(refusal: AttemptFailed) -> None:
+def test_without_a_health_service_the_other_responses_count(refusal: AttemptFailed) -> None:
     """Old servers lack it; learners refuse it (etcd#18801)."""
     _, health = asked(refusal, LEARNER)
     assert (health.serving, health.learner) == (True, True)
 
 
-def test_who_does_not_answer_is_asked_nothing_more() -> None:
+def test_an_unresponsive_member_gets_no_further_requests() -> None:
     rpcs, health = asked(TIMED_OUT)
     assert rpcs == [HEALTH_CHECK]
     assert health == Health(serving=False, reason="Deadline Exceeded", answered=False)
@@ -103,13 +103,13 @@ def test_who_does_not_answer_is_asked_nothing_more() -> None:
     assert (health.serving, health.answered) == (False, False)
 
 
-def test_a_member_that_defragments_says_so() -> None:
+def test_a_defragmenting_member_is_reported() -> None:
     rpcs, health = asked(NOT_SERVING, FOLLOWER)
     assert rpcs == [HEALTH_CHECK, MAINTENANCE_STATUS]
     assert (health.serving, health.reason) == (False, "reports that it is not serving")
 
 
-def test_a_member_that_has_not_noticed_yet_is_found_out_by_a_read() -> None:
+def test_a_read_detects_a_member_that_has_not_noticed_its_partition() -> None:
     """etcd#8673: a partitioned member says that all is well."""
     _, health = asked(SERVING, FOLLOWER, TIMED_OUT)
     assert (health.serving, health.has_leader) == (True, False)
@@ -119,12 +119,12 @@ def test_a_member_that_has_not_noticed_yet_is_found_out_by_a_read() -> None:
 
 
 @pytest.mark.parametrize("refusal", [table.PERMISSION_DENIED, table.USER_EMPTY])
-def test_a_refused_read_is_an_answer(refusal: table.Refusal) -> None:
+def test_a_rejected_read_counts_as_a_response(refusal: table.Refusal) -> None:
     _, health = asked(SERVING, FOLLOWER, AttemptFailed(refusal.code, refusal.text))
     assert health.has_leader
 
 
-def test_no_read_is_asked_of_who_cannot_serve_it() -> None:
+def test_no_read_is_sent_to_a_member_that_cannot_serve_it() -> None:
     rpcs, health = asked(SERVING, StatusResponse(leader=0))
     assert KV_RANGE not in rpcs
     assert not health.has_leader
@@ -153,7 +153,7 @@ def test_only_the_member_that_the_alarm_names_is_corrupt(errors: list[str], corr
     assert health.serving
 
 
-def test_a_member_that_keeps_its_status_to_itself_is_judged_by_a_read() -> None:
+def test_a_member_that_denies_status_is_judged_by_a_read() -> None:
     """Since 3.5.29 and its like, etcd tells it only to users that it knows."""
     for refusal in ABOUT_USERS:
         refused = AttemptFailed(refusal.wire_code, refusal.text)
@@ -173,7 +173,7 @@ def test_a_member_that_keeps_its_status_to_itself_is_judged_by_a_read() -> None:
 # In brief: one linearizable read, which is refused at once where there is no leader
 
 
-def test_in_brief_one_question_is_enough() -> None:
+def test_a_brief_probe_sends_one_request() -> None:
     rpcs, health = asked(RangeResponse(), brief=True)
     assert rpcs == [KV_RANGE]
     assert health == Health(serving=True)
@@ -198,11 +198,13 @@ def test_in_brief_one_question_is_enough() -> None:
     ],
     ids=lambda each: each.text if isinstance(each, table.Refusal) else "",
 )
-def test_in_brief_a_refusal_tells_why(refusal: table.Refusal, expected: Health) -> None:
+def test_a_brief_probe_reports_the_cause_of_a_rejection(
+    refusal: table.Refusal, expected: Health
+) -> None:
     assert asked(AttemptFailed(refusal.code, refusal.text), brief=True)[1] == expected
 
 
-def test_that_its_time_was_up_is_no_answer_though_etcd_says_so_with_another_code() -> None:
+def test_a_server_side_timeout_counts_as_no_response() -> None:
     _, health = asked(SERVING, FOLLOWER, GOS_TIME_IS_UP)
     assert (health.serving, health.has_leader) == (True, False)
 
@@ -215,7 +217,7 @@ def test_that_its_time_was_up_is_no_answer_though_etcd_says_so_with_another_code
         AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)"),
     ],
 )
-def test_in_brief_no_answer_is_none(failed: AttemptFailed) -> None:
+def test_a_brief_probe_without_a_response_fails(failed: AttemptFailed) -> None:
     _, health = asked(failed, brief=True)
     assert (health.serving, health.has_leader, health.answered) == (False, False, False)
     assert health.reason == f"no linearizable read: {failed.text}"

@@ -117,7 +117,7 @@ def pauses(attempts: ReconnectBackoff, now: float) -> Iterator[float]:
         attempts.begin(now)
 
 
-def test_pauses_double_up_to_the_longest_and_no_two_clients_keep_step() -> None:
+def test_backoff_doubles_up_to_the_maximum_with_jitter() -> None:
     for seed in range(100):
         made = pauses(ReconnectBackoff(LONGEST, Random(seed)), 0.0)
         for most in (0.1, 0.2, 0.4, 0.8, 1.6, 2.0, 2.0, 2.0):
@@ -129,7 +129,7 @@ def test_pauses_double_up_to_the_longest_and_no_two_clients_keep_step() -> None:
     )
 
 
-def test_pauses_without_an_end_are_still_ones_that_a_timer_can_wait() -> None:
+def test_unbounded_backoff_stays_within_the_timers_range() -> None:
     made = pauses(ReconnectBackoff(), 0.0)
     assert max(next(made) for _ in range(100)) < 1e9
 
@@ -137,7 +137,7 @@ def test_pauses_without_an_end_are_still_ones_that_a_timer_can_wait() -> None:
 # What fails, and comes back
 
 
-def test_a_member_that_is_down_is_attempted_again_and_again(runtime: Attempted) -> None:
+def test_a_member_that_is_down_is_retried_repeatedly(runtime: Attempted) -> None:
     runtime.say(A, CLOSED)
     assert runtime.attempts == [(runtime.now, A)], "a connection that is lost is made again at once"
     runtime.say(A, FAILING, "refused")
@@ -149,7 +149,7 @@ def test_a_member_that_is_down_is_attempted_again_and_again(runtime: Attempted) 
     assert runtime.pick() is runtime.channel.pool.current[A]
 
 
-def test_an_attempt_that_cannot_begin_is_followed_by_the_next(runtime: Attempted) -> None:
+def test_an_attempt_that_cannot_start_is_retried(runtime: Attempted) -> None:
     wake_time = runtime.wake_time
     runtime.has_threads = False
     runtime.say(A, CLOSED)
@@ -166,7 +166,7 @@ def test_an_attempt_that_cannot_begin_is_followed_by_the_next(runtime: Attempted
     assert runtime.pick() is runtime.channel.pool.current[A]
 
 
-def test_the_latest_reason_is_told_and_an_attempt_under_way_hides_none(runtime: Attempted) -> None:
+def test_the_latest_error_is_reported_even_during_an_attempt(runtime: Attempted) -> None:
     runtime.say(A, CLOSED)
     assert runtime.channel.reasons() == {A: CONNECTION_LOST}
     runtime.say(A, FAILING, "refused")
@@ -181,7 +181,7 @@ def test_the_latest_reason_is_told_and_an_attempt_under_way_hides_none(runtime: 
     assert runtime.channel.view()[A].reason == ""
 
 
-def test_a_member_that_drops_each_connection_is_not_connected_to_without_end(
+def test_reconnects_back_off_if_a_member_drops_each_connection(
     runtime: Attempted,
 ) -> None:
     def accept_and_drop(url: str) -> None:
@@ -193,7 +193,7 @@ def test_a_member_that_drops_each_connection_is_not_connected_to_without_end(
     assert runtime.pass_time(60, accept_and_drop) < 60 / LONGEST / (1 - JITTER) + 7
 
 
-def test_calls_on_a_connection_that_took_its_leave_end_as_they_would_have(
+def test_calls_on_a_draining_connection_complete_normally(
     runtime: Attempted,
 ) -> None:
     """A server that stops in good order lets the calls end that it has."""
@@ -208,7 +208,7 @@ def test_calls_on_a_connection_that_took_its_leave_end_as_they_would_have(
     assert runtime.channel.view()[A].calls == 1
 
 
-def test_no_attempt_follows_where_the_endpoint_is_none_any_more(runtime: Attempted) -> None:
+def test_a_removed_endpoint_is_not_retried(runtime: Attempted) -> None:
     runtime.say(A, FAILING, "refused")
     runtime.channel.set_endpoints([Endpoint("b")])
     runtime.say(B, READY)
@@ -217,7 +217,7 @@ def test_no_attempt_follows_where_the_endpoint_is_none_any_more(runtime: Attempt
     assert {subchannel.url for subchannel in runtime.open_links} == {B}
 
 
-def test_an_attempt_of_which_nothing_is_heard_is_given_up(runtime: Attempted) -> None:
+def test_a_stalled_attempt_is_abandoned(runtime: Attempted) -> None:
     runtime.say(A, CLOSED)
     assert runtime.pass_time(ATTEMPT_SECONDS - 0.01) == 0
     assert runtime.pass_time(LONGEST) == 1
@@ -232,7 +232,7 @@ def in_a_pause(runtime: Attempted) -> None:
     runtime.say(A, CLOSED)
 
 
-def test_in_a_pause_too_the_balancer_may_end_the_attempts(runtime: Attempted) -> None:
+def test_the_balancer_may_stop_attempts_during_backoff(runtime: Attempted) -> None:
     in_a_pause(runtime)
     runtime.channel.set_endpoints([Endpoint("b")])
     runtime.say(B, READY)
@@ -240,7 +240,7 @@ def test_in_a_pause_too_the_balancer_may_end_the_attempts(runtime: Attempted) ->
     assert runtime.pass_time(60) == 0
 
 
-def test_in_a_pause_too_other_tls_settings_are_taken_up() -> None:
+def test_new_tls_settings_apply_during_backoff() -> None:
     first, other = (Endpoint("https://a", Tls(server_name=name)) for name in ("one", "two"))
     runtime = Attempted(first.url)
     runtime.channel.set_endpoints([first])
@@ -264,7 +264,7 @@ def down_for_long(runtime: Attempted) -> None:
     pytest.fail("no attempt within ten seconds")
 
 
-def test_a_call_that_finds_nobody_brings_the_next_attempt_forward(runtime: Attempted) -> None:
+def test_a_call_without_an_endpoint_advances_the_next_attempt(runtime: Attempted) -> None:
     down_for_long(runtime)
     assert runtime.pick() is None
     assert runtime.pass_time(EAGER_SECONDS) == 1
@@ -272,7 +272,7 @@ def test_a_call_that_finds_nobody_brings_the_next_attempt_forward(runtime: Attem
     assert runtime.pick() is not None
 
 
-def test_a_thousand_calls_bring_about_no_more_attempts_than_one(runtime: Attempted) -> None:
+def test_a_thousand_calls_cause_no_more_attempts_than_one(runtime: Attempted) -> None:
     down_for_long(runtime)
     made = 0
     for _ in range(1000):  # in ten seconds
@@ -281,7 +281,7 @@ def test_a_thousand_calls_bring_about_no_more_attempts_than_one(runtime: Attempt
     assert made <= 10 / EAGER_SECONDS
 
 
-def test_a_call_to_one_endpoint_is_not_told_of_a_failure_from_before_it(runtime: Attempted) -> None:
+def test_a_direct_call_does_not_report_an_earlier_failure(runtime: Attempted) -> None:
     down_for_long(runtime)
     flow = reach(runtime.channel, A, runtime.now + 5)
     step = next(flow)
@@ -303,7 +303,7 @@ def test_a_targeted_call_uses_a_connection_that_recovers_by_itself(runtime):
         next(flow)
 
 
-def test_it_waits_no_longer_than_it_may(runtime: Attempted) -> None:
+def test_a_direct_call_waits_only_until_its_timeout(runtime: Attempted) -> None:
     down_for_long(runtime)
     with pytest.raises(StopIteration) as reached:
         next(reach(runtime.channel, A, runtime.now))
@@ -312,7 +312,7 @@ def test_it_waits_no_longer_than_it_may(runtime: Attempted) -> None:
         next(reach(runtime.channel, B, runtime.now))
 
 
-def test_a_first_pause_is_no_longer_for_those_who_hurry() -> None:
+def test_waiting_calls_do_not_lengthen_the_first_backoff() -> None:
     attempts = ReconnectBackoff(LONGEST, Random(1))
     attempts.fail(100.0)
     attempts.bring_forward(100.0)
@@ -323,7 +323,7 @@ def test_a_first_pause_is_no_longer_for_those_who_hurry() -> None:
 # Connections that were quiet for long
 
 
-def test_the_first_call_after_a_pause_gets_a_new_connection(runtime: Attempted) -> None:
+def test_the_first_call_after_an_idle_period_reconnects(runtime: Attempted) -> None:
     old = runtime.channel.pool.current[A]
     runtime.pass_time(MAX_IDLE_SECONDS)
     seen = runtime.channel.dispatcher.version
@@ -342,7 +342,7 @@ def test_the_first_call_after_a_pause_gets_a_new_connection(runtime: Attempted) 
     assert runtime.pick() is runtime.channel.pool.current[A]
 
 
-def test_the_first_call_after_the_machine_slept_gets_a_new_connection(runtime: Attempted) -> None:
+def test_the_first_call_after_system_sleep_reconnects(runtime: Attempted) -> None:
     runtime.slept += 3600
     assert runtime.pick() is None
     runtime.say(A, READY)
@@ -367,7 +367,7 @@ def test_a_connection_in_use_is_kept(runtime: Attempted) -> None:
     assert runtime.pick() is subchannel, "the call before is under way still"
 
 
-def test_calls_go_where_a_connection_was_in_use_meanwhile() -> None:
+def test_calls_prefer_a_recently_used_connection() -> None:
     runtime = Attempted(A, B)
     runtime.say(A, READY)
     runtime.say(B, READY)
@@ -379,7 +379,7 @@ def test_calls_go_where_a_connection_was_in_use_meanwhile() -> None:
     assert [url for _, url in runtime.attempts] == [A, B, A]
 
 
-def test_a_member_that_vanished_meanwhile_gets_no_call() -> None:
+def test_a_member_that_disappeared_while_idle_gets_no_call() -> None:
     runtime = Attempted(A, B)
     runtime.say(A, READY)
     runtime.say(B, READY)
@@ -392,7 +392,7 @@ def test_a_member_that_vanished_meanwhile_gets_no_call() -> None:
     assert runtime.channel.reasons() == {A: "connect() timed out"}
 
 
-def test_a_call_to_one_endpoint_gets_a_new_connection_too(runtime: Attempted) -> None:
+def test_a_direct_call_after_an_idle_period_reconnects(runtime: Attempted) -> None:
     old = runtime.channel.pool.current[A]
     runtime.pass_time(MAX_IDLE_SECONDS)
     subchannel = reach_now(runtime.channel, A)

@@ -72,7 +72,7 @@ def test_each_difference_is_logged_once(logged: list[dict[str, Any]]) -> None:
     ]
 
 
-def test_the_last_report_tells_how_it_is(logged: list[dict[str, Any]]) -> None:
+def test_the_last_report_has_the_current_state(logged: list[dict[str, Any]]) -> None:
     """However often it was so before, and whatever another client has told."""
     for changes in (StateChanges(Reports(), lambda: NOW), StateChanges(Reports(), lambda: NOW)):
         for number in range(MAX_CHANGES // 2):
@@ -87,7 +87,7 @@ def test_the_last_report_tells_how_it_is(logged: list[dict[str, Any]]) -> None:
         assert of_b == (["endpoint_ejected", "endpoint_came_back"] * (MAX_CHANGES // 2))[:-1]
 
 
-def test_reports_keep_their_order_whoever_publishes() -> None:
+def test_reports_keep_their_order_across_publishers() -> None:
     """Also where the application's logging calls the client, which has news then."""
     changes, told = StateChanges(Reports()), list[Any]()
 
@@ -111,7 +111,7 @@ def test_reports_keep_their_order_whoever_publishes() -> None:
     assert told == [A, "end", B, "end"]
 
 
-def test_changes_that_come_too_fast_are_said_to(logged: list[dict[str, Any]]) -> None:
+def test_rapid_changes_are_suppressed_with_one_notice(logged: list[dict[str, Any]]) -> None:
     now = NOW
     changes = Changes(lambda: now)
     for _ in range(MAX_CHANGES):
@@ -126,7 +126,7 @@ def test_changes_that_come_too_fast_are_said_to(logged: list[dict[str, Any]]) ->
     assert [each["endpoint"] for each in news(logged)] == [B, A]
 
 
-def test_a_failure_is_said_again_after_a_while_or_another_state(
+def test_a_failure_is_logged_again_after_a_delay_or_a_state_change(
     logged: list[dict[str, Any]],
 ) -> None:
     now = NOW
@@ -158,7 +158,7 @@ def test_a_failure_is_said_again_after_a_while_or_another_state(
         (TimerFired(), "a timer fired"),
     ],
 )
-def test_what_has_happened_is_said(event: Any, cause: str) -> None:
+def test_state_changes_are_logged(event: Any, cause: str) -> None:
     assert cause_of(event) == cause
 
 
@@ -173,7 +173,7 @@ def test_what_has_happened_is_said(event: Any, cause: str) -> None:
         (Health(serving=True, corrupt=True), Health(serving=True), True),
     ],
 )
-def test_which_health_is_news(before: Health | None, now: Health, told: bool) -> None:
+def test_only_health_changes_are_logged(before: Health | None, now: Health, told: bool) -> None:
     assert has_changed(before, now) == told
 
 
@@ -192,7 +192,7 @@ def of_pins(logged: list[dict[str, Any]]) -> list[tuple[str, str, str]]:
     return [(each["from"], each["to"], each["why"]) for each in told]
 
 
-def test_a_pin_that_is_lost(logged: list[dict[str, Any]]) -> None:
+def test_a_lost_pin_is_logged(logged: list[dict[str, Any]]) -> None:
     channel = begun("pinned_multi")
     assert of_pins(logged) == [(None, A, f"{A} is connected")]
     channel.pool.subchannel_changed(channel.pool.current[A], ConnectivityState.FAILING, "refused")
@@ -201,7 +201,7 @@ def test_a_pin_that_is_lost(logged: list[dict[str, Any]]) -> None:
     assert of_pins(logged) == [(B, None, "the endpoints have changed")]
 
 
-def test_a_pin_that_is_left_and_is_unhealthy_then(logged: list[dict[str, Any]]) -> None:
+def test_a_pin_left_as_unhealthy_is_logged(logged: list[dict[str, Any]]) -> None:
     channel = begun("pinned_single")
     news(logged)
     channel.failed_over(channel.pool.current[A], Failure.TIMED_OUT)
@@ -216,7 +216,7 @@ def test_a_pin_that_is_left_and_is_unhealthy_then(logged: list[dict[str, Any]]) 
     assert channel.view()[A].status.ejections == 1
 
 
-def test_calls_that_fail_eject(logged: list[dict[str, Any]]) -> None:
+def test_an_ejection_by_failed_calls_is_logged(logged: list[dict[str, Any]]) -> None:
     channel = begun("health_aware")
     news(logged)
     for _ in range(2):
@@ -231,7 +231,7 @@ def test_calls_that_fail_eject(logged: list[dict[str, Any]]) -> None:
     assert (view[A].status.ejections, view[B].status.ejections) == (1, 0)
 
 
-def test_health_that_a_probe_finds_is_kept_and_told(logged: list[dict[str, Any]]) -> None:
+def test_probe_results_are_kept_and_logged(logged: list[dict[str, Any]]) -> None:
     balancer = Scripted()
     balancer.actions[EndpointsChanged] = [Connect(A), Connect(B)]
     channel = Channel(balancer, Runtime(), lambda: NOW)
@@ -248,7 +248,7 @@ def test_health_that_a_probe_finds_is_kept_and_told(logged: list[dict[str, Any]]
     assert (health.raft_term, health.leads) == (4, False)
 
 
-def test_nobody_is_asked_for_standings_unless_somebody_listens(
+def test_statuses_are_computed_only_for_listeners(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(events, "wanted", lambda: False)
@@ -258,7 +258,7 @@ def test_nobody_is_asked_for_standings_unless_somebody_listens(
     balancer.standings.assert_not_called()
 
 
-def test_a_listener_may_look_at_the_endpoints(logged: list[dict[str, Any]]) -> None:
+def test_a_listener_may_read_the_endpoints(logged: list[dict[str, Any]]) -> None:
     """Nothing is reported with a lock held."""
     channel = Channel(BUILT_IN["pinned_multi"].build(Random(1), {}), Runtime(), lambda: NOW)
     seen: list[int] = []

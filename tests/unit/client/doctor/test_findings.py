@@ -61,7 +61,7 @@ def test_the_cause_selects_the_advice_whatever_the_message_says(cause, advice):
     assert advice in text
 
 
-def test_a_wrong_scheme_is_no_failure_of_the_member():
+def test_a_wrong_scheme_is_not_a_member_failure():
     wrong = silent(3, "the server speaks TLS: use https://", ConnectCause.TLS_REQUIRED)
     severity, text = only(seen(endpoint(1), endpoint(2), wrong))
     assert severity is Severity.PROBLEM
@@ -173,7 +173,7 @@ def test_a_member_that_is_partitioned():
     assert text.startswith("10.0.0.3:2379 has no leader; others do.")
 
 
-def test_no_margin():
+def test_a_cluster_without_failure_tolerance_is_reported():
     unreachable, down = findings(seen(endpoint(1), endpoint(2), silent(3)))
     assert unreachable.what == "10.0.0.3:2379 cannot be reached."
     assert down.what == "m3 is down or unreachable."

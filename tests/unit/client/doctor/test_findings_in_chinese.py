@@ -32,7 +32,7 @@ def templates_of(part):
             yield template
 
 
-def test_every_template_has_its_chinese():
+def test_every_template_has_a_chinese_translation():
     english = {template for path in SOURCES for template in templates_in(path)}
     written = CHINESE.read_text().partition("export default ")[2].rstrip(";\n")
     table = ast.parse(written, mode="eval").body  # a dict would hide duplicate keys

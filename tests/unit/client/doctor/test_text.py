@@ -12,7 +12,7 @@ from etcd_pinwheel.client.doctor.text import Text
 TEXT = Text("{names} are {entries:,} behind.", names=("a", "{b}", "c"), entries=3500)
 
 
-def test_it_is_the_finished_sentence():
+def test_a_text_equals_its_formatted_string():
     assert TEXT == "a, {b} and c are 3,500 behind."
     assert json.dumps(TEXT) == '"a, {b} and c are 3,500 behind."'
 

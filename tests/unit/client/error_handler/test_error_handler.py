@@ -109,7 +109,9 @@ DIAGNOSES = [
 
 
 @pytest.mark.parametrize(("code", "text", "cause", "error"), DIAGNOSES)
-def test_diagnosis(code: Code, text: str, cause: Cause, error: type[CallError]) -> None:
+def test_failures_are_classified(
+    code: Code, text: str, cause: Cause, error: type[CallError]
+) -> None:
     classified = classify(AttemptFailed(code, text), time_left=True)
     assert classified.cause is cause
     assert error_class(classified) is error
@@ -138,14 +140,14 @@ DEFAULTS = {
 
 @pytest.mark.parametrize("text", ["an unknown text", ""])
 @pytest.mark.parametrize("code", [code for code in Code if code.name != "OK"])
-def test_the_default_of_a_text_that_nobody_knows(code: Code, text: str) -> None:
+def test_an_unknown_message_is_classified_by_its_code(code: Code, text: str) -> None:
     classified = classify(AttemptFailed(code, text), time_left=True)
     assert classified.cause is DEFAULTS[code]
     assert issubclass(error_class(classified), OutcomeUnknown) == classified.may_have_been_applied
 
 
 @pytest.mark.parametrize(("code", "text", "cause", "error"), DIAGNOSES)
-def test_the_error_says_what_the_diagnosis_does(
+def test_the_error_class_matches_the_classification(
     code: Code, text: str, cause: Cause, error: type[CallError]
 ) -> None:
     classified = classify(AttemptFailed(code, text), time_left=True)
@@ -189,18 +191,18 @@ def test_other_failures_at_the_deadline_keep_their_cause(failed, cause):
     assert classify(failed, time_left=False).cause is cause
 
 
-def test_the_code_is_the_tables_where_the_wire_has_another() -> None:
+def test_the_tables_code_replaces_the_wire_code() -> None:
     failed = AttemptFailed(Code.UNKNOWN, table.TOO_MANY_REQUESTS.text)
     assert classify(failed, time_left=True).code is Code.RESOURCE_EXHAUSTED
 
 
-def test_a_member_that_ran_out_of_time_counts_as_timed_out_for_balancers() -> None:
+def test_a_server_side_timeout_counts_as_timed_out_for_balancers() -> None:
     failed = AttemptFailed(Code.UNAVAILABLE, table.TIMEOUT_CONNECTION_LOST.text)
     assert classify(failed, time_left=True).failure is Failure.TIMED_OUT
 
 
 @pytest.mark.parametrize("row", table.BY_TEXT.values(), ids=lambda row: row.text)
-def test_every_row_of_the_table_of_refusals_is_diagnosed(row: table.Refusal) -> None:
+def test_every_etcd_error_is_classified(row: table.Refusal) -> None:
     failed = AttemptFailed(row.wire_code, row.text)
     classified = classify(failed, time_left=True)
     assert classified.code is row.code
@@ -212,7 +214,7 @@ def test_every_row_of_the_table_of_refusals_is_diagnosed(row: table.Refusal) -> 
 
 
 @pytest.mark.parametrize(("rpc", "row"), POSSIBLY_APPLIED_BY)
-def test_a_refusal_is_none_for_the_rpc_that_may_have_been_carried_out(
+def test_an_error_is_not_a_rejection_for_an_rpc_that_may_have_been_applied(
     rpc: Rpc[Any, Any], row: table.Refusal
 ) -> None:
     classified = classify(AttemptFailed(row.wire_code, row.text), time_left=True, rpc=rpc)
@@ -224,7 +226,7 @@ def test_the_table_has_a_row_for_every_cause() -> None:
     assert set(ROUND_ROBIN_TABLE.rows) == set(Cause)
 
 
-def test_rule_1_a_write_that_may_have_been_applied_is_never_sent_again() -> None:
+def test_a_write_that_may_have_been_applied_is_never_resent() -> None:
     again = {RetryDecision.RETRY, RetryDecision.RETRY_ELSEWHERE, RetryDecision.FAIL_OVER}
     for cause in (
         Cause.BROKEN,
@@ -236,12 +238,12 @@ def test_rule_1_a_write_that_may_have_been_applied_is_never_sent_again() -> None
         assert ROUND_ROBIN_TABLE.verdict(cause, Idempotency.NON_IDEMPOTENT) not in again
 
 
-def test_what_never_left_is_sent_again_whatever_it_is() -> None:
+def test_an_unsent_request_is_always_retried() -> None:
     for kind in Idempotency:
         assert ROUND_ROBIN_TABLE.verdict(Cause.NOT_SENT, kind) is RetryDecision.RETRY
 
 
-def test_reads_are_repeated_where_clientv3_repeats_them() -> None:
+def test_reads_are_retried_where_clientv3_retries_them() -> None:
     repeated = {
         cause
         for cause in Cause
@@ -256,7 +258,7 @@ def test_reads_are_repeated_where_clientv3_repeats_them() -> None:
     }
 
 
-def test_writes_are_not_repeatable() -> None:
+def test_writes_are_not_idempotent() -> None:
     writes = (rpcs.KV_PUT, rpcs.KV_DELETE_RANGE, rpcs.KV_TXN, rpcs.KV_COMPACT)
     assert {kind_of(rpc) for rpc in writes} == {Idempotency.NON_IDEMPOTENT}
     assert kind_of(rpcs.KV_RANGE) is Idempotency.IDEMPOTENT

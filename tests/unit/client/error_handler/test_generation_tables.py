@@ -144,7 +144,7 @@ def judged(
 
 @pytest.mark.parametrize("position", range(4), ids=POLICIES)
 @pytest.mark.parametrize("failure", FAILURES, ids=lambda failure: f"{failure[0].name}-{failure[1]}")
-def test_every_row(failure: tuple[Code, str], position: int) -> None:
+def test_every_row_gives_its_decision(failure: tuple[Code, str], position: int) -> None:
     expected = FAILURES[failure][position]
     assert judged(POLICIES[position], AttemptFailed(*failure), rpcs.KV_PUT) == expected
 
@@ -206,7 +206,7 @@ DEVIATIONS = {
 
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("row", table.BY_TEXT.values(), ids=lambda row: row.text)
-def test_every_refusal_of_etcds_goes_by_the_rules(row: table.Refusal, policy: str) -> None:
+def test_every_etcd_error_follows_the_rules(row: table.Refusal, policy: str) -> None:
     if row.text in DEVIATIONS:
         assert row.text in {text for _, text in FAILURES}
         return
@@ -217,13 +217,13 @@ def test_every_refusal_of_etcds_goes_by_the_rules(row: table.Refusal, policy: st
 
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("code", [code for code in Code if code.name != "OK"], ids=lambda c: c.name)
-def test_a_text_that_nobody_knows_goes_by_its_code(code: Code, policy: str) -> None:
+def test_an_unknown_message_is_decided_by_its_code(code: Code, policy: str) -> None:
     found = judged(policy, AttemptFailed(code, "nobody has ever said this"), rpcs.KV_PUT)
     assert found == ruled(policy, code, known=False)
 
 
 @pytest.mark.parametrize("policy", BUILT_IN)
-def test_every_verdict_on_whatever_may_come_is_one(policy: str) -> None:
+def test_any_failure_gets_a_valid_decision(policy: str) -> None:
     """The stated default of all: there is a verdict, and it is to tell the caller about a write."""
     for code in Code:
         for text in ("", "nobody has ever said this", "etcdserver: nor this"):
@@ -246,24 +246,24 @@ def test_every_verdict_on_whatever_may_come_is_one(policy: str) -> None:
         ("health_aware", (RETURN, RETURN)),
     ],
 )
-def test_the_callers_own_deadline(policy: str, expected: Row) -> None:
+def test_the_callers_deadline_is_handled_by_each_policy(policy: str, expected: Row) -> None:
     failed = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
     assert judged(policy, failed, rpcs.KV_RANGE, time_left=False) == expected
 
 
-def test_every_refusal_of_etcds_with_code_unavailable_is_among_the_rows() -> None:
+def test_every_etcd_error_with_code_unavailable_has_a_row() -> None:
     known = {text for _, text in FAILURES}
     assert {row.text for row in table.BY_TEXT.values() if row.code is Code.UNAVAILABLE} <= known
 
 
 @pytest.mark.parametrize("policy", BUILT_IN)
-def test_every_generation_has_a_row_for_every_cause(policy: str) -> None:
+def test_every_policy_has_a_row_for_every_cause(policy: str) -> None:
     assert set(BUILT_IN[policy].table.rows) == set(Cause)
 
 
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("failure", FAILURES, ids=lambda failure: f"{failure[0].name}-{failure[1]}")
-def test_rule_1_no_generation_repeats_a_write_that_may_have_been_applied(
+def test_no_policy_resends_a_write_that_may_have_been_applied(
     failure: tuple[Code, str], policy: str
 ) -> None:
     for time_left in (True, False):
@@ -315,7 +315,7 @@ SINCE_3_2_10 = {
         ("health_aware", SINCE_3_2_10),
     ],
 )
-def test_classes(policy: str, repeatable: set[Rpc[Any, Any]]) -> None:
+def test_rpcs_are_classified_by_idempotency(policy: str, repeatable: set[Rpc[Any, Any]]) -> None:
     """Except for Authenticate, which none of them repeats: an extra token does no harm."""
     kind_of = BUILT_IN[policy].table.kind_of
     classified = {rpc for rpc in UNARY if kind_of(rpc) is Idempotency.IDEMPOTENT}
@@ -331,7 +331,7 @@ def test_classes(policy: str, repeatable: set[Rpc[Any, Any]]) -> None:
         ("health_aware", Idempotency.IDEMPOTENT),
     ],
 )
-def test_a_transaction_that_only_reads(policy: str, kind: Idempotency) -> None:
+def test_a_read_only_transaction_is_classified_per_policy(policy: str, kind: Idempotency) -> None:
     assert BUILT_IN[policy].table.kind_of(rpcs.KV_TXN, Idempotency.IDEMPOTENT) is kind
     assert (
         BUILT_IN[policy].table.kind_of(rpcs.KV_TXN, Idempotency.NON_IDEMPOTENT)
@@ -340,7 +340,7 @@ def test_a_transaction_that_only_reads(policy: str, kind: Idempotency) -> None:
 
 
 @pytest.mark.parametrize("policy", POLICIES)
-def test_a_grant_of_an_id_of_the_callers_own_is_a_write_to_all(policy: str) -> None:
+def test_a_grant_with_a_caller_chosen_id_is_a_write_for_every_policy(policy: str) -> None:
     """Which is not as clientv3 has it: see rule 1."""
     kind_of = BUILT_IN[policy].table.kind_of
     assert kind_of(rpcs.LEASE_LEASE_GRANT, Idempotency.NON_IDEMPOTENT) is Idempotency.NON_IDEMPOTENT
@@ -355,7 +355,7 @@ def test_a_grant_of_an_id_of_the_callers_own_is_a_write_to_all(policy: str) -> N
         ("health_aware", REFRESH),
     ],
 )
-def test_whose_token_is_refreshed(policy: str, others: RetryDecision) -> None:
+def test_token_refresh_follows_the_policy(policy: str, others: RetryDecision) -> None:
     """The first two generations do so for KV and Lease only."""
     failed = AttemptFailed(Code.UNAUTHENTICATED, table.INVALID_AUTH_TOKEN.text)
     for rpc in UNARY:
@@ -376,23 +376,21 @@ def test_streams_never_move_a_pin(policy: str) -> None:
 
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single"])
-def test_before_3_4_there_was_no_pause_and_no_end(policy: str) -> None:
+def test_policies_before_3_4_retry_without_backoff_or_limit(policy: str) -> None:
     rule = BUILT_IN[policy].retry_rule(Backoff(Random(0)))
     assert isinstance(rule, NoBackoff)
     assert {rule.seconds_before_retry(n, 3) for n in (1, 2, 100, 10**6)} == {0.0}
 
 
 @pytest.mark.parametrize(("endpoints", "quorum"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3)])
-def test_since_3_4_the_pause_comes_with_every_quorum_of_attempts(
-    endpoints: int, quorum: int
-) -> None:
+def test_round_robin_backs_off_after_each_quorum_of_attempts(endpoints: int, quorum: int) -> None:
     rule = BUILT_IN["round_robin"].retry_rule(Backoff(Random(0)))
     assert isinstance(rule, QuorumBackoff)
     paused = [n for n in range(1, 31) if rule.seconds_before_retry(n, endpoints)]
     assert paused == list(range(quorum, 31, quorum))
 
 
-def test_since_3_4_the_first_pause_is_25_ms_give_or_take_a_tenth() -> None:
+def test_round_robins_first_backoff_is_25_ms_with_10_percent_jitter() -> None:
     firsts = [
         QuorumBackoff(Backoff(Random(seed))).seconds_before_retry(2, 3) for seed in range(200)
     ]

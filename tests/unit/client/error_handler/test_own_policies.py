@@ -54,7 +54,7 @@ def test_a_policy_is_taken_as_an_object(api: Any, given: str) -> None:
 
 
 @CLIENT_CLASSES
-def test_each_client_has_a_balancer_of_its_own(api: Any) -> None:
+def test_each_client_has_a_separate_balancer(api: Any) -> None:
     one, other = (api("127.0.0.1:1", balancer=ROTATION) for _ in range(2))
     assert one._caller.channel._balancer is not other._caller.channel._balancer
 
@@ -99,12 +99,12 @@ def test_options_are_checked_by_the_policy(api: Any, options: dict[str, Any], pr
 
 @CLIENT_CLASSES
 @pytest.mark.parametrize("balancer", [Rotation, Rotation(Random(0), {}), 5, None, ["round_robin"]])
-def test_what_is_neither_a_name_nor_a_generation(api: Any, balancer: Any) -> None:
+def test_a_value_that_is_neither_a_name_nor_a_policy_is_rejected(api: Any, balancer: Any) -> None:
     with pytest.raises(ConfigError, match="must be a policy's name or a BalancingPolicy"):
         api("127.0.0.1:1", balancer=balancer)
 
 
-def test_in_a_file_it_is_a_name(tmp_path: Path) -> None:
+def test_a_file_selects_a_policy_by_name(tmp_path: Path) -> None:
     path = tmp_path / "etcd.toml"
     path.write_text("balancer = 5\n")
     with pytest.raises(ConfigError, match="must be a policy's name") as caught:
@@ -115,7 +115,7 @@ def test_in_a_file_it_is_a_name(tmp_path: Path) -> None:
     assert Config.from_environment({"ETCD_PINWHEEL_BALANCER": "x"}).balancer == "x"
 
 
-def test_what_builds_no_balancer_is_told_at_once() -> None:
+def test_a_policy_that_builds_no_balancer_is_rejected_immediately() -> None:
     class Half:
         def __init__(self, random: Random, options: Mapping[str, Any]) -> None:
             pass
@@ -145,15 +145,13 @@ def test_what_builds_no_balancer_is_told_at_once() -> None:
         ({"first_attempt_share": "half"}, "first_attempt_share"),
     ],
 )
-def test_a_generation_that_cannot_be_right_names_its_field(
-    changes: dict[str, Any], field: str
-) -> None:
+def test_an_invalid_policy_names_its_field(changes: dict[str, Any], field: str) -> None:
     with pytest.raises(ConfigError) as caught:
         replace(ROTATION, **changes)
     assert caught.value.field == field
 
 
-def test_for_people_it_is_called_as_its_balancer_or_as_it_says() -> None:
+def test_a_policys_name_defaults_to_its_balancers() -> None:
     assert (str(ROTATION), repr(ROTATION)) == ("Rotation", "<BalancingPolicy Rotation>")
     assert str(replace(ROTATION, name="my policy")) == "my policy"
     assert {name: str(each) for name, each in BUILT_IN.items()} == {name: name for name in BUILT_IN}
@@ -163,7 +161,7 @@ def test_for_people_it_is_called_as_its_balancer_or_as_it_says() -> None:
     )
 
 
-def test_public_names_are_there() -> None:
+def test_public_names_are_exported() -> None:
     assert etcd_pinwheel.Generation is BalancingPolicy
     for name in balancing.__all__:
         assert getattr(balancing, name) is not None

@@ -69,7 +69,7 @@ def put_forever(harness: ClientHarness, first: AttemptFailed, then: AttemptFaile
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("name", WRITES)
 @pytest.mark.parametrize("failure", [BROKEN, GAVE_UP])
-def test_at_least_once_repeats_what_may_have_been_carried_out(
+def test_at_least_once_retries_a_write_that_may_have_been_applied(
     policy: str, name: str, failure: AttemptFailed
 ) -> None:
     harness = ClientHarness(policy, A, B, C)
@@ -79,7 +79,7 @@ def test_at_least_once_repeats_what_may_have_been_carried_out(
 
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("name", WRITES)
-def test_safe_does_not(policy: str, name: str) -> None:
+def test_safe_does_not_retry_a_write_that_may_have_been_applied(policy: str, name: str) -> None:
     harness = ClientHarness(policy, A, B, C)
     with pytest.raises(ConnectionLost):
         write(harness, name, BROKEN)
@@ -87,7 +87,7 @@ def test_safe_does_not(policy: str, name: str) -> None:
 
 
 @pytest.mark.parametrize("name", WRITES)
-def test_the_call_goes_before_the_client(name: str) -> None:
+def test_the_calls_retry_mode_overrides_the_clients(name: str) -> None:
     harness = ClientHarness("round_robin", A, B, C, retry="at_least_once")
     write(harness, name, BROKEN)
     assert len(harness.sent) == 2
@@ -97,7 +97,7 @@ def test_the_call_goes_before_the_client(name: str) -> None:
 
 
 @pytest.mark.parametrize("last", [NO_LEASE, NO_LEADER, NOT_SENT])
-def test_a_refusal_does_not_hide_that_an_earlier_attempt_may_have_been_carried_out(
+def test_a_rejection_does_not_hide_an_earlier_unknown_outcome(
     last: AttemptFailed,
 ) -> None:
     """After a refusal nothing has changed, says the tree of errors."""
@@ -115,7 +115,9 @@ CHANGES: dict[str, Callable[[Caller], Flow[Any]]] = {
 
 @pytest.mark.parametrize("last", [NO_LEADER, NOT_SENT])
 @pytest.mark.parametrize("name", CHANGES)
-def test_nor_does_it_where_every_policy_repeats(name: str, last: AttemptFailed) -> None:
+def test_an_earlier_unknown_outcome_is_kept_where_every_policy_retries(
+    name: str, last: AttemptFailed
+) -> None:
     harness = ClientHarness("health_aware", A, B)
     with pytest.raises(ConnectionLost, match=f"; later: {last.text}"):
         harness.run_flow(
@@ -133,13 +135,15 @@ def test_a_lease_that_an_earlier_attempt_may_have_revoked_is_gone() -> None:
 @pytest.mark.parametrize(
     ("failure", "error"), [(NO_LEASE, LeaseNotFound), (NO_LEADER, NoLeader), (NOT_SENT, NotSent)]
 )
-def test_a_refusal_of_all_attempts_is_one(failure: AttemptFailed, error: type[Exception]) -> None:
+def test_a_rejection_of_all_attempts_raises_refused(
+    failure: AttemptFailed, error: type[Exception]
+) -> None:
     harness = ClientHarness("health_aware", A, B)
     with pytest.raises(error):
         put_forever(harness, failure, failure)
 
 
-def test_a_transaction_that_only_reads_may_end_with_a_refusal() -> None:
+def test_a_read_only_transaction_may_end_with_a_rejection() -> None:
     harness = ClientHarness("health_aware", A, B)
     flow = txn.commit(harness.call, Txn().then(get_op("k")), retry="at_least_once", timeout=1.0)
     with pytest.raises(NoLeader):
@@ -147,7 +151,7 @@ def test_a_transaction_that_only_reads_may_end_with_a_refusal() -> None:
 
 
 @pytest.mark.parametrize("name", WRITES)
-def test_what_is_no_way_to_retry_is_a_misuse(name: str) -> None:
+def test_an_invalid_retry_mode_is_rejected(name: str) -> None:
     harness = ClientHarness("round_robin", A)
     with pytest.raises(InvalidArgument, match="retry must be one of 'safe', 'at_least_once'"):
         WRITES[name](harness.call, retry="twice")
@@ -169,7 +173,7 @@ def test_the_setting_reaches_the_calls() -> None:
     ],
     ids=["a grant with an id of the caller's own", "a compaction", "a new member"],
 )
-def test_what_writes_no_keys_is_as_under_safe_whatever_the_client_says(
+def test_requests_that_write_no_keys_always_use_safe_mode(
     change: Callable[[Any], Flow[Any]], retry: Any
 ) -> None:
     harness = ClientHarness("health_aware", A, B, C, retry=retry)

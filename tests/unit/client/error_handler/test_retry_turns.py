@@ -24,19 +24,19 @@ BROKEN = AttemptFailed(Code.UNAVAILABLE, "Stream removed (Socket closed)")
 MOST = 5
 
 
-def test_so_many_turns_and_no_more() -> None:
+def test_concurrent_retries_are_limited() -> None:
     turns = RetryLimiter(2, Random(0))
     assert [turns.try_acquire() for _ in range(3)] == [True, True, False]
     turns.release()
     assert [turns.try_acquire() for _ in range(2)] == [True, False]
 
 
-def test_a_turn_that_nobody_took_is_not_given_back() -> None:
+def test_a_slot_that_was_not_acquired_is_not_released() -> None:
     with pytest.raises(AssertionError):
         RetryLimiter(2, Random(0)).release()
 
 
-def test_the_pauses_between_looks_grow_and_are_spread() -> None:
+def test_polling_for_a_slot_backs_off_with_jitter() -> None:
     turns = RetryLimiter(2, Random(0))
     first = {turns.poll_delay(1) for _ in range(50)}
     last = {turns.poll_delay(looks) for looks in (20, 50, 10_000) for _ in range(50)}
@@ -99,7 +99,7 @@ class Crowd:
 
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
-def test_those_beyond_wait_for_their_turn_and_do_not_fail_for_it(policy: str) -> None:
+def test_excess_retries_wait_for_a_slot_instead_of_failing(policy: str) -> None:
     harness = ClientHarness(policy, A, B, C, retry_limiter=RetryLimiter(MOST, Random(1)))
     crowd = Crowd(harness, attempt_seconds=0.01, failures=2)
     for _ in range(200):
@@ -109,7 +109,7 @@ def test_those_beyond_wait_for_their_turn_and_do_not_fail_for_it(policy: str) ->
     assert crowd.ended == [None] * 200
 
 
-def test_who_gets_no_turn_in_time_says_how_its_last_attempt_ended() -> None:
+def test_a_retry_without_a_slot_raises_its_last_attempts_error() -> None:
     turns = RetryLimiter(MOST, Random(1))
     harness = ClientHarness("round_robin", A, B, C, retry_limiter=turns)
     crowd = Crowd(harness, attempt_seconds=0.6, failures=1)
@@ -124,7 +124,7 @@ def test_who_gets_no_turn_in_time_says_how_its_last_attempt_ended() -> None:
     assert [turns.try_acquire() for _ in range(MOST)] == [True] * MOST  # all were given back
 
 
-def test_first_attempts_need_no_turn() -> None:
+def test_first_attempts_need_no_slot() -> None:
     turns = RetryLimiter(1, Random(0))
     assert turns.try_acquire()
     harness = ClientHarness("round_robin", A, retry_limiter=turns)
@@ -132,7 +132,7 @@ def test_first_attempts_need_no_turn() -> None:
 
 
 @pytest.mark.parametrize("end", ["close", "interrupt"])
-def test_a_turn_is_given_back_however_the_call_ends(end: str) -> None:
+def test_a_slot_is_released_however_the_call_ends(end: str) -> None:
     turns = RetryLimiter(1, Random(0))
     harness = ClientHarness("round_robin", A, B, retry_limiter=turns)
     flow = kv.get(harness.call, "k")

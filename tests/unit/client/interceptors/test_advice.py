@@ -61,7 +61,7 @@ def error_of(name: str, failure: AttemptFailed) -> CallError:
     ],
     ids=["no answer", "request timed out", "connection lost", "no leader", "not sent", "denied"],
 )
-def test_what_a_failed_call_says(
+def test_a_failed_call_includes_advice(
     name: str, failure: AttemptFailed, is_in_doubt: bool, asks_doctor: bool
 ) -> None:
     told = str(error_of(name, failure))
@@ -69,7 +69,7 @@ def test_what_a_failed_call_says(
     assert (ASK_DOCTOR in told) is asks_doctor
 
 
-def test_a_write_that_was_never_sent_for_its_marker_did_not_happen() -> None:
+def test_a_write_whose_marker_failed_was_not_sent() -> None:
     harness = ClientHarness("health_aware", A)
     harness.attempt_seconds = 1.0
     flow = kv.put(harness.call, "k", "v", retry="exactly_once", timeout=1.0)
@@ -78,7 +78,7 @@ def test_a_write_that_was_never_sent_for_its_marker_did_not_happen() -> None:
     assert caught.value.advice == ASK_DOCTOR
 
 
-def test_a_full_store_says_it_in_its_own_words() -> None:
+def test_no_space_has_specific_advice() -> None:
     error = error_of("put", FULL)
     assert isinstance(error, NoSpace)
     assert error.explanation == table.NO_SPACE.text

@@ -33,7 +33,7 @@ LEARNER = AttemptFailed(Code.UNAVAILABLE, table.NOT_SUPPORTED_FOR_LEARNER.text)
 LEADER_CHANGED = AttemptFailed(Code.UNAVAILABLE, table.LEADER_CHANGED.text)
 
 
-def test_the_first_answer_is_the_calls() -> None:
+def test_the_first_response_is_returned() -> None:
     harness = ScriptedCallHarness(A)
     assert harness.run_flow(harness.get(), lambda *_: OK) is OK
     assert harness.sent_to == [A]
@@ -41,7 +41,7 @@ def test_the_first_answer_is_the_calls() -> None:
     harness.assert_all_paid_back()
 
 
-def test_the_attempt_gets_what_is_left_of_the_time() -> None:
+def test_an_attempt_gets_the_remaining_time() -> None:
     harness = ScriptedCallHarness(A)
     seen: list[float | None] = []
 
@@ -55,7 +55,7 @@ def test_the_attempt_gets_what_is_left_of_the_time() -> None:
     assert seen[1] == pytest.approx(3.0 - 1.0 - sum(harness.pauses))
 
 
-def test_no_deadline_if_asked() -> None:
+def test_an_infinite_timeout_sets_no_deadline() -> None:
     harness = ScriptedCallHarness(A)
     seen: list[float | None] = []
 
@@ -96,13 +96,13 @@ def test_a_write_that_may_have_been_applied_is_sent_once(
     harness.assert_all_paid_back()
 
 
-def test_a_write_that_never_left_is_sent_again() -> None:
+def test_an_unsent_write_is_retried() -> None:
     harness = ScriptedCallHarness(A, B, C)
     assert harness.run_flow(harness.put(), failing(2, NOT_SENT, DONE)) is DONE
     assert len(set(harness.sent_to)) == 3
 
 
-def test_a_learners_refusal_is_taken_elsewhere_even_for_writes() -> None:
+def test_a_learners_rejection_fails_over_even_for_writes() -> None:
     harness = ScriptedCallHarness(A, B)
     assert harness.run_flow(harness.put(), failing(1, LEARNER, DONE)) is DONE
     alone = ScriptedCallHarness(A)
@@ -111,7 +111,7 @@ def test_a_learners_refusal_is_taken_elsewhere_even_for_writes() -> None:
     assert len(alone.sent) == 1
 
 
-def test_the_pause_comes_after_as_many_attempts_as_make_a_quorum() -> None:
+def test_backoff_follows_a_quorum_of_attempts() -> None:
     harness = ScriptedCallHarness(A, B, C)
     harness.run_flow(harness.get(), failing(6, LEADER_CHANGED, OK))
     assert len(harness.pauses) == 3  # after 2, 4 and 6 failures of 3 endpoints
@@ -121,7 +121,7 @@ def test_the_pause_comes_after_as_many_attempts_as_make_a_quorum() -> None:
     assert third == pytest.approx(0.1, rel=0.11)
 
 
-def test_the_budget_is_time_and_outlasts_an_election() -> None:
+def test_retries_are_bounded_by_time_and_outlast_an_election() -> None:
     """clientv3 burns its 100 attempts in about a second; see etcd-client.md section 9.2."""
     harness = ScriptedCallHarness(A, B, C)
     started = harness.now
@@ -132,7 +132,7 @@ def test_the_budget_is_time_and_outlasts_an_election() -> None:
     assert len(harness.sent) < 30
 
 
-def test_out_of_time_tells_the_last_failure() -> None:
+def test_a_timeout_reports_the_last_failure() -> None:
     harness = ScriptedCallHarness(A)
     with pytest.raises(Unavailable) as caught:
         harness.run_flow(harness.get(timeout=1.0), lambda *_: LEADER_CHANGED)
@@ -143,7 +143,7 @@ def test_out_of_time_tells_the_last_failure() -> None:
     assert error.elapsed_seconds <= 1.0
 
 
-def test_nobody_connected_waits_until_the_deadline_and_says_why() -> None:
+def test_without_a_connection_a_call_waits_until_its_deadline_and_gives_the_cause() -> None:
     harness = ScriptedCallHarness(A, B, ready=[])
     harness.say(A, ConnectivityState.FAILING, "Connection refused")
     started = harness.now
@@ -169,7 +169,7 @@ def test_not_sent_is_raised_only_if_nothing_was_ever_sent() -> None:
         harness.run_flow(harness.get(timeout=2.0), outcome)
 
 
-def test_a_waiting_call_goes_on_when_somebody_connects() -> None:
+def test_a_waiting_call_continues_when_an_endpoint_connects() -> None:
     harness = ScriptedCallHarness(A, ready=[])
     flow = harness.get()
     step = next(flow)
@@ -182,7 +182,7 @@ def test_a_waiting_call_goes_on_when_somebody_connects() -> None:
     assert isinstance(step, Send)
 
 
-def test_a_change_between_looking_and_waiting_is_not_lost() -> None:
+def test_a_change_between_picking_and_waiting_is_not_lost() -> None:
     harness = ScriptedCallHarness(A, ready=[])
     step = next(harness.get())
     assert isinstance(step, AwaitChange)
@@ -192,7 +192,7 @@ def test_a_change_between_looking_and_waiting_is_not_lost() -> None:
     assert woken
 
 
-def test_an_interrupted_call_is_paid_back() -> None:
+def test_an_interrupted_call_is_reported_to_the_balancer() -> None:
     harness = ScriptedCallHarness(A)
     flow = harness.get()
     harness.sent.append(next(flow))
@@ -201,7 +201,7 @@ def test_an_interrupted_call_is_paid_back() -> None:
     harness.assert_all_paid_back()
 
 
-def test_a_dropped_call_is_paid_back() -> None:
+def test_a_dropped_call_is_reported_to_the_balancer() -> None:
     harness = ScriptedCallHarness(A)
     flow = harness.get()
     harness.sent.append(next(flow))
@@ -209,7 +209,7 @@ def test_a_dropped_call_is_paid_back() -> None:
     harness.assert_all_paid_back()
 
 
-def test_a_closed_client_says_so_to_later_and_to_waiting_calls() -> None:
+def test_a_closed_client_fails_later_and_waiting_calls() -> None:
     harness = ScriptedCallHarness(A, ready=[])
     waiting = harness.get()
     next(waiting)
@@ -220,7 +220,7 @@ def test_a_closed_client_says_so_to_later_and_to_waiting_calls() -> None:
         next(harness.get())
 
 
-def test_a_directed_call_goes_once_and_only_there() -> None:
+def test_a_direct_call_is_sent_once_to_its_endpoint() -> None:
     harness = ScriptedCallHarness(A, B, C)
     flow = harness.call.at("b", KV_RANGE, RangeRequest(key=b"k"))
     with pytest.raises(NotSent):
@@ -228,7 +228,7 @@ def test_a_directed_call_goes_once_and_only_there() -> None:
     assert harness.sent_to == [B]
 
 
-def test_a_place_for_a_stream_is_waited_for() -> None:
+def test_a_stream_waits_for_an_endpoint() -> None:
     harness = ScriptedCallHarness(A, ready=[])
     flow = harness.call.pick_for_stream(KV_RANGE)
     assert isinstance(next(flow), AwaitChange)

@@ -50,7 +50,7 @@ GONE = AttemptFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
         (rpcs.KV_RANGE, Idempotency.IDEMPOTENT, [UNSENT], NotSent),
     ],
 )
-def test_no_refusal_hides_that_an_earlier_attempt_may_have_been_carried_out(
+def test_no_rejection_hides_an_earlier_unknown_outcome(
     rpc: Rpc[Any, Any], kind: Idempotency, failures: list[AttemptFailed], raised: type[Exception]
 ) -> None:
     state = CallState(rpc, kind, started=0.0, deadline=5.0)
@@ -61,7 +61,7 @@ def test_no_refusal_hides_that_an_earlier_attempt_may_have_been_carried_out(
     assert error.attempts == len(failures)
 
 
-def test_alarms_count_as_disarmed_though_the_first_answer_was_lost() -> None:
+def test_alarms_count_as_disarmed_although_the_first_response_was_lost() -> None:
     raised = AlarmMember(memberID=7, alarm=NOSPACE)
     answers = [AlarmResponse(alarms=[raised]), BROKEN, AlarmResponse()]
     harness = ClientHarness("round_robin", A)

@@ -31,7 +31,7 @@ def put(harness: ClientHarness, row: Refusal, times: int) -> Any:
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 @pytest.mark.parametrize("urls", [(A,), (A, B)])
 @pytest.mark.parametrize("row", OUTDATED)
-def test_a_write_that_was_overtaken_by_a_change_of_users_is_sent_again(
+def test_a_write_overtaken_by_a_user_change_is_retried(
     policy: str, urls: tuple[str, ...], row: Refusal
 ) -> None:
     harness = ClientHarness(policy, *urls)
@@ -41,7 +41,7 @@ def test_a_write_that_was_overtaken_by_a_change_of_users_is_sent_again(
 
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
-def test_it_is_told_when_time_is_up(policy: str) -> None:
+def test_an_outdated_auth_revision_is_raised_at_the_timeout(policy: str) -> None:
     harness = ClientHarness(policy, A, timeout_seconds=2.0)
     with pytest.raises(Unauthenticated) as caught:
         put(harness, table.AUTH_OLD_REVISION, times=10**6)
@@ -52,7 +52,9 @@ def test_it_is_told_when_time_is_up(policy: str) -> None:
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single"])
 @pytest.mark.parametrize("row", OUTDATED)
-def test_the_older_generations_do_not_know_it(policy: str, row: Refusal) -> None:
+def test_the_older_policies_do_not_retry_an_outdated_auth_revision(
+    policy: str, row: Refusal
+) -> None:
     harness = ClientHarness(policy, A, B)
     with pytest.raises(Unauthenticated):
         put(harness, row, times=1)
@@ -61,9 +63,7 @@ def test_the_older_generations_do_not_know_it(policy: str, row: Refusal) -> None
 
 @pytest.mark.parametrize("policy", ["round_robin", "health_aware"])
 @pytest.mark.parametrize("row", ABOUT_TOKENS)
-def test_that_a_token_is_missing_or_wrong_no_other_attempt_would_change(
-    policy: str, row: Refusal
-) -> None:
+def test_a_missing_or_invalid_token_is_not_retried(policy: str, row: Refusal) -> None:
     harness = ClientHarness(policy, A, B)
     with pytest.raises(Unauthenticated):
         put(harness, row, times=1)

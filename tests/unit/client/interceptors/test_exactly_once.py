@@ -160,7 +160,7 @@ class Weather:
 )
 @settings(max_examples=scaled(25, 100))
 @given(seed=st.integers(0, 2**32))
-def test_how_often_a_write_is_carried_out(
+def test_a_write_is_applied_once(
     retry: str, fates: list[Fate], slots_vanish: bool, seed: int
 ) -> None:
     random = Random(seed)
@@ -220,7 +220,7 @@ def transactions(draw: st.DrawFn) -> Txn:
 
 @settings(max_examples=scaled(25, 100))
 @given(st.lists(st.tuples(transactions(), st.booleans()), min_size=1, max_size=5))
-def test_the_first_outcome_is_found_out(program: list[tuple[Txn, bool]]) -> None:
+def test_the_first_outcome_is_recovered(program: list[tuple[Txn, bool]]) -> None:
     """The same transactions, on two stores: here all is answered, there the first answers lost."""
     plain, troubled = Site(seed=7), Site(seed=7)
     for site in (plain, troubled):
@@ -247,7 +247,7 @@ def _outcome(site: Site, action: Txn) -> Any:
         return error
 
 
-def test_what_a_put_and_a_delete_answered() -> None:
+def test_put_and_delete_results_are_recovered() -> None:
     site = Site()
     site.warm_up()
     first = site.do(kv.put, "k", "1")
@@ -261,7 +261,7 @@ def test_what_a_put_and_a_delete_answered() -> None:
     assert third.revision == third.header.revision == second.revision + 1
 
 
-def test_the_answer_is_lost_with_the_history() -> None:
+def test_the_result_is_lost_with_compacted_history() -> None:
     site = Site()
     site.warm_up()
     site.do(kv.put, "k", "1")
@@ -291,7 +291,7 @@ def test_the_answer_is_lost_with_the_history() -> None:
         (Txn().then(put("a"), get("", prefix=True)), "between writes of the same keys"),
     ],
 )
-def test_what_cannot_be_found_out(action: Txn, why: str) -> None:
+def test_an_unrecoverable_result_raises(action: Txn, why: str) -> None:
     site = Site()
     site.warm_up()
     assert site.do(txn.commit, action).succeeded
@@ -304,7 +304,7 @@ def test_what_cannot_be_found_out(action: Txn, why: str) -> None:
 # What it costs, and whose the slots are
 
 
-def test_one_request_a_write_once_there_is_a_slot() -> None:
+def test_each_write_takes_one_request_once_a_slot_exists() -> None:
     site = Site()
     site.do(kv.put, "k", "v")
     assert [send.rpc for send in site.harness.sent] == [
@@ -318,7 +318,7 @@ def test_one_request_a_write_once_there_is_a_slot() -> None:
     assert len(site.store.store.range(SLOTS, b"`").kvs) == 1
 
 
-def test_calls_at_once_have_a_slot_each_and_one_lease() -> None:
+def test_concurrent_calls_have_separate_slots_and_one_lease() -> None:
     site = Site()
     flows = [kv.put(site.harness.call, "k", "v", retry="exactly_once") for _ in range(5)]
     steps: list[Any] = [next(flow) for flow in flows]
@@ -350,13 +350,13 @@ def test_a_lease_for_slots_may_have_been_granted_by_a_lost_attempt() -> None:
     assert times(site.store, "k") == 1
 
 
-def test_a_transaction_that_only_reads_needs_no_slot() -> None:
+def test_a_read_only_transaction_needs_no_slot() -> None:
     site = Site()
     site.do(txn.commit, Txn().then(get("k")))
     assert [send.rpc for send in site.harness.sent] == [rpcs.KV_TXN]
 
 
-def test_a_slot_that_somebody_takes_away_costs_another_one() -> None:
+def test_a_deleted_slot_is_replaced() -> None:
     site = Site()
     site.warm_up()
     site.store.end_leases()
@@ -364,7 +364,7 @@ def test_a_slot_that_somebody_takes_away_costs_another_one() -> None:
     assert times(site.store, "k") == 1
 
 
-def test_a_slot_that_somebody_changes_is_not_taken_for_a_write_that_was_done() -> None:
+def test_a_modified_slot_is_not_mistaken_for_an_applied_write() -> None:
     site = Site()
     site.warm_up()
     (slot,) = site.store.store.range(SLOTS, b"`").kvs
@@ -373,7 +373,7 @@ def test_a_slot_that_somebody_changes_is_not_taken_for_a_write_that_was_done() -
     assert times(site.store, "k") == 1
 
 
-def test_with_the_slot_gone_and_an_attempt_in_doubt_it_is_not_known() -> None:
+def test_a_lost_slot_after_an_ambiguous_attempt_gives_an_unknown_outcome() -> None:
     site = Site()
     site.warm_up()
 
@@ -390,7 +390,7 @@ def test_with_the_slot_gone_and_an_attempt_in_doubt_it_is_not_known() -> None:
     assert times(site.store, "k") == 1
 
 
-def test_a_refusal_in_doubt_is_made_sure_of() -> None:
+def test_a_rejection_after_an_ambiguous_attempt_is_verified() -> None:
     """Its first attempt may still arrive: it is kept out, and then the refusal is the truth."""
     site = Site()
     site.warm_up()
@@ -403,7 +403,7 @@ def test_a_refusal_in_doubt_is_made_sure_of() -> None:
     assert times(site.store, "k") == 1
 
 
-def test_a_refusal_after_it_was_carried_out_is_none() -> None:
+def test_a_rejection_after_the_write_was_applied_is_ignored() -> None:
     site = Site()
     site.warm_up()
     site.store.apply(InternalRaftRequest(put=PutRequest(key=b"k", value=b"others")))
@@ -418,7 +418,7 @@ def test_a_refusal_after_it_was_carried_out_is_none() -> None:
     assert done.revision == site.store.store.revision - 1
 
 
-def test_a_refusal_without_doubt_is_raised_and_the_slot_is_used_again() -> None:
+def test_an_unambiguous_rejection_is_raised_and_the_slot_is_reused() -> None:
     site = Site()
     site.warm_up()
     with pytest.raises(LeaseNotFound):
@@ -431,7 +431,7 @@ def test_a_refusal_without_doubt_is_raised_and_the_slot_is_used_again() -> None:
 
 
 @pytest.mark.parametrize("before", [[], [Fate.LOST], [Fate.DELAYED]])
-def test_a_write_that_a_full_store_has_refused_is_refused_for_good(before: list[Fate]) -> None:
+def test_a_write_rejected_by_a_full_store_stays_rejected(before: list[Fate]) -> None:
     site = Site()
     site.warm_up()
     site.fates = [*before, Fate.FULL]
@@ -444,7 +444,7 @@ def test_a_write_that_a_full_store_has_refused_is_refused_for_good(before: list[
 
 
 @pytest.mark.parametrize("before", [[], [Fate.LOST]])
-def test_a_write_that_a_full_store_has_carried_out_is_done(before: list[Fate]) -> None:
+def test_a_write_applied_by_a_full_store_succeeds(before: list[Fate]) -> None:
     site = Site()
     site.warm_up()
     site.do(kv.put, "k", "1")
@@ -457,7 +457,7 @@ def test_a_write_that_a_full_store_has_carried_out_is_done(before: list[Fate]) -
     assert done.prev_kv.value == b"1"
 
 
-def test_deletions_go_on_in_a_full_store() -> None:
+def test_deletions_work_in_a_full_store() -> None:
     site = Site()
     site.warm_up()
     site.do(kv.put, "k", "v")
@@ -477,7 +477,7 @@ def test_deletions_go_on_in_a_full_store() -> None:
         (Txn().otherwise(delete("k")), NoSpaceOutcomeUnknown),
     ],
 )
-def test_a_full_store_that_lets_no_transaction_in(
+def test_a_full_store_that_rejects_every_transaction_is_handled(
     transaction: Txn, raised: type[Exception]
 ) -> None:
     site = Site()
@@ -487,7 +487,7 @@ def test_a_full_store_that_lets_no_transaction_in(
         site.do(txn.commit, transaction)
 
 
-def test_nothing_was_sent_when_no_slot_could_be_made() -> None:
+def test_not_sent_is_raised_if_no_slot_can_be_created() -> None:
     site = Site()
     site.draw = lambda: Fate.LOST
     with pytest.raises(NotSent, match="its marker request failed"):
@@ -508,7 +508,7 @@ def test_an_interrupted_write_does_not_give_its_slot_to_the_next() -> None:
     assert times(site.store, "other") == times(site.store, "k") == 1
 
 
-def test_a_sweeping_deletion_spares_the_slots() -> None:
+def test_a_range_deletion_spares_the_slots() -> None:
     site = Site()
     site.warm_up()
     for key in ("A", "_", "__etcd", "z"):
@@ -535,13 +535,13 @@ def test_a_sweeping_deletion_spares_the_slots() -> None:
         ),
     ],
 )
-def test_what_changes_the_slots_is_a_misuse(misuse: Callable[..., Flow[Any]]) -> None:
+def test_modifying_the_slots_is_rejected(misuse: Callable[..., Flow[Any]]) -> None:
     site = Site()
     with pytest.raises(InvalidArgument, match="cannot write keys that start with"):
         site.harness.run_flow(misuse(site.harness.call), lambda _: pytest.fail("sent"))
 
 
-def test_how_many_operations_fit() -> None:
+def test_the_operation_limit_accounts_for_the_slot() -> None:
     """Of etcd's 128 the slot takes one, and one more where there are conditions."""
     site = Site()
     for conditions, most in (((), 127), ((version("k") == 0,), 126)):
@@ -551,7 +551,7 @@ def test_how_many_operations_fit() -> None:
             site.do(txn.commit, fits.then(put("one more")))
 
 
-def test_a_write_whose_answer_is_late_is_soon_sent_again() -> None:
+def test_a_write_with_a_late_response_is_resent_early() -> None:
     site = Site()
     site.warm_up()
     site.fates = [Fate.LOST_AND_LATE]

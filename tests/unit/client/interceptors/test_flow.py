@@ -84,7 +84,7 @@ def public_methods(api: type) -> dict[str, Any]:
     }
 
 
-def test_both_faces_have_the_same_methods() -> None:
+def test_both_clients_have_the_same_methods() -> None:
     assert set(public_methods(Client)) == set(public_methods(AsyncClient))
 
 
@@ -101,7 +101,7 @@ def test_methods_show_the_operations_name_docstring_and_signature() -> None:
     assert inspect.signature(Client.get).return_annotation == "KeyValue | None"
 
 
-def test_a_wrong_argument_is_a_type_error_of_pythons_own() -> None:
+def test_a_wrong_argument_raises_pythons_type_error() -> None:
     with pytest.raises(TypeError, match="colour"):
         Client().get("k", colour="red")  # type: ignore[call-arg]
 
@@ -114,7 +114,7 @@ def test_backoff_grows_to_its_limit_and_is_jittered(round_: int, seed: int) -> N
 
 
 @pytest.mark.parametrize(("endpoints", "pauses_after"), [(1, 1), (2, 2), (3, 2), (5, 3)])
-def test_attempts_are_made_by_the_quorum(endpoints: int, pauses_after: int) -> None:
+def test_attempts_are_grouped_by_quorum(endpoints: int, pauses_after: int) -> None:
     rule = QuorumBackoff(Backoff(Random(0)))
     waits = [rule.seconds_before_retry(failures, endpoints) > 0 for failures in range(1, 13)]
     assert waits == [failures % pauses_after == 0 for failures in range(1, 13)]

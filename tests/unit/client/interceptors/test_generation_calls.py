@@ -64,14 +64,14 @@ def pinned(policy: str, *urls: str) -> LazyConnectionsHarness:
 
 
 @pytest.mark.parametrize("policy", PINNED)
-def test_a_call_waits_until_somebody_is_pinned(policy: str) -> None:
+def test_a_call_waits_until_an_endpoint_is_pinned(policy: str) -> None:
     harness = LazyConnectionsHarness(policy, A, B)
     assert harness.script(harness.put(), OK) is OK
     assert harness.sent_to == [A]
 
 
 @pytest.mark.parametrize("policy", PINNED)
-def test_connections_kept(policy: str) -> None:
+def test_each_policy_keeps_its_connections(policy: str) -> None:
     harness = pinned(policy, A, B, C)
     assert harness.open_urls == ([A, B, C] if policy == "pinned_multi" else [A])
 
@@ -80,7 +80,7 @@ def test_connections_kept(policy: str) -> None:
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER])
-def test_multi_a_read_is_repeated_on_the_pin_as_fast_as_it_fails(failure: AttemptFailed) -> None:
+def test_pinned_multi_retries_a_read_on_the_pin_without_backoff(failure: AttemptFailed) -> None:
     """Its known weakness: no other endpoint is tried, and nothing slows it down."""
     harness = pinned("pinned_multi", A, B, C)
     with pytest.raises((ConnectionLost, NoLeader)):
@@ -90,7 +90,7 @@ def test_multi_a_read_is_repeated_on_the_pin_as_fast_as_it_fails(failure: Attemp
     assert harness.pauses == []
 
 
-def test_multi_a_read_goes_on_where_the_next_pin_is() -> None:
+def test_pinned_multi_retries_a_read_on_the_next_pin() -> None:
     harness = pinned("pinned_multi", A, B)
     flow = harness.get()
     assert isinstance(next(flow), Send)
@@ -103,7 +103,7 @@ def test_multi_a_read_goes_on_where_the_next_pin_is() -> None:
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER, CANCELLED, LATE])
-def test_multi_a_write_that_was_sent_is_sent_once(failure: AttemptFailed) -> None:
+def test_pinned_multi_never_resends_a_sent_write(failure: AttemptFailed) -> None:
     harness = pinned("pinned_multi", A, B)
     with pytest.raises((OutcomeUnknown, NoLeader)):
         harness.script(harness.put(), failure)
@@ -115,7 +115,7 @@ def test_multi_a_write_that_was_sent_is_sent_once(failure: AttemptFailed) -> Non
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER])
-def test_single_a_read_switches_and_is_repeated_elsewhere_at_once(failure: AttemptFailed) -> None:
+def test_pinned_single_switches_and_retries_a_read_immediately(failure: AttemptFailed) -> None:
     harness = pinned("pinned_single", A, B, C)
     assert harness.script(harness.get(), failure, OK) is OK
     assert harness.sent_to == [A, B]
@@ -124,7 +124,7 @@ def test_single_a_read_switches_and_is_repeated_elsewhere_at_once(failure: Attem
 
 
 @pytest.mark.parametrize("failure", [BROKEN, NO_LEADER, LATE])
-def test_single_a_write_switches_and_is_not_repeated(failure: AttemptFailed) -> None:
+def test_pinned_single_switches_without_retrying_a_write(failure: AttemptFailed) -> None:
     harness = pinned("pinned_single", A, B)
     with pytest.raises((OutcomeUnknown, NoLeader)):
         harness.script(harness.put(), failure)
@@ -134,7 +134,7 @@ def test_single_a_write_switches_and_is_not_repeated(failure: AttemptFailed) -> 
     assert harness.sent_to == [A, B]
 
 
-def test_single_a_read_whose_own_deadline_passes_switches_all_the_same() -> None:
+def test_pinned_single_switches_when_a_read_times_out() -> None:
     """The false positive: the member may be as well as any."""
     harness = pinned("pinned_single", A, B)
     harness.attempt_seconds = 0.2
@@ -145,7 +145,7 @@ def test_single_a_read_whose_own_deadline_passes_switches_all_the_same() -> None
 
 
 @pytest.mark.parametrize("kind", ["get", "put"])
-def test_single_what_the_other_side_cancels_is_told_and_switches_nothing(kind: str) -> None:
+def test_pinned_single_raises_a_server_cancellation_without_switching(kind: str) -> None:
     harness = pinned("pinned_single", A, B)
     with pytest.raises(OutcomeUnknown):
         harness.script(getattr(harness, kind)(), CANCELLED)
@@ -153,7 +153,7 @@ def test_single_what_the_other_side_cancels_is_told_and_switches_nothing(kind: s
     assert harness.pin == A
 
 
-def test_single_a_caller_who_gives_up_switches_nothing() -> None:
+def test_pinned_single_does_not_switch_when_the_caller_cancels() -> None:
     harness = pinned("pinned_single", A, B)
     flow = harness.get()
     next(flow)
@@ -161,13 +161,13 @@ def test_single_a_caller_who_gives_up_switches_nothing() -> None:
     assert harness.pin == A
 
 
-def test_single_a_write_that_was_not_sent_is_sent_again_without_a_switch() -> None:
+def test_pinned_single_resends_an_unsent_write_without_switching() -> None:
     harness = pinned("pinned_single", A, B)
     assert harness.script(harness.put(), NOT_SENT, NOT_SENT, OK) is OK
     assert harness.sent_to == [A, A, A]
 
 
-def test_single_with_everybody_failing_goes_round_without_a_pause_until_time_is_up() -> None:
+def test_pinned_single_cycles_through_failing_endpoints_until_the_timeout() -> None:
     harness = pinned("pinned_single", A, B, C)
     with pytest.raises(NoLeader):
         harness.script(harness.get(timeout=1.0), NO_LEADER)
@@ -177,7 +177,7 @@ def test_single_with_everybody_failing_goes_round_without_a_pause_until_time_is_
     assert len(harness.runtime.open_links) <= 3
 
 
-def test_single_of_calls_under_way_one_switches_and_the_others_go_on() -> None:
+def test_pinned_single_switches_once_for_concurrent_failures() -> None:
     harness = pinned("pinned_single", A, B)
     other = harness.get()
     step = next(other)
@@ -196,7 +196,7 @@ def test_single_of_calls_under_way_one_switches_and_the_others_go_on() -> None:
 
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin"])
-def test_a_stream_that_breaks_switches_nothing(policy: str) -> None:
+def test_a_broken_stream_does_not_move_the_pin(policy: str) -> None:
     harness = LazyConnectionsHarness(policy, A, B)
     harness.runtime.connect(harness.channel)
     pin = harness.pin
@@ -209,7 +209,7 @@ def test_a_stream_that_breaks_switches_nothing(policy: str) -> None:
     assert harness.pin == pin
 
 
-def test_a_call_to_an_endpoint_that_is_not_connected_has_a_connection_of_its_own() -> None:
+def test_a_call_to_an_unconnected_endpoint_gets_a_dedicated_connection() -> None:
     harness = pinned("pinned_single", A, B)
     flow = harness.call.at("b", rpcs.KV_RANGE, RangeRequest(key=b"k"))
     step = next(flow)
@@ -223,7 +223,7 @@ def test_a_call_to_an_endpoint_that_is_not_connected_has_a_connection_of_its_own
 
 
 @pytest.mark.parametrize("policy", ["pinned_multi", "pinned_single", "round_robin"])
-def test_an_old_token_is_told_since_there_is_no_password_to_get_another(policy: str) -> None:
+def test_an_expired_token_is_raised_without_a_password(policy: str) -> None:
     harness = LazyConnectionsHarness(policy, A, B)
     with pytest.raises(Unauthenticated):
         harness.script(harness.get(), NO_TOKEN)
@@ -233,7 +233,7 @@ def test_an_old_token_is_told_since_there_is_no_password_to_get_another(policy: 
 @pytest.mark.parametrize(
     ("policy", "attempts"), [("pinned_multi", 2), ("pinned_single", 1), ("round_robin", 1)]
 )
-def test_a_transaction_that_only_reads(policy: str, attempts: int) -> None:
+def test_a_read_only_transaction_follows_the_policy(policy: str, attempts: int) -> None:
     """clientv3 stopped repeating it in 3.2.10 (etcd#8735)."""
     harness = LazyConnectionsHarness(policy, A, B)
     flow = harness.call.invoke(rpcs.KV_TXN, TxnRequest(), kind=Idempotency.IDEMPOTENT)
@@ -257,7 +257,7 @@ def test_a_transaction_that_only_reads(policy: str, attempts: int) -> None:
     ],
     ids=PINNED,
 )
-def test_it_is_chosen_by_name_in_a_file_and_in_the_environment(
+def test_a_policy_is_selected_by_name_in_a_file_and_in_the_environment(
     policy, kind, option, has_option, tmp_path, monkeypatch
 ):
     def balancer_of(client):

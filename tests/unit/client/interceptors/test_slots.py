@@ -19,7 +19,7 @@ def made(slots: IdempotencyKeys, now: float = 0.0, seconds: float = 5.0, revisio
     return slot
 
 
-def test_every_slot_is_somebody_elses_until_it_is_given_back() -> None:
+def test_a_slot_is_exclusive_until_it_is_released() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     first, second = made(slots), made(slots)
     assert first.key != second.key
@@ -29,19 +29,19 @@ def test_every_slot_is_somebody_elses_until_it_is_given_back() -> None:
     assert slots.take(0.0, 5.0) not in (first, second)
 
 
-def test_all_slots_of_a_time_share_a_lease() -> None:
+def test_slots_of_one_period_share_a_lease() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     assert slots.take(0.0, 5.0).lease is slots.take(1.0, 5.0).lease
 
 
-def test_one_that_could_not_be_made_is_not_handed_out_again() -> None:
+def test_a_slot_that_could_not_be_created_is_not_reused() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     slot = slots.take(0.0, 5.0)
     slots.give_back(slot)
     assert slots.take(0.0, 5.0) is not slot
 
 
-def test_past_half_of_its_time_a_lease_is_followed_by_another() -> None:
+def test_a_lease_is_replaced_after_half_of_its_ttl() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     old, kept = made(slots, now=100.0), made(slots, now=100.0)
     half = old.lease.ttl_seconds / 2
@@ -72,12 +72,12 @@ def test_a_longer_call_than_others_gets_a_longer_lease() -> None:
     assert slots.take(0.0, 5.0).lease is long.lease
 
 
-def test_a_call_without_end_takes_what_there_is() -> None:
+def test_a_call_without_a_timeout_uses_the_current_lease() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     assert made(slots).lease is slots.take(0.0, math.inf).lease
 
 
-def test_slots_of_a_lease_that_is_gone_are_not_used_any_more() -> None:
+def test_slots_of_an_expired_lease_are_not_reused() -> None:
     slots = IdempotencyKeys(b"once/", Random(1))
     first, other = made(slots), made(slots)
     slots.give_back(first)
@@ -97,5 +97,5 @@ def test_ids_differ_between_clients_and_operations() -> None:
     assert len({made(IdempotencyKeys()).lease.lease_id for _ in range(10)}) == 10
 
 
-def test_a_lease_runs_out_while_the_machine_sleeps() -> None:
+def test_a_lease_expires_during_system_sleep() -> None:
     assert IdempotencyKeys().clock is clock_that_counts_sleep

@@ -36,7 +36,7 @@ FOREVER_MS = 2**31 - 1
         ("keepalive_timeout", "grpc.keepalive_timeout_ms"),
     ],
 )
-def test_a_setting_without_an_end(api: Any, setting: str, option: str) -> None:
+def test_a_setting_may_be_infinite(api: Any, setting: str, option: str) -> None:
     settings: Any = {setting: math.inf}
     api("127.0.0.1:1", **settings)
     setup = channel_setup(Config(**settings), Endpoint("127.0.0.1:1"))
@@ -45,7 +45,7 @@ def test_a_setting_without_an_end(api: Any, setting: str, option: str) -> None:
 
 @pytest.mark.parametrize("signal", [LeaseLoss, ClaimLoss])
 @pytest.mark.parametrize("seconds", [math.inf, 1e300, None])
-def test_waiting_for_a_loss_that_may_never_come(signal: Any, seconds: float | None) -> None:
+def test_waiting_for_a_loss_accepts_an_infinite_timeout(signal: Any, seconds: float | None) -> None:
     lost: Any = LeaseLoss(Renewal(1, 10), lambda: None)
     if signal is ClaimLoss:
         lost = ClaimLoss(b"k", lost, lambda: None)
@@ -68,7 +68,7 @@ def hanging(harness: ClientHarness, answers: dict[str, Any]) -> Callable[[Send],
     return answer
 
 
-def test_looking_for_the_leader_takes_no_longer_than_handing_over_may() -> None:
+def test_finding_the_leader_stays_within_the_transfers_timeout() -> None:
     harness = ClientHarness("round_robin", A, B, C)
     harness.attempt_seconds = 0.0
     with pytest.raises(TimedOut):
@@ -79,7 +79,7 @@ def test_looking_for_the_leader_takes_no_longer_than_handing_over_may() -> None:
     assert [step.subchannel.url for step in harness.sent] == [A, B, C]
 
 
-def test_a_member_that_hangs_leaves_time_to_find_the_leader_behind_it() -> None:
+def test_a_hung_member_leaves_time_to_find_the_leader() -> None:
     harness = ClientHarness("round_robin", A, B, C)
     leader = {
         rpcs.MAINTENANCE_STATUS: pb.StatusResponse(header=pb.ResponseHeader(member_id=7), leader=7),

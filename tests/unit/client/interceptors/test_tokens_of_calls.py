@@ -155,7 +155,7 @@ class Crowd:
             self.ends.append(error)
 
 
-def test_the_first_call_gets_a_token_and_the_next_ones_have_it() -> None:
+def test_the_first_call_logs_in_and_later_calls_reuse_the_token() -> None:
     harness = LoginHarness()
     for _ in range(3):
         harness.run_flow(harness.put())
@@ -163,7 +163,7 @@ def test_the_first_call_gets_a_token_and_the_next_ones_have_it() -> None:
 
 
 @pytest.mark.parametrize("policy", ALL)
-def test_a_write_whose_token_is_refused_is_sent_again_with_a_new_one(policy: str) -> None:
+def test_a_write_with_a_rejected_token_is_resent_with_a_new_one(policy: str) -> None:
     harness = LoginHarness(policy)
     harness.run_flow(harness.put())
     harness.idle()
@@ -213,7 +213,7 @@ def test_the_member_that_issued_a_token_is_found_soon(policy: str, seed: int) ->
 @pytest.mark.parametrize(
     ("timeout", "most"), [(None, 5.0), (3.0, 3.0), (math.inf, MAX_REJECTION_SECONDS + 1.0)]
 )
-def test_a_call_that_is_always_refused_ends_in_time(
+def test_a_call_that_is_always_rejected_times_out(
     policy: str, is_directed: bool, timeout: float | None, most: float
 ) -> None:
     harness = LoginHarness(policy)
@@ -236,7 +236,7 @@ def test_a_call_that_is_always_refused_ends_in_time(
 
 @pytest.mark.parametrize("policy", ALL)
 @pytest.mark.parametrize("row", [table.AUTH_OLD_REVISION, table.USER_EMPTY])
-def test_other_words_for_it_are_known_since_3_4(policy: str, row: Refusal) -> None:
+def test_token_errors_of_etcd_3_4_and_later_are_recognized(policy: str, row: Refusal) -> None:
     harness = LoginHarness(policy)
     harness.outcomes.append(refused(row))
     if policy.startswith("pinned"):
@@ -251,7 +251,9 @@ def test_other_words_for_it_are_known_since_3_4(policy: str, row: Refusal) -> No
     ("policy", "refreshes"),
     [("pinned_multi", False), ("pinned_single", False), ("round_robin", True)],
 )
-def test_maintenance_calls_refresh_where_the_generation_did(policy: str, refreshes: bool) -> None:
+def test_maintenance_calls_refresh_the_token_as_the_policy_does(
+    policy: str, refreshes: bool
+) -> None:
     for row in (table.INVALID_AUTH_TOKEN, table.STORE_INVALID_AUTH_TOKEN):
         harness = LoginHarness(policy)
         harness.run_flow(harness.put())
@@ -269,9 +271,7 @@ def test_maintenance_calls_refresh_where_the_generation_did(policy: str, refresh
 
 @pytest.mark.parametrize("policy", ALL)
 @pytest.mark.parametrize("is_directed", [False, True])
-def test_a_status_does_not_wait_for_a_token_but_gets_one_where_it_is_needed(
-    policy: str, is_directed: bool
-) -> None:
+def test_status_logs_in_only_where_the_server_requires_it(policy: str, is_directed: bool) -> None:
     """It is asked of members of clusters that are too ill to hand out tokens."""
     harness = LoginHarness(policy)
 
@@ -287,7 +287,7 @@ def test_a_status_does_not_wait_for_a_token_but_gets_one_where_it_is_needed(
     assert harness.tokens == ["", "", "login", "t1"]
 
 
-def test_permission_denied_is_nothing_that_a_token_would_help() -> None:
+def test_permission_denied_causes_no_login() -> None:
     harness = LoginHarness()
     harness.outcomes.append(refused(table.PERMISSION_DENIED))
     with pytest.raises(PermissionDenied):
@@ -306,7 +306,7 @@ def test_without_authentication_on_the_server_no_token_is_sent() -> None:
     assert harness.tokens == ["login", "", "", ""]
 
 
-def test_when_it_is_enabled_later_a_token_is_asked_for() -> None:
+def test_enabling_authentication_later_causes_a_login() -> None:
     harness = LoginHarness()
     harness.logins.append(NOT_ENABLED)
     harness.run_flow(harness.put())
@@ -315,7 +315,7 @@ def test_when_it_is_enabled_later_a_token_is_asked_for() -> None:
     assert harness.tokens == ["login", "", "", "login", "t1"]
 
 
-def test_when_it_is_disabled_later_the_token_is_dropped() -> None:
+def test_disabling_authentication_later_drops_the_token() -> None:
     """etcd 3.5 refuses tokens that it does not know also when it asks for none."""
     harness = LoginHarness()
     harness.run_flow(harness.put())
@@ -326,7 +326,7 @@ def test_when_it_is_disabled_later_the_token_is_dropped() -> None:
     assert harness.tokens == ["login", "t1", "t1", "login", ""]
 
 
-def test_a_server_that_knows_no_authentication_is_told_as_it_is() -> None:
+def test_a_server_without_the_auth_service_raises_its_error() -> None:
     """The bundled server."""
     harness = LoginHarness()
     text = "etcdserver: authentication is not supported by this server"
@@ -341,7 +341,7 @@ def test_a_server_that_knows_no_authentication_is_told_as_it_is() -> None:
 
 @pytest.mark.parametrize("policy", ALL)
 @pytest.mark.parametrize("row", [table.AUTH_FAILED, table.NO_PASSWORD_USER])
-def test_a_wrong_password_is_told_at_once_in_the_servers_words(policy: str, row: Refusal) -> None:
+def test_a_wrong_password_raises_the_servers_message_immediately(policy: str, row: Refusal) -> None:
     harness = LoginHarness(policy)
     harness.logins.append(refused(row))
     with pytest.raises(Unauthenticated) as caught:
@@ -354,7 +354,7 @@ def test_a_wrong_password_is_told_at_once_in_the_servers_words(policy: str, row:
 
 @pytest.mark.parametrize("policy", ["pinned_single", "round_robin", "health_aware"])
 @pytest.mark.parametrize("failure", [UNSENT, BROKEN, NO_LEADER, LEARNER])
-def test_an_authenticate_that_fails_goes_elsewhere(policy: str, failure: AttemptFailed) -> None:
+def test_a_failed_login_moves_to_another_endpoint(policy: str, failure: AttemptFailed) -> None:
     """Also if it may have been carried out: a second token does no harm."""
     harness = LoginHarness(policy)
     if policy == "pinned_single":
@@ -379,7 +379,7 @@ def test_an_authenticate_that_fails_goes_elsewhere(policy: str, failure: Attempt
     assert harness.at[0] != harness.at[1]
 
 
-def test_without_a_token_in_time_a_write_was_not_sent_whatever_became_of_the_authenticate() -> None:
+def test_a_write_without_a_token_in_time_raises_not_sent() -> None:
     harness = LoginHarness("round_robin", A)
     harness.runtime.spawn = Mock()
     harness.logins.extend([BROKEN] * 1000)
@@ -407,7 +407,7 @@ def test_of_a_hundred_calls_one_authenticates_and_the_others_wait() -> None:
     assert harness.tokens == ["login", *["t1"] * 100]
 
 
-def test_of_a_hundred_calls_whose_token_is_refused_one_authenticates() -> None:
+def test_a_hundred_calls_with_a_rejected_token_share_one_login() -> None:
     harness = LoginHarness()
     harness.run_flow(harness.put())
     harness.idle()
@@ -440,7 +440,7 @@ def test_a_call_that_learns_late_of_an_old_token_uses_the_new_one() -> None:
     assert harness.tokens == ["login", "t1", "t1", "login", "t2", "t1", "t2"]
 
 
-def test_a_wrong_password_is_told_to_all_who_wait() -> None:
+def test_a_wrong_password_fails_all_waiting_calls() -> None:
     harness = LoginHarness()
     crowd = Crowd(harness, [harness.put() for _ in range(100)])
     harness.logins.append(WRONG)
@@ -451,7 +451,7 @@ def test_a_wrong_password_is_told_to_all_who_wait() -> None:
     assert harness.tokens == ["login"]
 
 
-def test_who_waits_waits_within_his_own_time() -> None:
+def test_a_call_waits_for_a_login_only_until_its_own_timeout() -> None:
     harness = LoginHarness()
     crowd = Crowd(harness, [harness.put(timeout=3.0), harness.put(timeout=0.5)])
     (patient,), (hasty,) = crowd.at(Send), crowd.at(AwaitChange)
@@ -500,7 +500,7 @@ def test_a_token_rejected_at_the_deadline_is_not_reported_as_wrong_credentials(p
     assert caught.value.code is Code.DEADLINE_EXCEEDED
 
 
-def test_a_flow_that_is_dropped_while_it_authenticates_holds_up_nobody() -> None:
+def test_a_flow_dropped_during_a_login_blocks_no_other_call() -> None:
     harness = LoginHarness()
     flow = harness.put()
     next(flow)
@@ -509,7 +509,7 @@ def test_a_flow_that_is_dropped_while_it_authenticates_holds_up_nobody() -> None
     assert harness.tokens == ["login", "t1"]
 
 
-def test_closing_the_client_ends_those_who_wait_for_a_token() -> None:
+def test_closing_the_client_ends_calls_that_wait_for_a_token() -> None:
     harness = LoginHarness()
     crowd = Crowd(harness, [harness.put(), harness.put()])
     (waiting,) = crowd.at(AwaitChange)

@@ -65,7 +65,7 @@ def test_an_ambiguous_retry_reports_its_endpoint_and_duration():
 
 
 @pytest.mark.parametrize("fate", [Fate.DONE_AND_BROKEN, Fate.LOST])
-def test_exactly_once_tells_its_own_write_from_an_equal_one(fate):
+def test_exactly_once_distinguishes_its_write_from_an_identical_one(fate):
     site = Site()
     created = site.create("k", fate, retry="exactly_once")
     assert (created.succeeded, created.revision) == (True, site.store.get(b"k").mod_revision)

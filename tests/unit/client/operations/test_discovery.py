@@ -99,7 +99,7 @@ def test_the_srv_names_match_etcd() -> None:
 PLACES = ("a.example:1", "b.example:1", "c.example:2379", "d.example:1")
 
 
-def test_records_come_in_the_order_of_priority_and_weight() -> None:
+def test_records_are_ordered_by_priority_and_weight() -> None:
     records = [
         SrvRecord("d.example.", 1, priority=2, weight=9),
         SrvRecord("b.example.", 1, priority=1, weight=1),
@@ -120,7 +120,9 @@ def test_an_address_on_both_lists_uses_tls_and_invalid_ones_are_skipped() -> Non
 # The settings
 
 
-def test_dns_or_a_list_but_not_both(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_srv_discovery_and_endpoints_are_exclusive(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert Config(discovery_srv="example.com").endpoints == ()
     with pytest.raises(ConfigError, match="discovery_srv: cannot be combined with endpoints"):
         Config(discovery_srv="example.com", endpoints=("a:1",))  # type: ignore[arg-type]
@@ -259,7 +261,7 @@ def test_an_invalid_record_fails_discovery_and_dns_is_queried_again(record: Any)
     assert isinstance(flow.send(None), LookUp)
 
 
-def test_a_bug_in_the_background_is_reported_and_does_not_end_it(
+def test_a_background_error_is_logged_and_discovery_continues(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     harness = DiscoveryHarness(discovery_srv="example.com")

@@ -67,6 +67,6 @@ def test_late_start_across_midnight() -> None:
 
 
 @pytest.mark.parametrize("wrong", ["", 20261222, b"2026-12-22"])
-def test_a_period_has_a_name(wrong: Any) -> None:
+def test_a_period_is_named_after_its_start(wrong: Any) -> None:
     with pytest.raises(InvalidArgument, match="period must be a name such as '2026-12-22'"):
         task_for("job", "day", wrong, datetime.now(BERLIN))

@@ -117,7 +117,7 @@ async def test_a_callback_that_raises_affects_no_other_lease_in_asyncio() -> Non
     pump.close(ConnectionError("the test is over"))
 
 
-def test_a_callback_that_exits_ends_no_thread(reported: list[object]) -> None:
+def test_a_callback_that_raises_system_exit_ends_no_thread(reported: list[object]) -> None:
     """SystemExit would end a thread that other leases need, not the application."""
     machine = Machine(Random(1))
     pump = ThreadsPump(machine, SimpleNamespace(set=lambda *_: None))  # type: ignore[arg-type]
@@ -190,7 +190,7 @@ def test_timers_without_a_thread_fire_once_there_is_one(monkeypatch: pytest.Monk
     alarms.join()
 
 
-def test_a_bug_in_a_machine_ends_its_leases(reported: list[object]) -> None:
+def test_a_bug_in_the_state_machine_ends_its_leases(reported: list[object]) -> None:
     """A bug must not leave leases that look alive."""
     machine = Machine(Random(1))
     alarms = Timers()
@@ -207,7 +207,7 @@ def test_a_bug_in_a_machine_ends_its_leases(reported: list[object]) -> None:
     assert reported == [renewal.cause]
 
 
-async def test_a_bug_in_a_machine_ends_its_leases_in_asyncio() -> None:
+async def test_a_bug_in_the_state_machine_ends_its_async_leases() -> None:
     reports: list[dict[str, Any]] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, report: reports.append(report))
     machine = Machine(Random(1))

@@ -279,7 +279,7 @@ def deny(script: Script, *denied: int, seconds: float) -> None:
     script.now = end
 
 
-def test_only_the_lease_that_may_not_be_renewed_is_lost(script: Script) -> None:
+def test_only_the_lease_with_a_denied_renewal_is_lost(script: Script) -> None:
     """etcd responds in order, and ends the stream at the first denied renewal."""
     renewals = [script.keep(lease_id, 9) for lease_id in (1, 2, 3)]
     for lease_id in (1, 2, 3):
@@ -290,7 +290,7 @@ def test_only_the_lease_that_may_not_be_renewed_is_lost(script: Script) -> None:
     assert renewals[1].cause is DENIED
 
 
-def test_many_leases_that_may_not_be_renewed_do_not_end_others(script: Script) -> None:
+def test_many_denied_leases_do_not_end_others(script: Script) -> None:
     """Each ends a stream, and the ones after it wait for the next stream."""
     renewals = [script.keep(lease_id, 9) for lease_id in range(100)]
     for lease_id in range(100):
@@ -301,7 +301,7 @@ def test_many_leases_that_may_not_be_renewed_do_not_end_others(script: Script) -
     assert {renewal.loss for renewal in renewals[50:]} == {None}
 
 
-def test_a_permission_that_comes_back_in_time_saves_the_lease(script: Script) -> None:
+def test_a_permission_restored_in_time_saves_the_lease(script: Script) -> None:
     renewal = script.keep(2, 9)
     script.respond(2, 9)
     script.sent.clear()
@@ -376,7 +376,7 @@ def test_deadlines_are_checked_every_second(script: Script) -> None:
     assert renewal.loss is LossReason.UNANSWERED
 
 
-def test_an_idle_stream_is_cancelled_after_a_while(script: Script) -> None:
+def test_an_idle_stream_is_canceled_after_a_while(script: Script) -> None:
     renewal = script.keep(1, 10)
     script.do(script.machine.remove(renewal, LossReason.REVOKED, script.now))
     script.seen.clear()
@@ -413,7 +413,7 @@ def test_a_response_about_an_earlier_lease_with_the_same_id_is_ignored(script: S
     delays=st.lists(st.floats(0, 3), min_size=1, max_size=20),
     cuts=st.lists(st.booleans(), min_size=1, max_size=20),
 )
-def test_a_lease_is_lost_here_before_it_expires_on_the_server(
+def test_a_lease_is_lost_locally_before_it_expires_on_the_server(
     seed: int, ttl_seconds: int, delays: list[float], cuts: list[bool]
 ) -> None:
     """For any delays and broken streams, the deadline is never later than the server's."""

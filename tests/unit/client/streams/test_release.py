@@ -44,7 +44,7 @@ def test_all_releases_share_one_timeout() -> None:
     assert clock == [2.0]
 
 
-def test_the_backlog_does_one_thing_at_a_time() -> None:
+def test_the_backlog_runs_one_release_at_a_time() -> None:
     workers: list[int] = []
     backlog: Backlog[int] = Backlog(lambda: workers.append(1), max_seconds=5.0)
     assert backlog.timeout_seconds == RELEASE_SECONDS
@@ -60,7 +60,7 @@ def test_the_backlog_does_one_thing_at_a_time() -> None:
     assert Backlog(print, max_seconds=0.1).timeout_seconds == 0.1
 
 
-def test_the_backlog_drops_what_it_cannot_do() -> None:
+def test_the_backlog_drops_impossible_releases() -> None:
     def begin() -> None:
         if not has_threads:
             raise RuntimeError("can't start new thread")

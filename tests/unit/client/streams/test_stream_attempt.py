@@ -74,7 +74,7 @@ def attempt(balancer: Scripted) -> Attempt:
     return Attempt(connected_to(balancer))
 
 
-def test_only_the_first_answer_is_reported(balancer: Scripted, attempt: Attempt) -> None:
+def test_only_the_first_response_is_reported(balancer: Scripted, attempt: Attempt) -> None:
     attempt.answered()
     attempt.answered()
     attempt.move()
@@ -82,7 +82,7 @@ def test_only_the_first_answer_is_reported(balancer: Scripted, attempt: Attempt)
     assert balancer.paid == [(A, None)]
 
 
-def test_a_move_before_an_answer_is_reported_as_cancelled(
+def test_a_move_before_a_response_is_reported_as_canceled(
     balancer: Scripted, attempt: Attempt
 ) -> None:
     attempt.move()
@@ -90,7 +90,7 @@ def test_a_move_before_an_answer_is_reported_as_cancelled(
     assert balancer.paid == [(A, Failure.CANCELLED)]
 
 
-def test_an_unwanted_stream_is_reported_as_cancelled(balancer: Scripted, attempt: Attempt) -> None:
+def test_an_unwanted_stream_is_reported_as_canceled(balancer: Scripted, attempt: Attempt) -> None:
     attempt.drop(CancelStream())
     assert attempt.finish(None) is None
     assert balancer.paid == [(A, Failure.CANCELLED)]
@@ -104,7 +104,7 @@ def test_an_unanswered_stream_is_reported_as_timed_out(
     assert balancer.paid == [(A, Failure.TIMED_OUT)]
 
 
-def test_moving_the_stream_of_a_hanging_member_is_no_success() -> None:
+def test_moving_the_stream_of_a_hung_member_is_not_a_success() -> None:
     """Its stream, unanswered for 1.3 seconds, moves when the probe fails."""
     balancer = HealthAware(Random(1), HealthAwareOptions(stream_check_interval=0))
     runtime = Probing()

@@ -102,7 +102,7 @@ def test_a_rejected_stream_applied_nothing(ask: Any, refusal: Exception) -> None
         ConnectionLost(CLOSED_UNDER_STREAM, code=Code.UNAVAILABLE),
     ],
 )
-def test_a_stream_that_ended_otherwise_may_have_done_something(ask: Any, end: CallError) -> None:
+def test_a_stream_that_ended_otherwise_has_an_unknown_outcome(ask: Any, end: CallError) -> None:
     machine, asked = ask()
     machine.opened(0.0)
     machine.on_stream_end(end, 0.0)

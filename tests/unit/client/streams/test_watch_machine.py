@@ -204,7 +204,7 @@ def test_a_watch_ended_during_its_creation_is_canceled_after_the_response(
     assert watcher.error is None
 
 
-def test_an_unanswered_creation_gives_up_on_the_stream(script: Script) -> None:
+def test_an_unanswered_creation_abandons_the_stream(script: Script) -> None:
     watcher = script.watch()
     assert script.alarm == script.now + CREATE_TIMEOUT_SECONDS
     script.now = script.alarm
@@ -587,7 +587,7 @@ def test_paused_watches_alone_need_no_stream(script: Script) -> None:
     assert OpenStream() in script.seen
 
 
-def test_an_unknown_watch_is_cancelled_once(script: Script) -> None:
+def test_an_unknown_watch_is_canceled_once(script: Script) -> None:
     script.watch()
     script.created(0, 10)
     script.sent.clear()
@@ -599,7 +599,7 @@ def test_an_unknown_watch_is_cancelled_once(script: Script) -> None:
 # The stream
 
 
-def test_an_unused_stream_is_cancelled_after_a_while(script: Script) -> None:
+def test_an_unused_stream_is_canceled_after_a_while(script: Script) -> None:
     watcher = script.watch()
     script.created()
     script.do(script.machine.remove(watcher, script.now))

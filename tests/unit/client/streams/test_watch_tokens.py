@@ -307,7 +307,7 @@ def test_an_unauthorized_watch_ends_even_with_external_tokens() -> None:
 # Servers that say "permission denied", as etcd 3.5 does
 
 
-def test_a_denied_watch_whose_keys_may_be_read_had_an_old_token(script: Script) -> None:
+def test_a_denied_watch_with_readable_keys_had_an_old_token(script: Script) -> None:
     """etcd#12385: a new watch on an old stream is rejected although calls get new tokens."""
     live = script.watch(b"live")
     script.admit()
@@ -322,7 +322,7 @@ def test_a_denied_watch_whose_keys_may_be_read_had_an_old_token(script: Script) 
     assert {live.state, watcher.state} == {WatcherState.LIVE}
 
 
-def test_a_denied_watch_whose_keys_may_not_be_read_ends_alone(script: Script) -> None:
+def test_a_denied_watch_with_unreadable_keys_ends_alone(script: Script) -> None:
     live = script.watch(b"live")
     script.admit()
     watcher = script.watch()

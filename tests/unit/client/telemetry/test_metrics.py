@@ -38,7 +38,7 @@ def put(*attempts: tuple[str, Code]) -> CallRecord:
     return record
 
 
-def test_the_table_of_the_guide() -> None:
+def test_the_documented_metrics_exist() -> None:
     told = rows_under(ROOT / "docs" / "client" / "monitoring.md", "Metric")
     assert [[name, kind, labels] for name, kind, labels, _ in told] == [
         [f"`{metric.name}`", metric.kind, ", ".join(f"`{label}`" for label in metric.labels)]
@@ -47,7 +47,9 @@ def test_the_table_of_the_guide() -> None:
     assert all(meaning for *_, meaning in told)
 
 
-def test_a_retry_elsewhere_is_a_retry_and_a_failover(registry: CollectorRegistry) -> None:
+def test_a_retry_on_another_endpoint_counts_as_a_retry_and_a_failover(
+    registry: CollectorRegistry,
+) -> None:
     metrics = metrics_in(registry)
     metrics.call_ended(put((A, Code.UNAVAILABLE), (B, Code.UNAVAILABLE), (B, Code.OK)), error=None)
 
@@ -63,7 +65,7 @@ def test_a_retry_elsewhere_is_a_retry_and_a_failover(registry: CollectorRegistry
     assert value("failovers_total", endpoint=B) is None
 
 
-def test_clients_of_one_registry_are_added_up(registry: CollectorRegistry) -> None:
+def test_clients_of_one_registry_are_summed(registry: CollectorRegistry) -> None:
     one, other = metrics_in(registry), metrics_in(registry)
     subject = object()
     for metrics in (one, other):
@@ -83,7 +85,7 @@ def test_clients_of_one_registry_are_added_up(registry: CollectorRegistry) -> No
     assert registry.get_sample_value("etcd_client_attempt_duration_seconds_count", labels) == 2
 
 
-def test_a_forked_child_does_not_report_what_its_parent_has(registry: CollectorRegistry) -> None:
+def test_a_forked_child_does_not_report_its_parents_metrics(registry: CollectorRegistry) -> None:
     class Connections:
         is_forked = False
 
@@ -120,7 +122,7 @@ def test_names_that_are_taken_are_reported(registry: CollectorRegistry) -> None:
     assert len(list(registry.collect())) == 1
 
 
-def test_the_collector_that_programs_have_copied_fits_beside_it(
+def test_the_previously_documented_collector_can_share_the_registry(
     registry: CollectorRegistry,
 ) -> None:
     """That of the guide of release 0.1.0, in a registry that compares all names."""
@@ -140,7 +142,7 @@ def test_a_wrong_value_is_refused(setting: str, value: Any) -> None:
         Config(**{setting: value})
 
 
-def test_the_environment_switches_them_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_variable_enables_metrics(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ETCD_PINWHEEL_METRICS", "true")
     monkeypatch.setenv("ETCD_PINWHEEL_TRACING", "False")
     config = Config.from_environment()

@@ -29,7 +29,7 @@ def told(record: CallRecord) -> list[tuple[Any, ...]]:
     ]
 
 
-def test_an_answer_at_once_is_one_attempt() -> None:
+def test_an_immediate_response_is_one_attempt() -> None:
     harness = TelemetryHarness(A)
     assert harness.run_flow(harness.get(), lambda *_: OK) is OK
     ((record, code),) = harness.records.calls
@@ -39,7 +39,7 @@ def test_an_answer_at_once_is_one_attempt() -> None:
     assert (record.started, record.ended) == (1000.0, 1001.0)
 
 
-def test_a_retried_call_has_all_attempts_and_pauses() -> None:
+def test_a_retried_call_records_all_attempts_and_waits() -> None:
     harness = TelemetryHarness(A, B)
     assert harness.run_flow(harness.get(), failing(2, BROKEN, OK)) is OK
     ((record, _),) = harness.records.calls
@@ -55,7 +55,7 @@ def test_a_retried_call_has_all_attempts_and_pauses() -> None:
     assert sum(step.seconds for step in record.steps) == pytest.approx(harness.now - 1000.0)
 
 
-def test_one_wait_is_one_pause_however_often_the_call_looks_up() -> None:
+def test_one_wait_is_recorded_once_however_often_the_call_wakes() -> None:
     harness = TelemetryHarness(A, ready=[])
     flow = harness.get()
     next(flow)
@@ -84,7 +84,7 @@ def test_a_failed_call_has_the_code_of_its_error(
     assert [code for _, code in harness.records.calls] == [code]
 
 
-def test_a_cancelled_call_is_recorded() -> None:
+def test_a_canceled_call_is_recorded() -> None:
     harness = TelemetryHarness(A)
     flow = harness.get()
     next(flow)
@@ -94,11 +94,11 @@ def test_a_cancelled_call_is_recorded() -> None:
     assert told(record) == [(A, "CANCELLED")]
 
 
-def test_a_call_that_closing_the_client_ends_is_cancelled() -> None:
+def test_a_call_ended_by_closing_the_client_is_canceled() -> None:
     assert code_of(ClientClosed("the client is closed")) is Code.CANCELLED
 
 
-def test_a_login_is_a_call_of_its_own_and_a_pause_of_the_one_that_needs_it() -> None:
+def test_a_login_is_a_separate_call_and_a_wait_of_its_caller() -> None:
     harness = TelemetryHarness(A, credentials=Password("alice", "secret"))
     token = AuthenticateResponse(token="t1")
     harness.run_flow(harness.get(), lambda _, step: token if step.rpc is AUTH_AUTHENTICATE else OK)
@@ -130,7 +130,7 @@ def test_a_client_that_is_not_measured_has_no_telemetry_interceptor() -> None:
         assert type(client._caller.telemetry) is TelemetryInterceptor
 
 
-def test_a_call_survives_its_measurement() -> None:
+def test_a_call_survives_a_failing_observer() -> None:
     class Broken(Observer):
         def call_ended(self, record: CallRecord, error: BaseException | None) -> None:
             raise RuntimeError("full")

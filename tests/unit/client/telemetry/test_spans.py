@@ -50,7 +50,7 @@ def headers(step: Send) -> dict[str, str]:
     return dict(step.metadata or ())
 
 
-def test_the_names_are_those_of_the_conventions() -> None:
+def test_span_names_follow_the_semantic_conventions() -> None:
     assert Schemas.V1_45_0.value == spans.SCHEMA_URL
     assert [spans.SYSTEM, spans.METHOD, spans.STATUS_CODE] == [
         rpc_attributes.RPC_SYSTEM_NAME,
@@ -64,7 +64,7 @@ def test_the_names_are_those_of_the_conventions() -> None:
     ]
 
 
-def test_an_answer_at_once_is_one_span(finished: Any) -> None:
+def test_an_immediate_response_is_one_span(finished: Any) -> None:
     harness = stage_with(A)
     sent: list[Send] = []
     with tracer.start_as_current_span("order") as order:
@@ -119,7 +119,7 @@ def test_a_call_that_reaches_no_member_has_an_address(finished: Any, tmp_path: A
         assert address_of(etcd.get, "k") == "etcd.test"
 
 
-def test_each_attempt_and_pause_of_a_retried_call_is_a_span(finished: Any) -> None:
+def test_each_attempt_and_wait_of_a_retried_call_is_a_span(finished: Any) -> None:
     harness = stage_with(A, B)
     harness.run_flow(harness.get(), failing(2, BROKEN, OK))
     *steps, read = finished()
@@ -171,7 +171,7 @@ def test_a_login_is_a_span_below_the_call(finished: Any) -> None:
     assert headers(sent[1])["token"] == "t1"
 
 
-def test_the_programs_propagator_decides_what_is_sent(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_applications_propagator_decides_what_is_sent(monkeypatch: pytest.MonkeyPatch) -> None:
     """What cannot be sent in a header is left out: it would make the call fail."""
     harness = stage_with(A)
     sent: list[Send] = []

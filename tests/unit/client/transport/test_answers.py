@@ -93,7 +93,7 @@ GOOD: dict[str, tuple[Frames, ...]] = {
 
 @pytest.mark.parametrize("pieces", [0, 1])
 @pytest.mark.parametrize("case", GOOD)
-def test_an_answer_that_is_understood(case: str, pieces: int) -> None:
+def test_a_valid_response_is_parsed(case: str, pieces: int) -> None:
     call = called(*GOOD[case], pieces=pieces)
     assert (call.ended, call.failed, call.message) == (True, None, b"hello")
 
@@ -181,7 +181,7 @@ BAD: dict[str, tuple[tuple[Frames, ...], Code, Delivery]] = {
 
 @pytest.mark.parametrize("pieces", [0, 1])
 @pytest.mark.parametrize("case", BAD)
-def test_an_answer_that_fails_the_call(case: str, pieces: int) -> None:
+def test_an_invalid_response_fails_the_call(case: str, pieces: int) -> None:
     says, code, delivery = BAD[case]
     call = called(*says, pieces=pieces)
     assert call.failed is not None
@@ -287,7 +287,7 @@ def stream() -> Stream:
     return call
 
 
-def test_a_server_waits_while_its_messages_are_not_taken(stream: Stream) -> None:
+def test_a_server_is_blocked_while_its_messages_are_unread(stream: Stream) -> None:
     assert receive(stream, message(b"first")) > 0
     many = message(bytes(PIECE - 5)) * 1000
     assert receive(stream, many) == WINDOW - PIECE

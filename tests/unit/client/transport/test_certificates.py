@@ -58,7 +58,7 @@ def test_errors_name_the_bad_file(
     assert caught.value.field == setting
 
 
-def test_what_is_no_pem(files: Path) -> None:
+def test_a_file_that_is_not_pem_is_rejected(files: Path) -> None:
     whole = (files / "mine.pem").read_bytes()
     (files / "mine.der").write_bytes(ssl.PEM_cert_to_DER_cert(whole.decode()))
     cut_off, garbled = whole[:-40], whole.replace(b"\nMII", b"\nAII")
@@ -92,7 +92,7 @@ def test_a_damaged_key_is_not_shown(files: Path) -> None:
     assert key.splitlines()[1].decode() not in str(caught.value)
 
 
-def test_a_certificate_with_those_of_its_authorities(files: Path) -> None:
+def test_a_certificate_chain_is_read(files: Path) -> None:
     """TLS requires the client's certificate to come first."""
     mine, authority = ((files / f"{name}.pem").read_bytes() for name in ("mine", "authority"))
     key = files / "mine.key"
@@ -101,7 +101,7 @@ def test_a_certificate_with_those_of_its_authorities(files: Path) -> None:
         read_certificates(Tls(cert=authority + mine, key=key))
 
 
-def test_one_file_with_both(files: Path) -> None:
+def test_one_file_may_hold_the_certificate_and_the_key(files: Path) -> None:
     both = (files / "mine.key").read_bytes() + (files / "mine.pem").read_bytes()
     read = read_certificates(Tls(cert=both, key=both))
     assert (read.key or b"") + (read.cert or b"") == both
@@ -116,7 +116,7 @@ def test_pem_as_editors_save_it(files: Path, written: Callable[[bytes], bytes]) 
     assert (read.ca, read.cert, read.key) == (ca, cert, key)
 
 
-def test_each_reading_is_of_the_files_as_they_are(tmp_path: Path) -> None:
+def test_each_read_sees_the_current_files(tmp_path: Path) -> None:
     first = sign(tmp_path, "mine")
     tls = Tls(cert=first.certificate_file, key=first.key_file)
     before = read_certificates(tls)

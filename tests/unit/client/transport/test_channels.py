@@ -36,14 +36,14 @@ READY, FAILING, CLOSED = (
         ([FAILURE, UP], [FAILING, READY]),
     ],
 )
-def test_what_becomes_of_a_connection(
+def test_connection_states_are_reported(
     told: list[grpc.ChannelConnectivity], reported: list[ConnectivityState | None]
 ) -> None:
     tracker = ConnectivityTracker()
     assert [tracker.update(state) for state in told] == reported
 
 
-def test_every_attempt_has_the_same_time() -> None:
+def test_every_attempt_has_the_same_timeout() -> None:
     """grpcio extends the connect timeout to its backoff, with 20% jitter, if that is longer."""
     setup = channel_setup(Config(connect_timeout=3.0), Endpoint("a"))
     options = dict(setup.options)

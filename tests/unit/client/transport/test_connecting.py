@@ -24,7 +24,7 @@ Connect = Callable[..., Any]
 # Addresses
 
 
-def test_the_families_of_addresses_take_turns() -> None:
+def test_address_families_alternate() -> None:
     six, four = socket.AF_INET6, socket.AF_INET
     found = [
         (six, 1, 6, "", "a"),
@@ -39,7 +39,7 @@ def test_the_families_of_addresses_take_turns() -> None:
 # Keep-alive
 
 
-def test_a_silent_server_is_pinged_and_then_gone() -> None:
+def test_a_silent_server_is_pinged_and_then_disconnected() -> None:
     pings = KeepAlive(10.0, 5.0)
     assert pings.check(0.0, received_at=0.0, busy_since=None) == (KeepAliveAction.WAIT, 10.0)
     assert pings.check(12.0, received_at=0.0, busy_since=9.0) == (KeepAliveAction.WAIT, 19.0)
@@ -86,7 +86,7 @@ def test_too_many_pings_doubles_the_interval(logged: list[dict[str, Any]]) -> No
 # Transport selection
 
 
-def test_auto_is_our_own_unless_grpcio_is_needed(connect: Connect, transport: str) -> None:
+def test_auto_selects_http2_unless_grpcio_is_needed(connect: Connect, transport: str) -> None:
     client = connect(["127.0.0.1:1"], timeout=0.1)
     with pytest.raises(NotSent):
         client.get("k")
@@ -105,7 +105,7 @@ def test_where_sockets_cannot_be_polled_grpcio_is_used(monkeypatch: pytest.Monke
         select_transport(Config(transport="http2"))
 
 
-def test_options_of_grpc_need_grpc() -> None:
+def test_grpc_options_require_grpcio() -> None:
     with pytest.raises(ConfigError, match="grpc_options"):
         Config(transport="http2", grpc_options={"grpc.a": 1})
     with pytest.raises(ConfigError, match="transport"):
@@ -113,7 +113,7 @@ def test_options_of_grpc_need_grpc() -> None:
 
 
 @pytest.mark.parametrize("url", ["", "ftp://a", "http://", "http://a:b:c@d:e", "http://a/path", 5])
-def test_a_proxy_has_to_be_one(url: Any) -> None:
+def test_an_invalid_proxy_is_rejected(url: Any) -> None:
     with pytest.raises(ConfigError) as caught:
         Config(proxy=url)
     assert caught.value.field == "proxy"

@@ -39,7 +39,7 @@ class Recorded(UnaryCall):
         pass
 
 
-def test_a_call_may_be_written_after_its_time_was_up() -> None:
+def test_a_call_may_be_written_after_its_deadline() -> None:
     """Such a call must not count as unsent, or it would be retried."""
     http2 = ready()
     call = Recorded(http2, b"head", 1000, b"a put")
@@ -50,7 +50,7 @@ def test_a_call_may_be_written_after_its_time_was_up() -> None:
     assert b"a put" in http2.take()
 
 
-def test_settings_may_come_together_with_the_answer_of_a_proxy() -> None:
+def test_settings_may_arrive_with_the_proxys_response() -> None:
     setup = connection_setup(Config(proxy="http://proxy:3128"), Endpoint("etcd:2379"))
     session = Http2Session(setup, time.monotonic, lambda goaway: None)
     opening = session.opening()
@@ -60,7 +60,7 @@ def test_settings_may_come_together_with_the_answer_of_a_proxy() -> None:
     assert session.http2.is_ready
 
 
-async def test_a_connection_that_is_lost_at_once_is_made_again(
+async def test_a_connection_that_is_lost_immediately_is_reopened(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """With two addresses, the connection is lost before the loss callback is installed."""
@@ -88,7 +88,7 @@ async def test_a_connection_that_is_lost_at_once_is_made_again(
         await asyncio.wait_for(reconnected.wait(), 30)
 
 
-async def test_a_connection_is_closed_if_connecting_is_cancelled_at_its_end(
+async def test_a_connection_is_closed_if_connecting_is_canceled_at_its_end(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     closed, gives_up, goes_on = [], asyncio.Event(), asyncio.Event()
@@ -140,7 +140,7 @@ async def test_canceling_a_connection_attempt_logs_nothing() -> None:
     assert reports == []
 
 
-def test_a_stream_gives_all_messages_that_came_before_its_end() -> None:
+def test_a_stream_delivers_all_messages_received_before_its_end() -> None:
     """Another thread may read the last messages just after this thread has checked for them."""
 
     class Shared:

@@ -51,7 +51,7 @@ def ends() -> Iterator[tuple[SharedSocket, socket.socket]]:
 
 
 @pytest.mark.parametrize("is_calling", [False, True])
-def test_a_ping_is_answered_though_no_call_follows(
+def test_a_ping_is_acknowledged_although_no_call_follows(
     ends: tuple[SharedSocket, socket.socket], is_calling: bool
 ) -> None:
     shared, server = ends

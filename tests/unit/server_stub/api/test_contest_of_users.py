@@ -30,7 +30,7 @@ async def waiting(etcd: Served, user: User) -> asyncio.Task[Any]:
     return call
 
 
-async def test_other_users_change_while_one_waits(tmp_path: Path) -> None:
+async def test_changes_to_other_users_do_not_end_a_wait(tmp_path: Path) -> None:
     async with Served(tmp_path, bcrypt_cost=4) as etcd:
         log_in = await secure(etcd)
         root, ann = await log_in("root"), await log_in("ann")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from etcd_pinwheel.server_stub.api.call import MAX_VERSIONS, OTHER_VERSION, Counts
 
 
-def test_clients_that_name_ever_new_versions_are_counted_together() -> None:
+def test_unbounded_client_versions_are_counted_together() -> None:
     counts = Counts()
     for number in range(MAX_VERSIONS + 50):
         counts.count_version(f"3.7.{number}")

@@ -92,7 +92,7 @@ def refusing(code: Code) -> Callable[[], Awaitable[None]]:
     return refuse
 
 
-async def test_every_path_of_the_contract_leads_to_its_rpc(services: Services) -> None:
+async def test_every_gateway_path_routes_to_its_rpc(services: Services) -> None:
     assert services.routes.keys() == {*PATHS, "/v3/"}
     for path, rpc_path in PATHS.items():
         answer = await services.post(path)
@@ -164,7 +164,7 @@ async def test_protobuf_gets_base64_in_one_form(
     ],
     ids=lambda text: text[:30],
 )
-async def test_refused_bodies(services: Services, body: str, reason: str) -> None:
+async def test_rejected_bodies(services: Services, body: str, reason: str) -> None:
     answer = await services.post("/v3/kv/range", body)
     error = json.loads(answer.body)
     assert (answer.status, error["code"]) == (400, Code.INVALID_ARGUMENT)
@@ -173,7 +173,7 @@ async def test_refused_bodies(services: Services, body: str, reason: str) -> Non
     assert not services.asked
 
 
-async def test_a_misspelled_condition_is_refused(services: Services) -> None:
+async def test_a_misspelled_condition_is_rejected(services: Services) -> None:
     """It would be one on the version: 0, so true for every key that does not exist."""
     condition = f'{{"key": "{KEY}", "target": "CREATED", "create_revision": "7"}}'
     answer = await services.post("/v3/kv/txn", f'{{"compare": [{condition}]}}')
@@ -191,7 +191,7 @@ async def test_a_misspelled_condition_is_refused(services: Services) -> None:
         (Code.UNKNOWN, 500),
     ],
 )
-async def test_refusals(services: Services, code: Code, status: int) -> None:
+async def test_rejections(services: Services, code: Code, status: int) -> None:
     services.act = refusing(code)
     answer = await services.post("/v3/kv/put")
     expected = {"error": "no", "message": "no", "code": code, "details": []}
@@ -209,7 +209,7 @@ async def test_deadlines(services: Services) -> None:
     assert (first, last["error"]["code"]) == ({"result": {}}, Code.DEADLINE_EXCEEDED)
 
 
-async def test_a_stream_that_fails_says_so(
+async def test_a_failed_stream_reports_its_error(
     services: Services, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def fail() -> None:
@@ -245,7 +245,7 @@ def posted(path: str, body: bytes = b"{}") -> bytes:
 
 
 @pytest.mark.parametrize("path", ["/v3/lock/lock", "/v3/watch"])
-async def test_a_client_that_leaves_ends_its_call(
+async def test_a_disconnecting_client_ends_its_call(
     services: Services, connect: Connect, path: str
 ) -> None:
     """Or it would get the lock later, and keep it."""
@@ -258,7 +258,7 @@ async def test_a_client_that_leaves_ends_its_call(
         await services.cancelled.wait()
 
 
-async def test_the_kernel_looks_after_clients_that_wait(
+async def test_waiting_clients_get_tcp_keepalive(
     services: Services, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """One whose host has lost its power sends nothing more, not even that it leaves."""
@@ -279,7 +279,7 @@ async def test_the_kernel_looks_after_clients_that_wait(
     writer.close()
 
 
-async def test_a_client_that_has_sent_all_still_gets_its_answers(connect: Connect) -> None:
+async def test_a_half_closed_client_still_gets_its_responses(connect: Connect) -> None:
     reader, writer = await connect()
     writer.write(posted("/v3/kv/put") * 3)
     writer.write_eof()
@@ -288,7 +288,7 @@ async def test_a_client_that_has_sent_all_still_gets_its_answers(connect: Connec
     writer.close()
 
 
-async def test_what_is_sent_too_early_waits(services: Services, connect: Connect) -> None:
+async def test_pipelined_requests_wait(services: Services, connect: Connect) -> None:
     """More than the server wants to hold meanwhile is left with the client."""
     go_on = asyncio.Event()
 

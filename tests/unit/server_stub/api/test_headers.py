@@ -33,7 +33,7 @@ async def served(tmp_path: Path) -> AsyncIterator[Served]:
 
 
 @pytest.mark.parametrize(("rpc", "fields"), CHANGES, ids=lambda each: getattr(each, "name", ""))
-async def test_later_writes_do_not_show(
+async def test_a_header_does_not_show_later_writes(
     served: Served, rpc: Rpc[Any, Any], fields: dict[str, Any]
 ) -> None:
     """All are applied before the first of them is answered."""

@@ -112,7 +112,7 @@ def test_every_rpc_is_in_the_tables_above() -> None:
 
 
 @pytest.mark.parametrize(("rpc", "fields"), EVERYTHING, ids=name)
-async def test_what_learners_serve(
+async def test_learners_serve_only_permitted_rpcs(
     member: FakeMember, rpc: Rpc[Any, Any], fields: dict[str, Any]
 ) -> None:
     assert await outcome(member, rpc, fields) is None, "a voter serves it"
@@ -132,7 +132,7 @@ async def test_a_promoted_learner_serves_at_once(member: FakeMember) -> None:
 
 
 @pytest.mark.parametrize("rpc", rpcs.ALL, ids=name)
-async def test_without_a_leader_calls_that_require_one_are_refused(
+async def test_without_a_leader_calls_that_require_one_are_rejected(
     member: FakeMember, rpc: Rpc[Any, Any]
 ) -> None:
     assert await outcome(member, rpc, {}, hasleader="true") is None
@@ -143,7 +143,7 @@ async def test_without_a_leader_calls_that_require_one_are_refused(
     assert await outcome(member, rpc, {}, hasleader="false") is None
 
 
-async def test_a_learner_refuses_before_it_looks_for_a_leader(member: FakeMember) -> None:
+async def test_the_learner_check_precedes_the_leader_check(member: FakeMember) -> None:
     member.is_learner, member.leader = True, 0
     refusal = await outcome(member, rpcs.KV_PUT, {}, hasleader="true")
     assert refusal is NOT_SUPPORTED_FOR_LEARNER

@@ -49,13 +49,13 @@ async def test_headers_have_member_term_and_revision(served: Served) -> None:
         assert (await served(rpc, **fields)).header == header, rpc.name
 
 
-async def test_concurrent_writes_are_applied_in_order_and_all_answered(served: Served) -> None:
+async def test_concurrent_writes_are_applied_in_order_and_all_complete(served: Served) -> None:
     revisions = await asyncio.gather(*(served.put(b"k%d" % n) for n in range(300)))
     assert list(revisions) == list(range(2, 302))
     assert (await served(rpcs.KV_RANGE, key=b"k", range_end=b"l", count_only=True)).count == 300
 
 
-async def test_what_is_refused_before_it_is_proposed(served: Served) -> None:
+async def test_invalid_requests_are_rejected_before_they_are_proposed(served: Served) -> None:
     before = served.member.raft.log.last_index
     assert await served.refusal(rpcs.KV_RANGE) is KEY_NOT_PROVIDED
     assert await served.refusal(rpcs.KV_PUT) is KEY_NOT_PROVIDED
@@ -79,7 +79,7 @@ async def test_a_transaction_that_only_reads_needs_no_entry(served: Served) -> N
     assert served.member.raft.log.last_index == before
 
 
-async def test_a_physical_compaction_is_done_when_it_is_answered(served: Served) -> None:
+async def test_a_physical_compaction_finishes_before_its_response(served: Served) -> None:
     for _ in range(20):
         await served.put(b"k")
     await served(rpcs.KV_COMPACT, revision=20, physical=True)
@@ -103,7 +103,7 @@ async def first_refusal(doing: Awaitable[None]) -> Refusal:
     return caught.value.refusal
 
 
-async def test_over_the_quota_the_alarm_is_raised_before_the_answer(tmp_path: Path) -> None:
+async def test_over_the_quota_the_alarm_is_raised_before_the_response(tmp_path: Path) -> None:
     async with Served(tmp_path / "small", quota_backend_bytes=200_000) as served:
         assert await first_refusal(fill(served)) is NO_SPACE
         (alarm,) = (await served(rpcs.MAINTENANCE_ALARM)).alarms
@@ -148,7 +148,7 @@ STREAMED: list[dict[str, Any]] = [
 
 
 @pytest.mark.parametrize("options", STREAMED)
-async def test_a_range_in_pieces_is_the_range(served: Served, options: dict[str, Any]) -> None:
+async def test_a_streamed_range_equals_the_range(served: Served, options: dict[str, Any]) -> None:
     await asyncio.gather(*(served.put(b"k%03d" % number, b"x" * 1_000) for number in range(200)))
     request = {"key": b"k", "range_end": b"l", **options}
     replies = await served.replies(rpcs.KV_RANGE_STREAM, **request)
@@ -168,7 +168,7 @@ async def test_a_stream_starts_small_and_grows(served: Served) -> None:
     assert [len(reply.range_response.kvs) for reply in replies] == [10, 20, 40, 80, 50]
 
 
-async def test_a_stream_shows_one_revision_whatever_happens_meanwhile(served: Served) -> None:
+async def test_a_stream_shows_one_revision_despite_concurrent_writes(served: Served) -> None:
     for number in range(50):
         await served.put(b"k%03d" % number, b"old")
     serve = served.methods[rpcs.KV_RANGE_STREAM.path].serve
@@ -204,7 +204,7 @@ async def test_a_stream_ends_when_its_revision_is_compacted(served: Served) -> N
         {"max_create_revision": 1},
     ],
 )
-async def test_a_stream_has_no_orders_and_no_filters(
+async def test_a_stream_rejects_sorting_and_filters(
     served: Served, options: dict[str, Any]
 ) -> None:
     with pytest.raises(Refused) as caught:

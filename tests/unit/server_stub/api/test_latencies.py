@@ -13,7 +13,7 @@ def test_buckets_are_cumulative_and_include_their_bound() -> None:
     assert latencies.total_seconds == 6.5
 
 
-def test_the_bounds_are_etcd_s() -> None:
+def test_the_bucket_bounds_match_etcd() -> None:
     names = [name for name, _ in Latencies(DISK_BOUNDS_SECONDS).buckets()]
     assert names[:4] == ["0.001", "0.002", "0.004", "0.008"]
     assert names[-2:] == ["8.192", "+Inf"]

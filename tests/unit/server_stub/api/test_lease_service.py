@@ -28,7 +28,7 @@ async def sleep_until_expired(served: Served, lease_id: int) -> None:
     assert lessor.exists(lease_id)
 
 
-async def test_grant_list_look_and_revoke(served: Served) -> None:
+async def test_leases_are_granted_listed_inspected_and_revoked(served: Served) -> None:
     granted = await served(rpcs.LEASE_LEASE_GRANT, TTL=60)
     assert granted.ID > 0
     assert (granted.TTL, granted.header.revision) == (60, 1)
@@ -48,7 +48,7 @@ async def test_grant_list_look_and_revoke(served: Served) -> None:
     assert (gone.TTL, gone.grantedTTL, gone.header.revision) == (-1, 0, 4)
 
 
-async def test_what_is_refused(served: Served) -> None:
+async def test_invalid_lease_requests_are_rejected(served: Served) -> None:
     await served(rpcs.LEASE_LEASE_GRANT, TTL=60, ID=7)
     assert await served.refusal(rpcs.LEASE_LEASE_GRANT, TTL=60, ID=7) is LEASE_EXISTS
     too_long = 9_000_000_001
@@ -101,7 +101,7 @@ async def test_many_leases_expire(served: Served) -> None:
     assert served.member.lessor.leases() == []
 
 
-async def test_a_restart_renews_what_is_left(served: Served) -> None:
+async def test_a_restart_renews_the_remaining_leases(served: Served) -> None:
     await served(rpcs.LEASE_LEASE_GRANT, TTL=60, ID=7)
     await served.put(b"k", lease=7)
     await served.restart()

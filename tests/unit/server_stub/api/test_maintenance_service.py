@@ -60,7 +60,7 @@ async def served(tmp_path: Path) -> AsyncIterator[Served]:
         yield served
 
 
-async def test_a_fresh_member_is_where_etcd_is(served: Served) -> None:
+async def test_a_fresh_member_has_etcds_initial_status(served: Served) -> None:
     """A change of membership, the election's empty entry, the name, the version: four entries."""
     status = await served(rpcs.MAINTENANCE_STATUS)
     assert (status.raftTerm, status.raftIndex, status.raftAppliedIndex) == (2, 4, 4)
@@ -73,7 +73,7 @@ async def test_a_fresh_member_is_where_etcd_is(served: Served) -> None:
     assert (status.raftTerm, status.raftIndex) == (3, 6)
 
 
-async def test_the_one_member(served: Served) -> None:
+async def test_a_single_member_lists_itself(served: Served) -> None:
     listed = await served(rpcs.CLUSTER_MEMBER_LIST)
     assert listed.header.revision == 0
     assert list(listed.members) == [
@@ -125,7 +125,7 @@ async def test_defragment_has_no_header_and_loses_nothing(served: Served) -> Non
     assert (await served(rpcs.MAINTENANCE_HASH_KV)).hash == before
 
 
-async def test_a_snapshot_is_a_member_that_starts(served: Served, tmp_path: Path) -> None:
+async def test_a_snapshot_restores_to_a_working_member(served: Served, tmp_path: Path) -> None:
     for number in range(200):
         await served.put(b"k%d" % number, b"x" * 1_000)
     replies = await served.replies(rpcs.MAINTENANCE_SNAPSHOT)
@@ -165,7 +165,7 @@ async def test_a_client_that_leaves_during_a_snapshot_leaves_no_file(served: Ser
 
 
 @pytest.mark.parametrize(("times", "is_full"), [(2, False), (1, True)])
-async def test_a_copy_that_is_cancelled_ends_without_a_file(
+async def test_a_copy_that_is_canceled_ends_without_a_file(
     served: Served, monkeypatch: pytest.MonkeyPatch, times: int, *, is_full: bool
 ) -> None:
     """Twice: by a deadline, and then by the end of the connection."""
@@ -310,13 +310,13 @@ REFUSED: list[tuple[Any, dict[str, Any], Refusal]] = [
 
 
 @pytest.mark.parametrize(("rpc", "fields", "refusal"), REFUSED)
-async def test_what_is_refused(
+async def test_invalid_maintenance_requests_are_rejected(
     served: Served, rpc: Any, fields: dict[str, Any], refusal: Refusal
 ) -> None:
     assert await served.refusal(rpc, **fields) is refusal
 
 
-async def test_a_downgrade_can_be_asked_about(served: Served) -> None:
+async def test_a_downgrade_can_be_validated(served: Served) -> None:
     assert (await served(rpcs.MAINTENANCE_DOWNGRADE, version="3.6")).version == "3.7"
     assert (await served(rpcs.MAINTENANCE_DOWNGRADE, version="3.6.0")).version == "3.7"
 
@@ -388,7 +388,7 @@ async def test_metrics_count_what_was_done(served: Served) -> None:
     assert seen['etcd_cluster_version{cluster_version="3.7"}'] == 1
 
 
-async def test_a_copy_without_disk_space_is_refused(
+async def test_a_copy_without_disk_space_is_rejected(
     served: Served, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(directory: Path, write: Any = None) -> Path:

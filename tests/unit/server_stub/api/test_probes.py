@@ -40,7 +40,7 @@ async def test_a_healthy_member(served: Served) -> None:
     assert (await served.http("/livez", method="POST")).status == 405
 
 
-async def test_corruption_is_no_reason_for_a_restart(served: Served) -> None:
+async def test_corruption_does_not_fail_the_liveness_probe(served: Served) -> None:
     await served(rpcs.MAINTENANCE_ALARM, action=1, memberID=9, alarm=NOSPACE)
     assert (await ask(served, "/readyz"))[0] == 200, "reads and deletions go on"
     await served(rpcs.MAINTENANCE_ALARM, action=1, memberID=9, alarm=CORRUPT)
@@ -53,7 +53,7 @@ async def test_corruption_is_no_reason_for_a_restart(served: Served) -> None:
     assert (await ask(served, "/livez"))[0] == 200
 
 
-async def test_without_a_leader_a_member_lives_but_is_not_ready(
+async def test_without_a_leader_a_member_is_live_but_not_ready(
     served: Served, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def refuse() -> None:

@@ -181,7 +181,7 @@ def test_validation_never_descends_below_the_nesting_limit() -> None:
     assert refusal_of(lambda: run_to_end(check_txn_in_slices(request, 10**6))) is NESTED_TOO_DEEPLY
 
 
-def test_what_passes_can_be_parsed_by_members_and_clients() -> None:
+def test_accepted_requests_can_be_parsed_by_members_and_clients() -> None:
     """A request that others cannot parse stops them all, and the proposer at its next start."""
     lessor = Lessor(2)
     writes = Writes(Store(MemoryBackend(), lessor), lessor)
@@ -206,7 +206,7 @@ KINDS: list[tuple[dict[str, Any], bool, bool]] = [
 
 
 @pytest.mark.parametrize(("fields", "read_only", "serializable"), KINDS)
-def test_what_kind_a_transaction_is(
+def test_transactions_are_classified(
     fields: dict[str, Any], read_only: bool, serializable: bool
 ) -> None:
     request = TxnRequest(**fields)

@@ -21,7 +21,7 @@ HEAD, NUMBERS = "IpExt: InNoRoutes InOctets OutOctets", "IpExt: 0 12 34"
         (None, ()),
     ],
 )
-def test_traffic_of_the_system(
+def test_network_traffic_is_reported(
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
     lines: list[str] | None,

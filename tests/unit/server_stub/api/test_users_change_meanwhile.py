@@ -27,7 +27,7 @@ def first(change: Callable[[], Awaitable[Any]], owner: Any, method: str) -> None
 
 
 @pytest.mark.parametrize("is_txn", [False, True])
-async def test_a_read_goes_on(tmp_path: Path, is_txn: bool) -> None:
+async def test_a_read_continues_while_users_change(tmp_path: Path, is_txn: bool) -> None:
     """It waits for the leader first, and until then nothing has been read."""
     async with Served(tmp_path, bcrypt_cost=4) as etcd:
         log_in = await secure(etcd)
@@ -39,7 +39,7 @@ async def test_a_read_goes_on(tmp_path: Path, is_txn: bool) -> None:
             await ann(rpcs.KV_RANGE, key=b"a")
 
 
-async def test_a_right_that_ended_counts_no_more(tmp_path: Path) -> None:
+async def test_a_revoked_permission_no_longer_applies(tmp_path: Path) -> None:
     async with Served(tmp_path, bcrypt_cost=4) as etcd:
         log_in = await secure(etcd)
         root, ann = await log_in("root"), await log_in("ann")
@@ -50,7 +50,7 @@ async def test_a_right_that_ended_counts_no_more(tmp_path: Path) -> None:
         assert refused.value.refusal is PERMISSION_DENIED
 
 
-async def test_a_key_that_joins_a_lease_is_not_told_to_all(tmp_path: Path) -> None:
+async def test_a_key_attached_to_a_lease_is_not_disclosed_to_other_users(tmp_path: Path) -> None:
     async with Served(tmp_path, bcrypt_cost=4) as etcd:
         log_in = await secure(etcd)
         root, ann = await log_in("root"), await log_in("ann")

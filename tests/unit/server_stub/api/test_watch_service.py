@@ -134,7 +134,7 @@ async def test_invalid_watches(
     assert (await stream.next()).watch_id == 5
 
 
-async def test_no_key_is_the_smallest_key(served: Served, stream: Stream) -> None:
+async def test_an_empty_key_means_the_smallest_key(served: Served, stream: Stream) -> None:
     await stream.ask(create_request={})
     await stream.ask(create_request={"range_end": b"\0"})
     await served.put(b"any")
@@ -193,7 +193,7 @@ async def test_progress_covers_the_watches_at_the_time_of_the_request(
     ]
 
 
-async def test_progress_requests_are_all_answered_and_share_looks(
+async def test_progress_requests_all_get_responses_and_share_checks(
     served: Served, stream: Stream, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A look covers every watch of the stream, but a request for one takes only a few bytes."""
@@ -216,9 +216,7 @@ async def test_progress_requests_are_all_answered_and_share_looks(
     assert told(await stream.next())
 
 
-async def test_unanswered_progress_requests_hold_up_the_next(
-    served: Served, stream: Stream
-) -> None:
+async def test_pending_progress_requests_delay_the_next(served: Served, stream: Stream) -> None:
     await create(stream)
     for _ in range(2 * MAX_UNREAD_RESPONSES):
         stream.send(progress_request={})
@@ -231,7 +229,7 @@ async def test_unanswered_progress_requests_hold_up_the_next(
     assert sum(reply.created for reply in replies) == 1
 
 
-async def test_many_requests_do_not_hold_up_others(served: Served, stream: Stream) -> None:
+async def test_many_requests_do_not_block_others(served: Served, stream: Stream) -> None:
     await create(stream)
     for _ in range(50 * REQUESTS_PER_SLICE):
         stream.send(cancel_request={"watch_id": 77})
@@ -294,7 +292,9 @@ async def test_a_slow_client_holds_back_only_itself(served: Served, stream: Stre
     assert seen == [b"%d" % number for number in range(total)]
 
 
-async def test_a_client_that_reads_no_answers_is_held_back(served: Served, stream: Stream) -> None:
+async def test_a_client_that_reads_no_responses_is_throttled(
+    served: Served, stream: Stream
+) -> None:
     total = MAX_UNREAD_RESPONSES + 50
     for _ in range(total):
         stream.send(create_request={"key": b"k"})
@@ -314,7 +314,7 @@ async def test_closing_the_stream_forgets_its_watches(served: Served, stream: St
 
 
 @given(sizes=st.lists(st.integers(0, 400), max_size=12), limit=st.integers(1, 1_000))
-def test_fragments_are_the_whole_in_small_pieces(sizes: list[int], limit: int) -> None:
+def test_fragments_add_up_to_the_whole_response(sizes: list[int], limit: int) -> None:
     whole = WatchResponse(watch_id=3)
     whole.header.revision = 7
     for number, size in enumerate(sizes, start=1):
@@ -342,7 +342,7 @@ async def test_large_replies_come_in_fragments(tmp_path: Path) -> None:
         assert len(parts) > 1
 
 
-async def test_watches_that_come_back_together_share_the_history(
+async def test_watches_that_reconnect_together_share_the_history_read(
     served: Served, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As after an outage: each gets what it missed, and the history is read a few times only."""

@@ -90,7 +90,7 @@ def test_replaying_the_log_skips_applied_entries(crash_after: int) -> None:
     assert again.lessor.leases() == whole.lessor.leases()
 
 
-def test_a_refused_entry_counts_as_applied() -> None:
+def test_a_rejected_entry_counts_as_applied() -> None:
     machine = Machine()
     assert machine.refusal(**put(b"a", lease=1)) is LEASE_NOT_FOUND
     assert Machine(machine.backend).applier.index == 1
@@ -141,7 +141,7 @@ def test_a_transaction_creates_one_revision() -> None:
     assert nested.response_txn.responses[0].response_delete_range.deleted == 1
 
 
-def test_a_refused_transaction_has_no_effect() -> None:
+def test_a_rejected_transaction_has_no_effect() -> None:
     machine = Machine()
     ops = [{"request_put": {"key": b"a"}}, {"request_put": {"key": b"b", "lease": 4}}]
     assert machine.refusal(txn={"success": ops}) is LEASE_NOT_FOUND
@@ -168,7 +168,7 @@ FREES_SPACE: list[dict[str, Any]] = [
 
 
 @pytest.mark.parametrize("request_", NEEDS_SPACE)
-def test_without_space_requests_that_need_some_are_refused(request_: dict[str, Any]) -> None:
+def test_without_space_requests_that_need_space_are_rejected(request_: dict[str, Any]) -> None:
     machine = Machine()
     raise_alarm(machine, NOSPACE)
     before = machine.dump()
@@ -195,7 +195,7 @@ def test_a_corrupt_cluster_changes_nothing(request_: dict[str, Any]) -> None:
     assert machine.refusal(**request_) is CORRUPT
 
 
-def test_a_request_over_the_quota_is_applied_but_answered_with_no_space() -> None:
+def test_a_request_over_the_quota_is_applied_but_returns_no_space() -> None:
     machine = Machine(quota_bytes=2_000)
     machine(**put(b"a", b"x" * 1_000))
     assert machine.refusal(**put(b"b", b"x" * 1_000)) is NO_SPACE
@@ -308,7 +308,7 @@ def test_reads_that_etcd_logs_change_nothing(field: str) -> None:
     assert (machine.applier.index, machine.store.revision) == (1, 1)
 
 
-def test_what_etcd_writes_by_itself_needs_no_user() -> None:
+def test_etcds_internal_writes_need_no_user() -> None:
     machine = Machine()
     machine(**put(b"a"))
     machine.applier.auth.is_enabled = True

@@ -100,7 +100,7 @@ def variants(message: Message) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("fields", REQUESTS, ids=lambda fields: next(iter(fields)))
-def test_any_entry_is_applied_or_refused(fields: dict[str, Any]) -> None:
+def test_any_entry_is_applied_or_rejected(fields: dict[str, Any]) -> None:
     """Any other error would stop all members, on each start: the entry stays in the log."""
     request = InternalRaftRequest(**fields)
     tried = 0
@@ -121,7 +121,7 @@ def test_any_entry_is_applied_or_refused(fields: dict[str, Any]) -> None:
     assert tried
 
 
-def test_a_range_is_answered_or_refused() -> None:
+def test_a_range_is_served_or_rejected() -> None:
     """Test all limits and revisions with all options that change how a range is read."""
     store = Machine().store
     ways = product(SIGNED_64, SIGNED_64, range(5), range(3), (False, True), (False, True))

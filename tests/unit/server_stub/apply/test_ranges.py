@@ -69,7 +69,7 @@ ROWS: list[tuple[dict[str, Any], tuple[bytes, bool]]] = [
 
 
 @pytest.mark.parametrize(("options", "expected"), ROWS)
-def test_what_is_returned(
+def test_ranges_return_the_requested_keys(
     store: Store, options: dict[str, Any], expected: tuple[bytes, bool]
 ) -> None:
     assert keys(store, **options) == expected

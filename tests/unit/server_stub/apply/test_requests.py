@@ -34,11 +34,11 @@ def test_other_v2_requests_are_reads(data):
     assert parse_request(data) == InternalRaftRequest(range={})
 
 
-def test_a_bundled_member_says_that_it_is_one():
+def test_a_bundled_member_identifies_itself():
     read = parse_request(publish_request(1, "a", ()).SerializeToString())
     assert is_bundled(read.cluster_member_attr_set.member_attributes)
 
 
-def test_what_is_no_request_is_named():
+def test_an_invalid_request_is_named():
     with pytest.raises(UnknownRequest, match="an entry of 2 bytes in an unknown format"):
         parse_request(b"\xff\xff")

@@ -101,7 +101,7 @@ async def test_a_member_catches_up_before_it_switches_the_rules(joined, markers)
     assert proposed == markers
 
 
-def test_headers_tell_old_and_new_members_apart():
+def test_headers_distinguish_old_and_new_members():
     identity = Identity(1, 2, "3.7.4")
     assert Program.of(identity.of_request()) == Program.of(identity.of_response()) == NEW
     assert Program.of({"server": "etcd-pinwheel", "x-server-version": "3.7.4"}) == OLD

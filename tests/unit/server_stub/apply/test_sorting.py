@@ -23,7 +23,7 @@ def small_slices() -> object:
 
 
 @given(FIELDS, st.booleans())
-def test_the_order_is_that_of_python(fields: list[bytes], descending: bool) -> None:
+def test_the_order_matches_pythons_sort(fields: list[bytes], descending: bool) -> None:
     rows: list[Row] = [(field, b"%d" % number) for number, field in enumerate(fields)]
     expected = sorted(rows, key=lambda row: row[0], reverse=descending)
     assert run_to_end(sort_in_slices(rows, descending=descending)) == [

@@ -224,7 +224,7 @@ FAULTS: list[tuple[str, list[RequestOp], Refusal | None]] = [
 @pytest.mark.parametrize(
     ("ops", "refusal"), [row[1:] for row in FAULTS], ids=[row[0] for row in FAULTS]
 )
-def test_an_invalid_operation_is_refused(ops: list[RequestOp], refusal: Refusal | None) -> None:
+def test_an_invalid_operation_is_rejected(ops: list[RequestOp], refusal: Refusal | None) -> None:
     path = choose(STATE, TxnRequest(success=ops))
     if refusal is None:
         check(STATE, path)

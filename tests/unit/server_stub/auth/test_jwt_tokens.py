@@ -85,7 +85,7 @@ def test_a_certificate_has_a_public_key(tmp_path: Path, method: str) -> None:
         made("ES256", other, certificate)
 
 
-def test_tokens_of_others_are_refused(tmp_path: Path) -> None:
+def test_foreign_tokens_are_rejected(tmp_path: Path) -> None:
     """Of another key, of another method with the public key as its secret, and of none."""
     private, public = key_files(tmp_path, "RS256")
     tokens = made("RS256", private, public)
@@ -116,7 +116,7 @@ def test_tokens_of_others_are_refused(tmp_path: Path) -> None:
         ("RS256", "empty", None, "cannot use priv-key: .*empty"),
     ],
 )
-def test_keys_that_do_not_fit(
+def test_mismatched_keys_are_rejected(
     tmp_path: Path, method: str, private: str | None, public: str | None, reason: str
 ) -> None:
     for each in ("RS256", "ES256", "ES384"):

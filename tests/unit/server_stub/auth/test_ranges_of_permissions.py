@@ -24,7 +24,7 @@ def ends(asked: Range) -> Range:
 
 
 @given(granted=st.lists(ranges, max_size=6), asked=ranges.filter(lambda r: r[0] < ends(r)[1]))
-def test_a_set_covers_what_its_ranges_have_together(granted: list[Range], asked: Range) -> None:
+def test_a_set_covers_the_union_of_its_ranges(granted: list[Range], asked: Range) -> None:
     start, end = ends(asked)
     given_to = [ends(each) for each in granted]
     places = sorted({start, end, *(place for each in given_to for place in each)})

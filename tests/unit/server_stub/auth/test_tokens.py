@@ -7,7 +7,7 @@ import pytest
 from etcd_pinwheel.server_stub.auth.tokens import SimpleTokens, new_prefix
 
 
-def test_a_token_is_valid_until_it_was_unused_for_its_time_to_live() -> None:
+def test_a_token_expires_after_being_unused_for_its_ttl() -> None:
     tokens = SimpleTokens(ttl_seconds=10)
     tokens.add("a", "alice", now=0)
     assert [tokens.user_of("a", now) for now in (9, 19, 29, 39.1, 39.2)] == [
@@ -33,7 +33,7 @@ def test_a_user_is_logged_out_everywhere() -> None:
     ]
 
 
-def test_the_ones_unused_for_longest_make_room() -> None:
+def test_the_least_recently_used_tokens_are_evicted() -> None:
     """A million idle tokens are as many as there can be."""
     tokens = SimpleTokens(ttl_seconds=1000, limit=1000)
     tokens.add("in use", "alice", now=0)
@@ -62,7 +62,7 @@ def test_tokens_are_not_shown() -> None:
     assert len({new_prefix() for _ in range(100)}) == 100
 
 
-def test_users_who_are_logged_out_take_no_memory_for_ever() -> None:
+def test_logged_out_users_do_not_use_memory_forever() -> None:
     """Some programs make a user for each of their runs, and remove it afterwards."""
     tokens = SimpleTokens(10.0)
     for number in range(1000):
@@ -73,7 +73,7 @@ def test_users_who_are_logged_out_take_no_memory_for_ever() -> None:
 
 
 @pytest.mark.parametrize("later", range(1, 25))
-def test_a_user_who_is_logged_out_stays_so_as_time_passes(later: int) -> None:
+def test_a_logged_out_user_stays_logged_out(later: int) -> None:
     tokens = SimpleTokens(10.0)
     tokens.add("old", "ann", 100.0)
     tokens.invalidate_user("ann")

@@ -42,7 +42,7 @@ def child(place: int) -> int:
     return ELEMENTS + 16 * place + 8
 
 
-def test_a_bucket_that_is_not_there_has_no_rows(path: Path) -> None:
+def test_a_missing_bucket_has_no_rows(path: Path) -> None:
     with BboltReader(path) as file:
         assert file.buckets == (b"empty", b"key")
         assert dict(file.rows(b"key")) == ROWS
@@ -88,7 +88,7 @@ def test_damage(path: Path, page: int, at: int, new: bytes, reason: str) -> None
         (ROOT * PAGE + 100, "page 6 is outside the file"),
     ],
 )
-def test_a_file_that_is_cut_short(path: Path, kept_bytes: int, reason: str) -> None:
+def test_a_truncated_file_is_rejected(path: Path, kept_bytes: int, reason: str) -> None:
     path.write_bytes(path.read_bytes()[:kept_bytes])
     with pytest.raises(BboltDamaged, match=f"^{reason}$"):
         read(path)
@@ -101,7 +101,7 @@ def set_in_meta(path: Path, page: int, at: int, new: bytes) -> None:
     change(path, page + ELEMENTS + 56, struct.pack("<Q", checksum_of(content)))
 
 
-def test_the_last_transaction_that_is_whole_counts(path: Path) -> None:
+def test_the_last_complete_transaction_counts(path: Path) -> None:
     """Its first page is the one of the two that a crash may have spoiled."""
     set_in_meta(path, METAS[0], 16, number(99))
     assert read(path)[b"key"] == ROWS
@@ -117,13 +117,13 @@ def test_the_last_transaction_that_is_whole_counts(path: Path) -> None:
     ("at", "new", "reason"),
     [(4, number(3), "version 3 of the format, not 2"), (8, number(8), "pages of 8 bytes")],
 )
-def test_formats_that_do_not_exist(path: Path, at: int, new: bytes, reason: str) -> None:
+def test_unknown_formats_are_rejected(path: Path, at: int, new: bytes, reason: str) -> None:
     set_in_meta(path, METAS[0], at, new)
     with pytest.raises(BboltDamaged, match=reason):
         read(path)
 
 
-def test_pages_that_lead_to_each_other_in_many_ways_end(tmp_path: Path) -> None:
+def test_pages_with_many_paths_between_them_terminate(tmp_path: Path) -> None:
     """Each of forty branches has the next one twice, so there are 2**40 ways down."""
     path, top, depth = tmp_path / "db", 10, 40
     write(path, {b"key": {b"%04d" % each: bytes(200) for each in range(200)}}, PAGE)

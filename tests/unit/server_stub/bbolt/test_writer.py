@@ -74,7 +74,7 @@ def pages_below(data: bytes, page_bytes: int, number: int) -> Iterator[tuple[int
         (4096, 33, 3_000, 6),
     ],
 )
-def test_each_page_has_one_place(
+def test_each_page_is_referenced_once(
     tmp_path: Path, page_bytes: int, keys: int, key_bytes: int, levels: int
 ) -> None:
     write(

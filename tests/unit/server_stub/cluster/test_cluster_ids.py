@@ -19,7 +19,7 @@ from etcd_pinwheel.server_stub.config import Settings
 from tests.support.server_stub.memory_backend import MemoryBackend
 
 
-def test_the_ids_of_etcds_default_configuration() -> None:
+def test_ids_match_etcds_default_configuration() -> None:
     cluster = Cluster.initial(Settings())
     assert f"{cluster.members[0].id:x}" == "8e9e05c52164694d"
     assert f"{cluster.id:x}" == "cdf818194e3a8c32"
@@ -47,7 +47,7 @@ def test_a_cluster_of_three_seen_from_a_real_etcd() -> None:
     assert cluster.named("d") is None
 
 
-def test_ids_depend_on_no_order() -> None:
+def test_ids_do_not_depend_on_order() -> None:
     urls = ["http://b:1", "http://a:1"]
     assert member_id(urls, "t") == member_id(reversed(urls), "t")
     assert cluster_id([1, 2, 3]) == cluster_id([3, 1, 2])

@@ -51,7 +51,7 @@ def changes(log: Standalone) -> list[raftpb.ConfChange]:
     return [raftpb.ConfChange.FromString(entry.Data) for entry in log.added]
 
 
-def test_what_is_not_committed_is_given_up() -> None:
+def test_uncommitted_entries_are_discarded() -> None:
     log = alone(normal(1, 2, 3, 4, 5), commit=3)
     assert log.kept == normal(1, 2, 3)
     assert [(each.Index, each.Term, each.Type) for each in log.added] == [
@@ -62,14 +62,14 @@ def test_what_is_not_committed_is_given_up() -> None:
     assert log.hard_state == raftpb.HardState(term=5, vote=9, commit=5)
 
 
-def test_what_is_applied_is_committed() -> None:
+def test_applied_entries_are_committed() -> None:
     """A commit index need not be on disk yet when what it covers is in the store."""
     log = alone(normal(1, 2, 3, 4, 5), commit=2, applied=4)
     assert log.kept == normal(1, 2, 3, 4)
     assert log.hard_state.commit == 6
 
 
-def test_changes_on_the_way_are_followed() -> None:
+def test_pending_membership_changes_are_followed() -> None:
     entries = [
         change(4, removing(VOTER)),
         change(5, adding(member(8))),
@@ -88,7 +88,7 @@ def test_changes_that_are_applied_are_not_followed_again() -> None:
     assert changes(alone(entries, commit=3, applied=3)) == [removing(VOTER), removing(LEARNER)]
 
 
-def test_the_founders_are_in_the_log_alone() -> None:
+def test_initial_members_may_exist_only_in_the_log() -> None:
     entries = [change(1, adding(member(OWN))), change(2, adding(member(VOTER)))]
     assert changes(alone(entries, commit=2, conf_state=raftpb.ConfState())) == [removing(VOTER)]
 
@@ -102,7 +102,7 @@ def test_the_last_voter_cannot_be_removed() -> None:
         assert changes(log) == [removing(LEARNER)]
 
 
-def test_who_is_alone_already_gives_up_nothing() -> None:
+def test_a_single_member_discards_nothing() -> None:
     """What the only voter has saved was acknowledged, whether or not it is known as committed."""
     log = alone(normal(1, 2), commit=1, conf_state=raftpb.ConfState(voters=[OWN]))
     assert (log.kept, log.added, log.hard_state.commit) == (normal(1, 2), [], 2)
@@ -117,7 +117,7 @@ def test_a_learner_becomes_a_voter_first() -> None:
     assert changes(log) == [promoting(LEARNER), removing(OWN), removing(VOTER)]
 
 
-def test_a_removed_member_cannot_go_on() -> None:
+def test_a_removed_member_cannot_continue() -> None:
     with pytest.raises(NotAMember):
         alone([change(1, removing(OWN))], commit=1)
 

@@ -51,12 +51,12 @@ def test_the_order_is_kept_and_suites_of_tls_1_3_are_always_on() -> None:
         "tls_rsa_with_aes_128_gcm_sha256",
     ],
 )
-def test_unknown_suites_are_refused_by_name(suite: str) -> None:
+def test_unknown_suites_are_rejected_by_name(suite: str) -> None:
     with pytest.raises(FlagError, match=f"for --cipher-suites: unknown cipher suite {suite}"):
         parse([f"--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,{suite}"], {})
 
 
-def test_suites_that_would_have_no_effect_are_refused() -> None:
+def test_suites_that_would_have_no_effect_are_rejected() -> None:
     flags = ["--tls-min-version=TLS1.3", "--cipher-suites=TLS_RSA_WITH_AES_128_GCM_SHA256"]
     with pytest.raises(FlagError, match="--cipher-suites has no effect"):
         parse(flags, {})

@@ -148,7 +148,7 @@ def test_files_that_etcd_starts_with(file: File, content: str, flag: str, warnin
     assert [warning in notice for notice in settings.notices] == ([True] if warning else [])
 
 
-def test_nothing_else_counts_then(file: File) -> None:
+def test_a_config_file_overrides_flags_and_variables(file: File) -> None:
     settings = file.read("name: x", "--name=y", "--max-txn-ops=1", ETCD_MAX_WALS="7")
     assert replace(settings, notices=()) == parse(["--name=x"], {})
     assert settings.notices == (
@@ -201,7 +201,7 @@ def test_unknown_settings_are_noted(file: File) -> None:
         ),
     ],
 )
-def test_wrong_files_are_refused_with_the_place(
+def test_invalid_files_are_rejected_with_the_position(
     file: File, content: str | bytes, reason: str
 ) -> None:
     text = file.refusal(content)

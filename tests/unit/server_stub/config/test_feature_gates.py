@@ -52,7 +52,7 @@ def test_wrong_gates(text: str, reason: str) -> None:
     assert f'invalid value "{text}" for --feature-gates: {reason}' in str(refused.value)
 
 
-def test_a_gate_does_what_it_says_or_the_log_says_why_not() -> None:
+def test_a_gate_takes_effect_or_the_log_says_why_not() -> None:
     for name, gate in GATES.items():
         if name.startswith("All"):
             continue
@@ -90,7 +90,7 @@ def test_a_flag_of_etcd_3_5_turns_its_gate_on(flag: str, gate: str) -> None:
         ("http://localhost:1,http://0.0.0.0:1", ""),
     ],
 )
-def test_the_address_that_connections_to_other_members_come_from(urls: str, address: str) -> None:
+def test_the_local_address_for_peer_connections_is_set(urls: str, address: str) -> None:
     flag = f"--initial-advertise-peer-urls={urls}"
     assert settings(flag).local_address == ""
     found = settings(flag, "--feature-gates=SetMemberLocalAddr=true")

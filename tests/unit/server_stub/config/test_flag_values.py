@@ -39,7 +39,7 @@ def test_durations(text: str, seconds: float) -> None:
 @pytest.mark.parametrize(
     "text", ["", "5", "s", "-", ".s", "1x", "1 s", "1s ", "1h-2m", "1S", "1e3s", "9999999999h"]
 )
-def test_not_durations(text: str) -> None:
+def test_invalid_durations_are_rejected(text: str) -> None:
     with pytest.raises(ValueError):
         values.duration(text)
 
@@ -62,7 +62,7 @@ def test_false(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "yes", "no", "tRUE", "2", " true"])
-def test_neither_true_nor_false(text: str) -> None:
+def test_invalid_booleans_are_rejected(text: str) -> None:
     with pytest.raises(ValueError):
         values.boolean(text)
 
@@ -76,7 +76,7 @@ def test_whole_numbers(text: str, number: int) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "1.5", "x", "1e3", "0x", " 1", "9223372036854775808", "٣"])
-def test_not_whole_numbers(text: str) -> None:
+def test_invalid_integers_are_rejected(text: str) -> None:
     with pytest.raises(ValueError):
         values.integer(text)
 
@@ -110,7 +110,7 @@ def test_urls() -> None:
         ("http://[::1", "http://[::1"),
     ],
 )
-def test_not_urls(text: str, reason: str) -> None:
+def test_invalid_urls_are_rejected(text: str, reason: str) -> None:
     with pytest.raises(ValueError) as caught:
         values.urls(text)
     assert reason in str(caught.value)
@@ -158,10 +158,10 @@ def outcome(reader: Callable[[str], Any], text: str) -> str:
         auth_token,
     ],
 )
-def test_random_text_is_accepted_or_refused(reader: Callable[[str], Any], text: str) -> None:
+def test_random_text_is_accepted_or_rejected(reader: Callable[[str], Any], text: str) -> None:
     assert outcome(reader, text)
 
 
 @given(host=st.text(max_size=20))
-def test_random_hosts_are_accepted_or_refused(host: str) -> None:
+def test_random_hosts_are_accepted_or_rejected(host: str) -> None:
     assert outcome(values.bind_urls, f"http://{host}:1")

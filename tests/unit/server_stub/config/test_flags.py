@@ -55,7 +55,7 @@ def test_defaults_are_etcds() -> None:
         ["--max-txn-ops=9", "--max-txn-ops=7"],
     ],
 )
-def test_the_syntax_of_flags_is_gos(argv: list[str]) -> None:
+def test_flags_follow_go_syntax(argv: list[str]) -> None:
     assert parse(argv, {}).max_txn_ops == 7
 
 
@@ -168,7 +168,7 @@ def other_value(name: str) -> str:
 @pytest.mark.parametrize(
     "name", [flag.name for flag in FLAGS.values() if flag.support is Support.REJECTED]
 )
-def test_refused_flags_give_the_reason_and_accept_their_default(name: str) -> None:
+def test_rejected_flags_give_the_reason_and_accept_their_default(name: str) -> None:
     flag = FLAGS[name]
     assert flag.reason
     for spelled in flag.names:
@@ -196,7 +196,7 @@ def test_ignored_flags_are_reported_unless_they_have_their_default(name: str) ->
         assert parse([f"--{spelled}={flag.default}"], {}).notices == tuple(old)
 
 
-def test_deprecated_flags_are_reported_in_etcds_words() -> None:
+def test_deprecated_flags_get_etcds_warning() -> None:
     """Whatever their value is, and wherever they are set."""
     given_up = [flag for flag in FLAGS.values() if flag.deprecation]
     assert {flag.name for flag in given_up} == {"max-snapshots", "v2-deprecation"}
@@ -385,12 +385,12 @@ def test_inconsistent_tls_flags() -> None:
 
 
 @given(st.lists(st.text(max_size=12), max_size=4))
-def test_random_command_lines_are_accepted_or_refused(argv: list[str]) -> None:
+def test_random_command_lines_are_accepted_or_rejected(argv: list[str]) -> None:
     assert outcome(argv)
 
 
 @given(st.sampled_from(sorted(BY_ANY_NAME)), st.text(max_size=12))
-def test_random_values_are_accepted_or_refused_with_the_flag(name: str, text: str) -> None:
+def test_random_values_are_accepted_or_rejected_with_the_flag(name: str, text: str) -> None:
     answer = outcome([f"--{name}={text}"])
     assert answer == "read" or re.match(r"refused: .*--[a-z]|refused: couldn't find", answer, re.S)
 
@@ -441,7 +441,7 @@ def test_tls_between_members() -> None:
     assert parse([*PEER_URLS, *PEER_FILES], {}).tls is None
 
 
-def test_a_member_may_listen_in_clear_text_and_connect_with_tls() -> None:
+def test_a_member_may_listen_in_plaintext_and_connect_with_tls() -> None:
     settings = parse(["--peer-trusted-ca-file=ca"], {})
     assert settings.peer_tls == PeerTlsSettings(trusted_ca_file=Path("ca"))
     assert "plaintext" in settings.notices[0]

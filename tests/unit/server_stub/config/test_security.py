@@ -20,7 +20,7 @@ CLIENTS = ("--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=
         ("--peer-cert-allowed-hostname=a", "--peer-trusted-ca-file"),
     ],
 )
-def test_rules_for_certificates_need_an_authority(rule: str, authority: str) -> None:
+def test_certificate_rules_require_a_ca(rule: str, authority: str) -> None:
     """Without one, no certificates are asked for."""
     with pytest.raises(FlagError, match=f"{rule.partition('=')[0]} requires {authority} "):
         parse([rule], {})
@@ -28,13 +28,13 @@ def test_rules_for_certificates_need_an_authority(rule: str, authority: str) -> 
 
 
 @pytest.mark.parametrize("flag", ["--peer-client-cert-file", "--peer-client-key-file"])
-def test_members_call_with_a_certificate_and_its_key(flag: str) -> None:
+def test_members_dial_with_a_certificate_and_its_key(flag: str) -> None:
     """With one of them, the certificate for listening would be used silently."""
     with pytest.raises(FlagError, match=r"--peer-client-cert-file and .* must be set together"):
         parse(["--peer-cert-file=c", "--peer-key-file=k", f"{flag}=f"], {})
 
 
-def test_certificates_that_the_server_makes() -> None:
+def test_the_server_generates_certificates() -> None:
     flags = ["--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=2", "--data-dir=d"]
     settings = parse([*CLIENTS, "--listen-peer-urls=https://127.0.0.1:2", *flags], {})
     assert settings.notices == ()

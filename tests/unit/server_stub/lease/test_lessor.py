@@ -56,7 +56,9 @@ REFUSALS: list[tuple[Callable[[Lessor], object], Refusal]] = [
 
 
 @pytest.mark.parametrize(("act", "refusal"), REFUSALS)
-def test_what_it_refuses(act: Callable[[Lessor], object], refusal: Refusal) -> None:
+def test_invalid_lease_operations_are_rejected(
+    act: Callable[[Lessor], object], refusal: Refusal
+) -> None:
     lessor = primary()
     lessor.grant(1, 10, 0.0)
     with pytest.raises(Refused) as caught:
@@ -128,7 +130,7 @@ def test_a_revoked_lease_does_not_stay_in_memory() -> None:
     lessor._check()
 
 
-def test_whether_anything_is_due() -> None:
+def test_due_leases_are_detected() -> None:
     lessor = primary(checkpoints=True)
     assert not lessor.has_due(1e9)
     lessor.grant(1, 10, 0.0)

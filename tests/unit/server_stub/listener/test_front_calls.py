@@ -111,7 +111,7 @@ async def test_metadata_and_deadline_reach_the_method(stubs: Stubs, served: Any)
     assert not served.services.calls[1].requires_leader
 
 
-async def test_a_refusal_keeps_its_code_and_text(stubs: Stubs) -> None:
+async def test_a_rejection_keeps_its_code_and_text(stubs: Stubs) -> None:
     text = "etcdserver: 100% \u201cnot\u201d found\n"
     assert await failure(stubs.put(put(b"!refuse", text.encode()))) == (
         grpc.StatusCode.NOT_FOUND,
@@ -209,7 +209,7 @@ async def test_calls_leave_nothing_behind(stubs: Stubs, served: Any) -> None:
     assert connection._buffered_bytes == 0
 
 
-async def test_cancelling_cancels_the_method(stubs: Stubs, served: Any) -> None:
+async def test_canceling_cancels_the_method(stubs: Stubs, served: Any) -> None:
     services = served.services
     call = stubs.put(put(b"!wait"))
     await services.until(lambda: len(services.requests) == 1)
@@ -270,7 +270,7 @@ def client_fields() -> list[tuple[str, str]]:
     ]
 
 
-async def test_the_frames_of_an_answer(served: Any, raw: Any) -> None:
+async def test_a_response_has_the_expected_frames(served: Any, raw: Any) -> None:
     client = await raw(served)
     client.send(*client.put(1))
     trailers = await client.trailers(1)
@@ -357,7 +357,7 @@ async def test_an_unknown_encoding_names_the_known_ones(served: Any, raw: Any) -
     assert trailers["grpc-accept-encoding"] == "identity,gzip"
 
 
-async def test_an_early_answer_tells_the_client_to_stop_sending(served: Any, raw: Any) -> None:
+async def test_an_early_response_tells_the_client_to_stop_sending(served: Any, raw: Any) -> None:
     """RST_STREAM(NO_ERROR) follows the trailers if the client has not half-closed."""
     client = await raw(served)
     client.send(client.headers(1, path="/no.Such/Method"))

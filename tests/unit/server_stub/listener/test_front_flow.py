@@ -53,7 +53,7 @@ async def test_replies_stop_at_the_connection_window(serve: Any, raw: Any) -> No
     assert served.services.pulled < 10
 
 
-async def test_streams_take_turns_on_a_narrow_connection(serve: Any, raw: Any) -> None:
+async def test_streams_share_a_small_connection_window(serve: Any, raw: Any) -> None:
     served = await serve()
     client = await raw(served, {INITIAL_WINDOW: 2**31 - 1})
     await open_snapshot(client, 1)

@@ -111,7 +111,7 @@ async def test_targets_in_absolute_form(
     assert (await client.response())[0] == 200
 
 
-async def test_answers_are_sent_without_delay(serve: Any, http1: Any) -> None:
+async def test_responses_are_sent_without_delay(serve: Any, http1: Any) -> None:
     """Without TCP_NODELAY, an answer could wait for the client's acknowledgement."""
     served = await serve()
     client = await http1(served)
@@ -173,7 +173,7 @@ async def test_expect_continue(serve: Any, http1: Any) -> None:
         (b"POST /hello HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n", 400),
     ],
 )
-async def test_bad_requests_are_answered_and_end_the_connection(
+async def test_bad_requests_get_an_error_and_end_the_connection(
     serve: Any, http1: Any, request_bytes: bytes, status: int, caplog: pytest.LogCaptureFixture
 ) -> None:
     client = await http1(await serve(max_message_bytes=10_000))
@@ -323,7 +323,7 @@ async def test_plain_requests_over_http2(serve: Any, raw: Any) -> None:
     assert (await client.until(HeadersFrame, 13)).fields[":status"] == "413"
 
 
-async def test_a_body_that_is_too_large_is_answered_once(serve: Any, raw: Any) -> None:
+async def test_an_oversized_body_gets_one_error_response(serve: Any, raw: Any) -> None:
     """Also when the answer is held back, and the client keeps sending."""
     served = await serve(max_message_bytes=10_000)
     client = await raw(served, {SettingsFrame.INITIAL_WINDOW_SIZE: 0})
@@ -355,7 +355,7 @@ async def test_a_body_that_is_too_large_is_answered_once(serve: Any, raw: Any) -
     assert connection._buffered_bytes == 0
 
 
-async def test_unread_answers_are_limited(serve: Any, raw: Any) -> None:
+async def test_unread_responses_are_limited(serve: Any, raw: Any) -> None:
     """A client sends requests and never opens the window."""
     served = await serve(max_buffered_bytes=100_000)
     client = await raw(served, {SettingsFrame.INITIAL_WINDOW_SIZE: 0})

@@ -225,7 +225,7 @@ async def test_unusual_but_valid_frames(serve: Any, raw: Any) -> None:
     assert (await client.trailers(3))["grpc-status"] == "0"
 
 
-async def test_a_refused_head_keeps_the_header_tables_in_step(serve: Any, raw: Any) -> None:
+async def test_a_rejected_head_keeps_the_header_tables_in_sync(serve: Any, raw: Any) -> None:
     """Later streams may refer to entries that a refused stream has added."""
     served = await serve(max_concurrent_streams=1)
     client = await raw(served)
@@ -308,7 +308,7 @@ async def test_the_h2_library_accepts_everything(serve: Any, raw: Any) -> None:
 
 
 @pytest.mark.parametrize("size", [0, 100, 4095])
-async def test_a_client_with_a_small_table_is_answered(serve: Any, raw: Any, size: int) -> None:
+async def test_a_client_with_a_small_table_is_served(serve: Any, raw: Any, size: int) -> None:
     """RFC 7541, 4.2: the next header block begins with an update."""
     client = await raw(await serve(), {1: size})
     client.decoder.max_allowed_table_size = size

@@ -67,7 +67,7 @@ async def test_a_silent_client_is_pinged_and_disconnected(serve: Any, raw: Any) 
 
 
 @pytest.mark.etcd_simulation("--grpc-keepalive-interval=2s", "--grpc-keepalive-timeout=1s")
-async def test_a_client_that_answers_stays(etcd_member) -> None:
+async def test_a_client_that_acknowledges_pings_stays_connected(etcd_member) -> None:
     client = await RawClient.connect(SimpleNamespace(host=etcd_member.address, port=2379))
     with closing(client.writer):
         for _ in range(3):

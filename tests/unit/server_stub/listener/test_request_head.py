@@ -78,7 +78,7 @@ def test_identity_encoding(encoding: bytes) -> None:
         ),
     ],
 )
-def test_refused_calls(field: Any, code: Code, text: str) -> None:
+def test_rejected_calls(field: Any, code: Code, text: str) -> None:
     refusal = parse([*BASE, field]).refusal
     assert refusal is not None
     assert refusal.code == code

@@ -42,7 +42,7 @@ def test_a_trace_context_is_read(text: str) -> None:
         '{"level":"error","msg":"forged"}' * 100,
     ],
 )
-def test_a_malformed_one_is_ignored(text: str) -> None:
+def test_a_malformed_trace_context_is_ignored(text: str) -> None:
     assert trace_of({"traceparent": text}) == {}
 
 
@@ -57,7 +57,7 @@ def test_a_malformed_one_is_ignored(text: str) -> None:
         (0.4, "no such lease", SAMPLED, ["WARNING"]),
     ],
 )
-def test_slow_calls_and_refusals_of_traced_ones_are_logged(
+def test_slow_calls_and_rejections_of_traced_ones_are_logged(
     seconds: float,
     refusal: str,
     metadata: dict[str, str],
@@ -78,7 +78,7 @@ def test_slow_calls_and_refusals_of_traced_ones_are_logged(
         assert facts.get("trace_id") == (TRACE if metadata else None)
 
 
-def test_the_same_refusal_is_logged_once_a_second(caplog: pytest.LogCaptureFixture) -> None:
+def test_the_same_rejection_is_logged_once_a_second(caplog: pytest.LogCaptureFixture) -> None:
     log = RequestLog(0.3)
     with caplog.at_level(logging.INFO, NAME):
         for refusal in ("no such lease", "no such lease", "5 is too large", "6 is too large"):
@@ -100,7 +100,7 @@ def test_an_overloaded_server_logs_some_of_the_slow_calls(
     assert len(caplog.records) in lines
 
 
-async def test_a_call_that_its_client_has_given_up_is_logged_as_such(
+async def test_a_call_canceled_by_its_client_is_logged_as_such(
     serve: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG, NAME)

@@ -41,7 +41,7 @@ PROBE = b"GET /raft/probing HTTP/1.1\r\nHost: somewhere.example:2380\r\n\r\n"
 
 class TestCallers:
     @pytest.mark.parametrize("first", [hello(A), stream(A)])
-    def test_are_identified_by_their_first_bytes(self, first: bytes) -> None:
+    def test_callers_are_identified_by_their_first_bytes(self, first: bytes) -> None:
         for end in range(len(first)):
             assert caller_id(first[:end]) is None
         assert caller_id(first) == A
@@ -55,10 +55,10 @@ class TestCallers:
             b"GET /" + b"x" * 20_000,
         ],
     )
-    def test_may_be_unknown(self, first: bytes) -> None:
+    def test_callers_may_be_unknown(self, first: bytes) -> None:
         assert caller_id(first) == UNKNOWN
 
-    def test_are_identified_by_their_process(self) -> None:
+    def test_callers_are_identified_by_their_process(self) -> None:
         if sys.platform != "linux" or not os.path.exists("/proc/net/tcp"):
             skip_as_not_applicable("needs Linux's /proc")
         with (
@@ -120,12 +120,12 @@ def assert_silent(connection: socket.socket) -> None:
 
 @pytest.mark.parametrize("greet", [hello, stream])
 class TestNetwork:
-    def test_forwards(self, between: Between, greet: Any) -> None:
+    def test_a_link_forwards_data(self, between: Between, greet: Any) -> None:
         assert_answers(between.call(greet(A)), greet(A))
         assert between.network.bytes_sent("a", "b") == len(greet(A))
         assert between.network.bytes_sent("b", "a") == len(greet(A))
 
-    def test_blocks_only_the_way_to_the_target(
+    def test_a_link_blocks_only_the_direction_to_the_target(
         self, between: Between, echo: Any, greet: Any
     ) -> None:
         old = between.call(greet(A))
@@ -142,7 +142,9 @@ class TestNetwork:
         assert_answers(old, b"old")
         assert_answers(new, greet(A))
 
-    def test_blocks_only_the_way_back(self, between: Between, echo: Any, greet: Any) -> None:
+    def test_a_link_blocks_only_the_return_direction(
+        self, between: Between, echo: Any, greet: Any
+    ) -> None:
         old = between.call(greet(A))
         assert_answers(old, greet(A))
         between.network.cut([("b", "a")])
@@ -156,7 +158,7 @@ class TestNetwork:
         assert_answers(old, b"old")
         assert_answers(new, greet(A))
 
-    def test_resets(self, between: Between, greet: Any) -> None:
+    def test_a_link_resets_connections(self, between: Between, greet: Any) -> None:
         old = between.call(greet(A))
         assert_answers(old, greet(A))
         between.network.cut([("a", "b"), ("b", "a")], resets=True)
@@ -168,7 +170,7 @@ class TestNetwork:
         between.network.heal()
         assert_answers(between.call(greet(A)), greet(A))
 
-    def test_adds_one_cut_to_another(self, between: Between, greet: Any) -> None:
+    def test_partitions_accumulate(self, between: Between, greet: Any) -> None:
         between.network.cut([("a", "b")])
         between.network.cut([("c", "b")])
         from_a, from_c = between.call(greet(A)), between.call(greet(C))
@@ -178,7 +180,7 @@ class TestNetwork:
         assert_answers(from_a, greet(A))
         assert_answers(from_c, greet(C))
 
-    def test_delays(self, between: Between, greet: Any) -> None:
+    def test_a_link_delays_data(self, between: Between, greet: Any) -> None:
         old = between.call(greet(A))
         assert_answers(old, greet(A))
         between.network.delay([("a", "b"), ("b", "a")], 0.05)
@@ -192,7 +194,7 @@ class TestNetwork:
         between.network.delay([("a", "b"), ("b", "a")], 0.0)
         assert_answers(between.call(greet(A)), greet(A))
 
-    def test_holds_back_what_is_under_way(self, between: Between, greet: Any) -> None:
+    def test_a_partition_holds_data_in_flight(self, between: Between, greet: Any) -> None:
         old = between.call(greet(A))
         assert_answers(old, greet(A))
         between.network.delay([("a", "b")], 3600)
@@ -205,16 +207,16 @@ class TestNetwork:
         between.network.heal()
         assert_answers(old, b"late")
 
-    def test_a_shorter_delay_is_for_what_is_under_way_too(
-        self, between: Between, greet: Any
-    ) -> None:
+    def test_a_shorter_delay_applies_to_data_in_flight(self, between: Between, greet: Any) -> None:
         between.network.delay([("a", "b")], 3600)
         connection = between.call(greet(A))
         assert_silent(connection)
         between.network.delay([("a", "b")], 0.0)
         assert_answers(connection, greet(A))
 
-    def test_heals_after_a_caller_has_gone(self, between: Between, echo: Any, greet: Any) -> None:
+    def test_a_link_heals_after_its_caller_has_disconnected(
+        self, between: Between, echo: Any, greet: Any
+    ) -> None:
         gone, other = between.call(greet(A)), between.call(greet(C))
         assert_answers(gone, greet(A))
         assert_answers(other, greet(C))

@@ -71,7 +71,7 @@ FOUNDED = Cluster.initial(settings())
 # Founding
 
 
-async def test_alone() -> None:
+async def test_a_single_member_bootstraps_alone() -> None:
     """There is no other member to ask."""
     others = Others()
     start = await first_start(Settings(), others)
@@ -81,7 +81,7 @@ async def test_alone() -> None:
     assert others.asked == []
 
 
-async def test_every_founder_makes_the_same_cluster() -> None:
+async def test_every_initial_member_derives_the_same_cluster() -> None:
     starts = [
         await first_start(settings(name, urls[0]), Others(**{other: info(FOUNDED, other)}))
         for (name, urls), other in zip(THREE, "bca", strict=True)
@@ -90,13 +90,13 @@ async def test_every_founder_makes_the_same_cluster() -> None:
     assert {start.own_id for start in starts} == {each.id for each in FOUNDED.members}
 
 
-async def test_a_founder_asks_the_others() -> None:
+async def test_an_initial_member_queries_the_others() -> None:
     others = Others()
     await first_start(settings(), others)
     assert sorted(others.asked) == [B, C]
 
 
-async def test_a_founder_that_ran_before_is_refused() -> None:
+async def test_an_initial_member_that_ran_before_is_rejected() -> None:
     """It has lost its data; one member that knows it is enough to refuse it."""
     for others in (
         Others(b=info(FOUNDED, "a", "b")),
@@ -109,7 +109,7 @@ async def test_a_founder_that_ran_before_is_refused() -> None:
         assert "--data-dir" in text
 
 
-async def test_a_founder_that_was_removed_is_refused() -> None:
+async def test_an_initial_member_that_was_removed_is_rejected() -> None:
     own = FOUNDED.named("a")
     assert own is not None
     text = await refusal(settings(), Others(c=info(FOUNDED.without_member(own.id))))
@@ -126,14 +126,14 @@ async def test_a_member_without_a_cluster_does_not_count() -> None:
 OTHER = Cluster.initial(settings(initial_cluster_token="other"))
 
 
-async def test_a_founder_among_members_of_another_cluster_starts() -> None:
+async def test_an_initial_member_among_members_of_another_cluster_starts() -> None:
     """They may be what still runs at the addresses of its own cluster."""
     assert (
         await first_start(settings(), Others(b=info(OTHER, "b"), c=info(OTHER)))
     ).is_bootstrapping
 
 
-async def test_a_founder_that_ran_in_a_smaller_cluster_is_refused() -> None:
+async def test_an_initial_member_that_ran_in_a_smaller_cluster_is_rejected() -> None:
     """Its id is the same there, as it follows from its URLs: it has voted and acknowledged."""
     smaller = Cluster.initial(settings(initial_cluster=THREE[:2]))
     assert smaller.id != FOUNDED.id
@@ -183,7 +183,7 @@ async def test_two_spellings_of_an_address_are_equal() -> None:
     )
 
 
-async def test_a_founder_is_confirmed_by_as_many_as_can_elect_it() -> None:
+async def test_an_initial_member_is_confirmed_by_a_quorum() -> None:
     own = FOUNDED.named("a")
     assert own is not None
     asked: list[str] = []
@@ -201,7 +201,7 @@ async def test_a_founder_is_confirmed_by_as_many_as_can_elect_it() -> None:
     await confirm_bootstrap(alone, alone.members[0].id, Others())
 
 
-async def test_a_founder_waits_until_others_are_in_its_own_cluster(
+async def test_an_initial_member_waits_until_others_are_in_its_cluster(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     own = FOUNDED.named("a")
@@ -220,7 +220,7 @@ async def test_a_founder_waits_until_others_are_in_its_own_cluster(
     assert "--initial-cluster-state=existing" in vars(told[0])["advice"]
 
 
-async def test_a_founder_that_ran_before_is_not_confirmed() -> None:
+async def test_an_initial_member_that_ran_before_is_not_confirmed() -> None:
     own = FOUNDED.named("a")
     assert own is not None
     with pytest.raises(JoinRefused, match="has already been bootstrapped"):
@@ -265,12 +265,12 @@ async def test_versions_are_checked_first(etcd_version, version, text, is_bootst
         await first_start(own, others)
 
 
-async def test_an_answer_from_before_it_was_added_is_no_obstacle() -> None:
+async def test_a_response_from_before_the_member_was_added_is_ignored() -> None:
     start = await first_start(joining(), Others(a=info(TWO), b=info(GROWN)))
     assert start.own_id == 77
 
 
-async def test_no_member_to_join() -> None:
+async def test_joining_fails_without_a_reachable_member() -> None:
     assert (await refusal(joining(), Others())).startswith(
         "cannot fetch cluster info from peer urls: could not retrieve cluster information"
     )
@@ -291,7 +291,7 @@ async def test_a_joining_member_that_was_added_under_another_url() -> None:
     assert "no match for existing member 4d (http://127.0.0.1:9)" in text
 
 
-async def test_a_joining_member_that_ran_before_is_refused() -> None:
+async def test_a_joining_member_that_ran_before_is_rejected() -> None:
     ran = GROWN.with_member(replace(ADDED, name="c", client_urls=("http://client:1",)))
     text = await refusal(joining(), Others(a=info(ran)))
     assert text.startswith("member 4d has already been bootstrapped")
@@ -338,7 +338,7 @@ def restarted(directory: DataDir, first: FirstStart | None = None) -> Booted:
     return booted
 
 
-def test_a_founder_that_took_part_is_confirmed(tmp_path: Path) -> None:
+def test_an_initial_member_that_took_part_is_confirmed(tmp_path: Path) -> None:
     """Whatever a power cut leaves on the disk: the log counts, not the mark."""
     own = settings(data_dir=tmp_path)
     cluster = Cluster.initial(own)

@@ -77,7 +77,7 @@ async def outcomes(tasks: list[asyncio.Task[int]]) -> list[object]:
     return [each.refusal if isinstance(each, Refused) else each for each in done]
 
 
-async def test_what_waits_for_the_disk_is_one_batch(served: Served, gate: Gate) -> None:
+async def test_writes_waiting_for_the_disk_form_one_batch(served: Served, gate: Gate) -> None:
     first = start_puts(served, 1)
     await asyncio.sleep(0)
     await asyncio.sleep(0)
@@ -145,7 +145,7 @@ async def test_a_background_task_that_fails_stops_the_member(
     assert await served.refusal(rpcs.KV_PUT, key=b"k") is STOPPED
 
 
-async def test_a_proposal_that_takes_too_long_is_answered(served: Served, gate: Gate) -> None:
+async def test_a_slow_proposal_times_out(served: Served, gate: Gate) -> None:
     real, late = served.member.proposals._clock, served.settings.request_timeout_seconds + 1
     early = start_puts(served, 1)
     await asyncio.sleep(0)
@@ -156,7 +156,7 @@ async def test_a_proposal_that_takes_too_long_is_answered(served: Served, gate: 
     assert await outcomes(second) == [3], "the first took effect all the same"
 
 
-async def test_requests_are_refused_while_the_log_is_far_ahead(
+async def test_requests_are_rejected_while_the_log_is_far_ahead(
     served: Served, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ahead = MAX_UNAPPLIED_ENTRIES
@@ -167,7 +167,7 @@ async def test_requests_are_refused_while_the_log_is_far_ahead(
     assert await served.refusal(rpcs.KV_PUT, key=b"k") is TOO_MANY_REQUESTS
 
 
-async def test_a_cancelled_caller_does_not_affect_others(served: Served, gate: Gate) -> None:
+async def test_a_canceled_caller_does_not_affect_others(served: Served, gate: Gate) -> None:
     tasks = start_puts(served, 3)
     await asyncio.sleep(0)
     tasks[1].cancel()
@@ -176,9 +176,7 @@ async def test_a_cancelled_caller_does_not_affect_others(served: Served, gate: G
     assert [each for each in await outcomes(tasks) if isinstance(each, int)] == [2, 4]
 
 
-async def test_a_stop_answers_what_was_proposed_and_nothing_else(
-    served: Served, gate: Gate
-) -> None:
+async def test_a_stop_completes_proposed_requests_and_no_others(served: Served, gate: Gate) -> None:
     tasks = start_puts(served, 5)
     await asyncio.sleep(0)
     stopping = asyncio.create_task(lifecycle.stop(served.member))
@@ -293,7 +291,7 @@ async def test_a_log_has_one_member(served: Served, tmp_path: Path) -> None:
     await served.restart()
 
 
-async def test_a_log_made_while_a_member_finds_its_cluster_is_not_its_own(
+async def test_a_log_created_during_cluster_discovery_is_not_adopted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     log = tmp_path / "log"
@@ -337,7 +335,7 @@ async def test_the_last_voter_cannot_be_removed(tmp_path: Path) -> None:
         assert await served.put(b"k") == 2
 
 
-async def test_a_member_is_its_directory(served: Served) -> None:
+async def test_a_members_identity_comes_from_its_directory(served: Served) -> None:
     """The flags for the first start have no effect afterwards, as in etcd."""
     identity = served.member.id, served.member.cluster_id
     await served.put(b"k")

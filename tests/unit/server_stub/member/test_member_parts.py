@@ -13,7 +13,7 @@ from etcd_pinwheel.server_stub.member.boot import min_lease_ttl_seconds
 from etcd_pinwheel.server_stub.services.request_ids import RequestIds
 
 
-def test_request_numbers_are_member_time_and_count() -> None:
+def test_request_ids_combine_member_time_and_counter() -> None:
     ids = RequestIds(0xABCD_1234, now_ms=0x11_2233_4455_66)
     assert [ids.next(), ids.next()] == [0x1234_2233_4455_6601, 0x1234_2233_4455_6602]
 
@@ -75,7 +75,7 @@ def test_revision_retention_keeps_a_number_of_revisions() -> None:
     assert [retention.due(each, 0.0) for each in revisions] == [None, None, 1, None, 150]
 
 
-def test_what_the_flags_ask_for() -> None:
+def test_the_flags_select_the_compactor() -> None:
     assert retention_of("periodic", 0.0, 0) is None
     assert retention_of("revision", 0.0, 0) is None
     assert isinstance(retention_of("periodic", 60.0, 0), PeriodicRetention)

@@ -40,7 +40,7 @@ class Newcomer:
 
 
 @pytest.mark.parametrize("refusal", [TOO_MANY_REQUESTS, TIMEOUT])
-async def test_publishing_is_retried_after_a_pause(refusal: Refusal) -> None:
+async def test_publishing_is_retried_after_a_delay(refusal: Refusal) -> None:
     """Without a pause, a member that is far behind would never get to apply its log."""
     newcomer = Newcomer(refusal, refusal)
     await newcomer.publish()

@@ -89,7 +89,7 @@ async def test_one_member(snapshot: Path, tmp_path: Path) -> None:
         assert (await served(rpcs.KV_RANGE, key=b"more")).count == 1
 
 
-async def test_revisions_that_do_not_go_back(snapshot: Path, tmp_path: Path) -> None:
+async def test_restored_revisions_can_be_bumped(snapshot: Path, tmp_path: Path) -> None:
     """A client that has seen revision 50 of the lost store learns that it has to read anew."""
     await restore(order(snapshot, tmp_path / "new", bump_revision=1000))
     async with Served(tmp_path / "new") as served:
@@ -158,7 +158,7 @@ async def test_the_members_of_the_old_cluster_are_forgotten(snapshot: Path, tmp_
     backend.close()
 
 
-async def test_a_log_elsewhere(snapshot: Path, tmp_path: Path) -> None:
+async def test_the_log_may_be_in_another_directory(snapshot: Path, tmp_path: Path) -> None:
     settings = {"wal_dir": tmp_path / "log"}
     await restore(order(snapshot, tmp_path / "new", **settings))
     assert not (tmp_path / "new" / "member" / "wal").exists()
@@ -238,7 +238,7 @@ async def test_bad_files(
     assert names_in(tmp_path) == {"old", "backup.db", "bad.db"}, "nothing is left behind"
 
 
-async def test_files_that_are_no_snapshots(tmp_path: Path) -> None:
+async def test_files_that_are_not_snapshots_are_rejected(tmp_path: Path) -> None:
     for file, reason in ((tmp_path / "no.db", "No such file"), (tmp_path, "Is a directory")):
         with pytest.raises(RestoreError, match=reason):
             await restore(order(file, tmp_path / "new"))
@@ -267,7 +267,7 @@ async def test_no_directory_is_overwritten(snapshot: Path, tmp_path: Path) -> No
     await restore(order(snapshot, tmp_path / "empty"))
 
 
-async def test_where_another_process_restores_or_runs_nothing_is_touched(
+async def test_a_directory_in_use_by_another_process_is_untouched(
     snapshot: Path, tmp_path: Path
 ) -> None:
     told = order(snapshot, tmp_path / "new", wal_dir=tmp_path / "log")

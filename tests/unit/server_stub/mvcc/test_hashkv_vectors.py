@@ -14,7 +14,7 @@ VECTORS = json.loads((DATA / "hashkv-vectors.json").read_text("utf-8"))
 
 @pytest.mark.parametrize("compaction_finishes", [True, False])
 @pytest.mark.parametrize("run", ["mid_round", "last_revision"])
-def test_hashes_are_those_of_etcd(run: str, compaction_finishes: bool) -> None:
+def test_hashes_match_etcd(run: str, compaction_finishes: bool) -> None:
     """All 38 match, whether or not the compactions are finished."""
     store = Store(MemoryBackend(), Lessor(2))
     assert len(VECTORS[run]) == 19

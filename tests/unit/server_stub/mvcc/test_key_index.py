@@ -45,7 +45,7 @@ HISTORY = "2 5 6x 9 12 13x 15"
         (99, 15),
     ],
 )
-def test_reading_the_past(at: int, seen: int | None) -> None:
+def test_past_revisions_are_read(at: int, seen: int | None) -> None:
     found = build(HISTORY).newest_before(revision_key(at + 1))
     assert (None if found is None else main_of(found)) == seen
 

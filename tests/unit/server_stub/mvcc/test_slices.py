@@ -115,7 +115,7 @@ def test_a_read_in_slices_sees_one_state(store: Store, options: dict[str, int]) 
     assert run_to_end(disturbed()) == wanted
 
 
-def test_a_read_of_a_compacted_revision_is_refused(store: Store) -> None:
+def test_a_read_of_a_compacted_revision_is_rejected(store: Store) -> None:
     work = store.read().range_in_slices(*ALL)
     next(work)
     put(store, b"k00")

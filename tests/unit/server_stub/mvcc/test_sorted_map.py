@@ -68,7 +68,7 @@ def test_counts_over_many_leaves_follow_changes() -> None:
         assert made.count(b"007", b"190") == 183 - (number - 9)
 
 
-def test_leaves_are_joined_when_keys_are_gone() -> None:
+def test_leaves_merge_when_keys_are_deleted() -> None:
     made: SortedMap[int] = SortedMap(max_leaf_keys=8)
     keys = [b"%04d" % number for number in range(1000)]
     for key in keys:
@@ -79,7 +79,7 @@ def test_leaves_are_joined_when_keys_are_gone() -> None:
     assert len(made._keys) <= 2
 
 
-def test_no_leaf_stays_empty_behind_keys_that_count_down() -> None:
+def test_descending_keys_leave_no_empty_leaf() -> None:
     made: SortedMap[int] = SortedMap(max_leaf_keys=8)
     for number in range(1000, 0, -1):
         made[b"%04d" % number] = 0

@@ -233,7 +233,7 @@ def test_a_compacted_revision_is_not_reused() -> None:
 
 
 class TestHashing:
-    def test_in_steps_during_writes(self, store: Store) -> None:
+    def test_hashing_runs_in_steps_during_writes(self, store: Store) -> None:
         for number in range(25_000):
             put(store, b"%05d" % number)
         expected = store.hash_by_revision().hash

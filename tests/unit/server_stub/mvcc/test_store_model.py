@@ -330,7 +330,7 @@ SEEDED = settings(
     few_keys=st.sampled_from([0, 0, 3, 5_000]),
     keys_a_change=st.sampled_from([1, 1, 40]),
 )
-def test_in_memory(
+def test_the_store_matches_the_model_in_memory(
     seed: int, few: int, few_keys: int, keys_a_change: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as small:
@@ -343,7 +343,7 @@ def test_in_memory(
 
 @settings(SEEDED, max_examples=scaled(15, 60))
 @given(seed=st.integers(0, 2**64))
-def test_on_a_disk(seed: int, tmp_path: Path) -> None:
+def test_the_store_matches_the_model_on_disk(seed: int, tmp_path: Path) -> None:
     program = Program(seed, Path(mkdtemp(dir=tmp_path)) / "db")
     assert isinstance(program.backend, LmdbBackend)
     try:

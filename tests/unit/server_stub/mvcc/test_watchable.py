@@ -127,7 +127,7 @@ class TestNewEvents:
 
 
 class TestHistory:
-    def test_has_the_current_revision_in_its_header(
+    def test_history_has_the_current_revision_in_its_header(
         self, store: WatchableStore, stream: WatchStream
     ) -> None:
         put(store, b"a", b"b", b"a")
@@ -138,7 +138,7 @@ class TestHistory:
         put(store, b"a")
         assert seen(stream.take()) == [(0, 5, [b"a"])]
 
-    def test_has_batches_of_a_thousand_revisions(
+    def test_history_has_batches_of_a_thousand_revisions(
         self, store: WatchableStore, stream: WatchStream
     ) -> None:
         put(store, *[b"a"] * 2_500)
@@ -148,7 +148,9 @@ class TestHistory:
         assert [len(batch.events) for batch in batches] == [1_000, 1_000, 500]
         assert {batch.revision for batch in batches} == {store.revision}
 
-    def test_is_sent_in_several_passes(self, store: WatchableStore, stream: WatchStream) -> None:
+    def test_history_is_sent_in_several_passes(
+        self, store: WatchableStore, stream: WatchStream
+    ) -> None:
         """No pass blocks the event loop for long, and no watcher waits for another."""
         put(store, *[b"a"] * 12_000)
         stream.watch(b"a", start_revision=2)
@@ -290,7 +292,7 @@ class TestCompacted:
 
 
 class TestIds:
-    def test_start_at_zero_and_skip_ids_in_use(self, stream: WatchStream) -> None:
+    def test_watch_ids_start_at_zero_and_skip_ids_in_use(self, stream: WatchStream) -> None:
         assert stream.watch(b"a", watch_id=1) == 1
         assert [stream.watch(b"a") for _ in range(2)] == [0, 2]
         with pytest.raises(DuplicateWatchId, match="mvcc: duplicate watch ID provided on the"):
@@ -312,7 +314,9 @@ class TestIds:
 
 
 class TestCancelling:
-    def test_drops_queued_events(self, store: WatchableStore, stream: WatchStream) -> None:
+    def test_canceling_drops_queued_events(
+        self, store: WatchableStore, stream: WatchStream
+    ) -> None:
         stream.watch(b"a")
         stream.watch(b"a")
         put(store, b"a")
@@ -321,7 +325,7 @@ class TestCancelling:
         assert not stream.cancel(0)
 
     @pytest.mark.parametrize("state", ["synced", "unsynced", "victim"])
-    def test_removes_a_watcher_in_any_state(
+    def test_canceling_removes_a_watcher_in_any_state(
         self, store: WatchableStore, stream: WatchStream, state: str
     ) -> None:
         put(store, b"a")
@@ -343,7 +347,9 @@ class TestCancelling:
 
 
 class TestSlowStreams:
-    def test_have_a_limited_queue(self, store: WatchableStore, stream: WatchStream) -> None:
+    def test_slow_streams_have_a_limited_queue(
+        self, store: WatchableStore, stream: WatchStream
+    ) -> None:
         stream.watch(b"a")
         put(store, *[b"a"] * 500)
         assert (store.slow_watcher_count, store.pending_events) == (1, STREAM_CAPACITY)
@@ -364,7 +370,9 @@ class TestSlowStreams:
         assert [batch.watch_id for _ in range(3) for batch in stream.take()] == ids
         assert (len(wakes), store.slow_watcher_count, store.events_sent) == (3, 0, len(ids))
 
-    def test_do_not_delay_others(self, store: WatchableStore, stream: WatchStream) -> None:
+    def test_slow_streams_do_not_delay_others(
+        self, store: WatchableStore, stream: WatchStream
+    ) -> None:
         stream.watch(b"a")
         other = store.watch_stream(lambda: None)
         other.watch(b"a")
@@ -372,7 +380,7 @@ class TestSlowStreams:
             put(store, b"a")
             assert len(other.take()) == 1
 
-    def test_may_find_the_remaining_events_compacted(
+    def test_slow_streams_may_find_the_remaining_events_compacted(
         self, store: WatchableStore, stream: WatchStream
     ) -> None:
         """Events queued before the compaction come first."""
@@ -387,7 +395,7 @@ class TestSlowStreams:
 
 
 class TestProgress:
-    def test_follows_the_events(self, store: WatchableStore, stream: WatchStream) -> None:
+    def test_progress_follows_the_events(self, store: WatchableStore, stream: WatchStream) -> None:
         stream.watch(b"a")
         stream.watch(b"b")
         put(store, b"a")
@@ -401,12 +409,12 @@ class TestProgress:
             (1, 3, False),
         ]
 
-    def test_is_not_sent_without_watchers(self, stream: WatchStream) -> None:
+    def test_progress_is_not_sent_without_watchers(self, stream: WatchStream) -> None:
         assert not stream.request_progress()
         assert not stream.request_progress(7)
         assert stream.take() == []
 
-    def test_is_not_sent_while_a_watcher_lags(
+    def test_progress_is_not_sent_while_a_watcher_lags(
         self, store: WatchableStore, stream: WatchStream
     ) -> None:
         put(store, b"a")
@@ -417,7 +425,7 @@ class TestProgress:
         store.sync_watchers()
         assert stream.request_progress()
 
-    def test_is_not_sent_before_a_future_start(
+    def test_progress_is_not_sent_before_a_future_start(
         self, store: WatchableStore, stream: WatchStream
     ) -> None:
         stream.watch(b"a", start_revision=2)

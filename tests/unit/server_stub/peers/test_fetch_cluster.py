@@ -41,7 +41,7 @@ async def test_urls_are_tried_in_turn(etcd_cluster, quiet: str) -> None:
 
 
 @pytest.mark.etcd_simulation(size=1)
-async def test_no_url_answers(quiet: str) -> None:
+async def test_fetching_fails_if_no_url_responds(quiet: str) -> None:
     urls = ["http://127.0.0.1:1", "ftp://x", quiet]
     with pytest.raises(PeerUnreachable) as caught:
         await fetch_cluster(urls, None, 60, PeerLimits(connect_seconds=600))
@@ -79,7 +79,7 @@ def of_etcd(versions: bytes, members: bytes = b'[{"id":2},{"id":1,"name":"a"}]')
 
 
 @pytest.mark.parametrize(("said", "version"), [(b"3.5.0", "3.5.0"), (b"not_decided", "")])
-async def test_an_etcd_says_its_versions(said: bytes, version: str) -> None:
+async def test_an_etcd_reports_its_versions(said: bytes, version: str) -> None:
     async with of_etcd(b'{"etcdserver":"3.6.1","etcdcluster":"%b"}' % said) as url:
         info = await fetch_cluster([url], None, 20)
     assert (info.etcd_version, info.version) == ("3.6.1", version)
@@ -95,7 +95,7 @@ async def test_an_etcd_says_its_versions(said: bytes, version: str) -> None:
         (b'{"etcdserver":"3.5.0","etcdcluster":"3.5.0"}', b"[{}]"),
     ],
 )
-async def test_what_is_no_member_is_named(answers: tuple[bytes, ...]) -> None:
+async def test_an_invalid_member_response_is_named(answers: tuple[bytes, ...]) -> None:
     async with of_etcd(*answers) as url:
         with pytest.raises(
             PeerUnreachable, match=f"{url}: the response is not from an etcd member"

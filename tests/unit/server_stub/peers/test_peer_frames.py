@@ -45,7 +45,7 @@ def test_messages_are_read_wherever_the_bytes_are_split(kind, sent, cuts):
     assert [each for piece in pieces for each in reader.read(piece)] == list(filter(None, sent))
 
 
-def test_an_append_that_continues_is_short():
+def test_a_continuing_append_uses_the_short_encoding():
     writer = format_of(AppendFormat)
     sent = [append(4, 2), append(6, 1), append(7, 0), append(7, 7), append(14, 1, 2), append(9, 1)]
     frames = [b"".join(writer.write(each)) for each in sent]
@@ -55,7 +55,7 @@ def test_an_append_that_continues_is_short():
     assert frames[2] == b"\1" + NUMBER.pack(0) + NUMBER.pack(7)
 
 
-def test_the_sign_of_life_of_etcd_3_5_is_no_message():
+def test_the_link_heartbeat_of_etcd_3_5_is_not_a_message():
     zeros = bytes.fromhex("0808100018002000280030004000" + "4a0a12080a02280010001800" + "50005800")
     assert format_of(MessageFormat).read(NUMBER.pack(len(zeros)) + zeros) == []
 
@@ -82,14 +82,14 @@ def framed(message):
         (AppendFormat, b"\3", "unknown type 3"),
     ],
 )
-def test_wrong_frames_are_refused(kind, data, text):
+def test_wrong_frames_are_rejected(kind, data, text):
     with pytest.raises(BadMessage, match=text):
         format_of(kind).read(data)
 
 
 @pytest.mark.parametrize("kind", FORMATS.values())
 @given(pieces=st.lists(st.binary(max_size=12) | st.integers(0, 9).map(NUMBER.pack), max_size=30))
-def test_random_bytes_are_refused_or_kept_within_the_limit(kind, pieces):
+def test_random_bytes_are_rejected_or_kept_within_the_limit(kind, pieces):
     reader = format_of(kind, 40)
     with suppress(BadMessage):
         for piece in pieces:

@@ -167,7 +167,7 @@ def test_files_that_cannot_be_used_are_named(files: Path, member: Signed, foreig
             tls_of(shown, replace(foreign, certificate_file=missing))
 
 
-def test_the_oldest_and_the_newest_version(member: Signed) -> None:
+def test_minimum_and_maximum_tls_versions_apply(member: Signed) -> None:
     tls = tls_of(member, None, min_version="TLS1.3", max_version="TLS1.3")
     assert tls.server is not None
     assert tls.client is not None

@@ -87,20 +87,20 @@ def test_changed_entries_are_encoded_again() -> None:
 
 
 @pytest.mark.parametrize("data", [b"\xff", b"\x0a\x05ab", b"\x3a\xff\xff\xff\xff\x0f"])
-def test_invalid_bytes_are_refused(data: bytes) -> None:
+def test_invalid_bytes_are_rejected(data: bytes) -> None:
     with pytest.raises(BadMessage, match="not a raft message"):
         decode(data)
 
 
 @given(st.binary(max_size=60))
-def test_random_bytes_are_a_message_or_refused(data: bytes) -> None:
+def test_random_bytes_are_a_message_or_rejected(data: bytes) -> None:
     with suppress(BadMessage):
         decode(data)
 
 
 @pytest.mark.parametrize("kind", OF_READS)
 @pytest.mark.parametrize("context", [b"", b"12345678"])
-def test_the_context_of_a_read_travels_as_an_entry(kind: int, context: bytes) -> None:
+def test_a_reads_context_is_sent_as_an_entry(kind: int, context: bytes) -> None:
     message = Message(kind, 2, 1, context=context)
     data = b"".join(Encoder().encode(message))
     assert list(raftpb.Message.FromString(data).entries) == [raftpb.Entry(Data=context)]

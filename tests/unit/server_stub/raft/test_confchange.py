@@ -202,7 +202,7 @@ def test_leaving_a_joint_configuration_applies_the_requested_change(steps: list[
         (raftpb.ConfState(voters=[0, 1]), "0 is not a valid id"),
     ],
 )
-def test_an_invalid_stored_configuration_is_refused(
+def test_an_invalid_stored_configuration_is_rejected(
     state: raftpb.ConfState, violation: str
 ) -> None:
     with pytest.raises(ChangeRefused, match=f"^{re.escape(violation)}$"):
@@ -213,7 +213,7 @@ def test_an_empty_configuration_is_valid() -> None:
     assert Configuration.from_conf_state(raftpb.ConfState()) == Configuration()
 
 
-def test_a_change_of_an_unknown_kind_is_refused() -> None:
+def test_a_change_of_an_unknown_kind_is_rejected() -> None:
     one = simple(Configuration(), [Change(raftpb.ConfChangeAddNode, 1)])
     with pytest.raises(ChangeRefused, match="unexpected conf type 17"):
         simple(one, [Change(17, 2)])

@@ -88,7 +88,9 @@ def test_only_applied_entries_are_compacted() -> None:
 
 
 @given(TERMS, TERMS, st.integers(0, 12))
-def test_appending_is_paper_5_3(mine: list[int], theirs: list[int], previous: int) -> None:
+def test_appending_follows_section_5_3_of_the_raft_paper(
+    mine: list[int], theirs: list[int], previous: int
+) -> None:
     """Without a match nothing changes; a conflict replaces the rest; else nothing is removed."""
     previous = min(previous, len(theirs))
     log = log_of(mine)
@@ -206,7 +208,7 @@ def test_no_save_counts_until_the_snapshot_is_installed() -> None:
     assert log.saved == 0
 
 
-def test_a_restart_commits_applied_entries_and_refuses_a_gap() -> None:
+def test_a_restart_commits_applied_entries_and_rejects_a_gap() -> None:
     log = log_of([1, 1, 1])
     log.applied = 2
     log.resume(1)

@@ -160,7 +160,7 @@ def test_only_a_current_rejection_moves_next_back(
     assert one.next == after
 
 
-def test_while_a_snapshot_is_under_way_no_rejection_counts() -> None:
+def test_rejections_are_ignored_while_a_snapshot_is_in_flight() -> None:
     one = progress()
     one.become_snapshot(5)
     assert not one.rejected(5, 0)
@@ -171,7 +171,7 @@ def test_while_a_snapshot_is_under_way_no_rejection_counts() -> None:
     ("sent_commit", "next_index", "commit", "expected"),
     [(0, 3, 1, True), (1, 3, 1, False), (1, 3, 2, True), (2, 3, 9, False), (0, 1, 5, False)],
 )
-def test_a_commit_index_is_news_only_up_to_the_entries_that_were_sent(
+def test_a_commit_index_is_sent_only_up_to_the_sent_entries(
     sent_commit: int, next_index: int, commit: int, expected: bool
 ) -> None:
     one = progress(0, next_index)
@@ -182,7 +182,7 @@ def test_a_commit_index_is_news_only_up_to_the_entries_that_were_sent(
 @pytest.mark.parametrize(
     ("match", "next_index", "what"), [(3, 3, "match 3 and next 3"), (7, 8, "exceeds last index 5")]
 )
-def test_the_check_finds_what_cannot_be(match: int, next_index: int, what: str) -> None:
+def test_the_check_finds_impossible_states(match: int, next_index: int, what: str) -> None:
     with pytest.raises(AssertionError, match=what):
         progress(match, next_index).check(5)
 

@@ -79,7 +79,7 @@ def largest_index_held_by_more_than_half(voters: frozenset[int], indexes: dict[i
 
 
 @given(VOTERS, INDEXES)
-def test_two_ways_to_the_committed_index_agree(
+def test_both_commit_index_computations_agree(
     voters: frozenset[int], indexes: dict[int, int]
 ) -> None:
     expected = largest_index_held_by_more_than_half(voters, indexes)

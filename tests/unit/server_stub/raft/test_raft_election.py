@@ -110,7 +110,7 @@ def test_pre_vote_changes_neither_term_nor_vote_and_needs_no_save() -> None:
     assert raft.ready() is None
 
 
-def test_an_answer_to_an_older_pre_vote_does_not_count() -> None:
+def test_a_response_to_an_older_pre_vote_does_not_count() -> None:
     raft = core(term=3)
     raft.campaign()
     raft.step(Message(raftpb.MsgPreVoteResp, 1, 2, 3))  # a response to the pre-vote for term 3
@@ -130,7 +130,7 @@ def test_a_vote_counts_once_per_voter() -> None:
     assert raft.role is Role.LEADER
 
 
-def test_only_the_first_answer_of_a_voter_counts() -> None:
+def test_only_the_first_response_of_a_voter_counts() -> None:
     raft = core(pre_vote=False)
     raft.campaign()
     run(raft)
@@ -282,7 +282,7 @@ def test_the_lease_on_a_vote_ends_with_the_election_timeout() -> None:
     assert granted(raft, vote_request(2, sender=3))
 
 
-def test_a_pre_vote_of_a_lower_term_is_answered_with_a_refusal() -> None:
+def test_a_pre_vote_of_a_lower_term_gets_a_rejection() -> None:
     raft = core(term=5)
     raft.step(Message(raftpb.MsgPreVote, 1, 2, 3))
     (answer,) = run(raft)

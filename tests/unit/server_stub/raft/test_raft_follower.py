@@ -91,7 +91,7 @@ def test_the_commit_index_stops_at_the_last_matching_entry() -> None:
     assert follower.commit_index == 2
 
 
-def test_an_append_before_the_commit_index_is_answered_with_it() -> None:
+def test_an_append_before_the_commit_index_gets_that_index_in_response() -> None:
     follower = core(terms=[1, 1, 1], committed=3)
     append(follower, 1, 1, [1])
     assert [(m.index, m.reject) for m in run(follower)] == [(3, False)]
@@ -133,6 +133,6 @@ def test_a_committed_entry_is_never_replaced() -> None:
         follower.log.append((1, 1), entries_of([4], 1))
 
 
-def test_a_log_shorter_than_its_commit_index_is_refused() -> None:
+def test_a_log_shorter_than_its_commit_index_is_rejected() -> None:
     with pytest.raises(LogLost, match="up to 3 were committed, but the log ends at 2"):
         core(terms=[1, 1], committed=3)

@@ -72,7 +72,7 @@ def test_a_new_leader_accepts_no_change_before_it_has_applied_its_log() -> None:
     raft.propose_change(remove(2))
 
 
-def test_a_refused_forwarded_change_is_dropped() -> None:
+def test_a_rejected_forwarded_change_is_dropped() -> None:
     group = Group.of()
     group.elect(1)
     group[1].propose_change(add_learner(4))
@@ -142,7 +142,7 @@ def test_a_rejected_change_has_no_effect_and_allows_the_next_one() -> None:
     raft.propose_change(add_learner(2))
 
 
-def test_an_impossible_change_is_refused_and_changes_nothing() -> None:
+def test_an_impossible_change_is_rejected_and_changes_nothing() -> None:
     raft = core(voters=[1])
     with pytest.raises(ChangeRefused, match="removed all voters"):
         raft.apply_change(remove(1))
@@ -174,7 +174,7 @@ def test_after_a_restart_a_second_change_commits_the_first() -> None:
 # The effect of a change.
 
 
-def test_a_new_member_counts_as_active_until_it_can_answer() -> None:
+def test_a_new_member_counts_as_active_until_it_can_respond() -> None:
     """Otherwise the next quorum check could depose the leader."""
     raft = elected(core(voters=[1]))
     for _ in range(5):

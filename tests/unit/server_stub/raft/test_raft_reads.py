@@ -124,7 +124,7 @@ def test_a_repeated_request_is_not_confused_with_the_earlier_one() -> None:
     assert raft.reads() == [ReadState(2, b"same")]
 
 
-def test_a_new_leader_answers_only_after_a_commit_in_its_term() -> None:
+def test_a_new_leader_serves_reads_only_after_a_commit_in_its_term() -> None:
     """Only then does it know the commit index (etcd#7331). Earlier requests wait."""
     raft = elected(core(terms=[1, 1], committed=1))
     raft.read_index(b"q")
@@ -139,7 +139,7 @@ def test_a_new_leader_answers_only_after_a_commit_in_its_term() -> None:
     assert (response.to, response.index, response.context) == (2, 3, b"r")
 
 
-def test_a_sole_voter_answers_at_once_after_its_first_commit() -> None:
+def test_a_sole_voter_serves_reads_immediately_after_its_first_commit() -> None:
     raft = core(voters=[1], learners=[2], terms=[1, 1], committed=1)
     raft.campaign()
     save(raft)
@@ -163,7 +163,7 @@ def test_learners_confirm_no_read() -> None:
     assert raft.reads() == []
 
 
-def test_a_former_leader_answers_no_earlier_request() -> None:
+def test_a_former_leader_serves_no_earlier_request() -> None:
     raft = leader()
     raft.read_index(b"q")
     context = round_of(raft)
@@ -191,7 +191,7 @@ def test_without_a_leader_requests_are_dropped() -> None:
     assert (raft.messages(), raft.reads()) == ([], [])
 
 
-def test_an_isolated_leader_answers_no_request() -> None:
+def test_an_isolated_leader_serves_no_request() -> None:
     group = Group.of()
     group.elect(1)
     group.isolate(1)
@@ -205,7 +205,7 @@ def test_an_isolated_leader_answers_no_request() -> None:
     assert group[1].reads() == []
 
 
-def test_lease_reads_are_answered_at_once_except_during_a_transfer() -> None:
+def test_lease_reads_are_served_immediately_except_during_a_transfer() -> None:
     raft = leader(lease_reads=True)
     raft.read_index(b"q")
     assert raft.reads() == [ReadState(1, b"q")]

@@ -103,7 +103,7 @@ def test_responses_without_a_save_are_sent_at_once() -> None:
     assert [m.index for m in follower.messages()] == [2]
 
 
-def test_heartbeats_are_answered_during_a_save() -> None:
+def test_heartbeats_are_acknowledged_during_a_save() -> None:
     follower = core()
     append(follower, 0, 0, [5])
     follower.ready()

@@ -92,7 +92,7 @@ def test_a_transfer_to_an_invalid_target_has_no_effect(target: int) -> None:
     group.propose(1, b"a")
 
 
-def test_a_transfer_refuses_proposals_for_at_most_an_election_timeout() -> None:
+def test_a_transfer_rejects_proposals_for_at_most_an_election_timeout() -> None:
     group = Group.of()
     group.elect(1)
     group.isolate(3)

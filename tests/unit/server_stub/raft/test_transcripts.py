@@ -84,7 +84,7 @@ def test_a_failed_line_is_reported_with_its_position(line: str, complaint: str) 
     assert str(failed.value).startswith(f"elected.txt:6: {line}: ")
 
 
-def test_mail_is_compared_in_its_order_and_in_detail() -> None:
+def test_messages_are_compared_in_order_and_in_detail() -> None:
     sent = ELECTED + "propose 1 a\nheartbeat 1\n"
     run(sent + "1>2: app(1+1) heartbeat(1)")
     for wrong in ("heartbeat app", "app", "app(1+1) heartbeat(0)", "app! heartbeat", "-"):

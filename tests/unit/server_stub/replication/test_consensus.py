@@ -249,7 +249,7 @@ async def test_a_vote_waits_for_the_disk(driven: Driven) -> None:
     assert (contents.hard_state.term, contents.hard_state.vote) == (5, SECOND)
 
 
-async def test_what_comes_during_a_save_is_one_batch(driven: Driven) -> None:
+async def test_entries_that_arrive_during_a_save_form_one_batch(driven: Driven) -> None:
     await driven.lead()
     driven.disk.saves.clear()
     driven.disk.is_free.clear()
@@ -294,7 +294,7 @@ async def test_proposals_are_sent_when_gathering_ends_during_a_turn(driven):
     assert driven.held == []
 
 
-async def test_a_stalled_disk_does_not_hold_up_others(driven: Driven) -> None:
+async def test_a_stalled_disk_does_not_block_others(driven: Driven) -> None:
     await driven.lead()
     driven.disk.is_free.clear()
     driven.held.append(PUT)
@@ -306,7 +306,7 @@ async def test_a_stalled_disk_does_not_hold_up_others(driven: Driven) -> None:
     await driven.sending(raftpb.MsgApp)
 
 
-async def test_a_change_of_leader_is_reported_before_its_answers(driven: Driven) -> None:
+async def test_a_leader_change_is_reported_before_its_responses(driven: Driven) -> None:
     driven.hear(raftpb.MsgHeartbeat, term=2)
     driven.hear(raftpb.MsgReadIndexResp, index=3, context=b"question")
     await eventually_async(lambda: bool(driven.answers))
@@ -314,7 +314,7 @@ async def test_a_change_of_leader_is_reported_before_its_answers(driven: Driven)
 
 
 @pytest.mark.parametrize("kind", [raftpb.MsgApp, raftpb.MsgVote])
-async def test_nothing_is_promised_once_the_disk_has_failed(
+async def test_nothing_is_acknowledged_once_the_disk_has_failed(
     driven: Driven, kind: raftpb.MessageType
 ) -> None:
     driven.disk.error = OSError("no disk")
@@ -375,7 +375,7 @@ def test_missed_ticks_are_skipped(tmp_path: Path) -> None:
     loop.run_until_complete(driven.stop())
 
 
-async def test_it_stops_after_the_save_under_way(driven: Driven) -> None:
+async def test_stopping_waits_for_the_save_in_progress(driven: Driven) -> None:
     driven.disk.is_free.clear()
     driven.hear(raftpb.MsgVote, term=5, index=9, log_term=4)
     await asyncio.sleep(0)

@@ -89,7 +89,7 @@ def put(key: bytes) -> dict[str, Any]:
     return {"put": {"key": key, "value": b"v"}}
 
 
-def test_it_begins_with_the_founders_and_an_entry_of_its_own() -> None:
+def test_the_log_begins_with_the_initial_members_and_one_new_entry() -> None:
     alone = Alone()
     assert alone.applier.membership.cluster.members == (OWN,)
     assert alone.applier.conf_state == raftpb.ConfState(voters=[1])
@@ -108,7 +108,7 @@ def test_entries_are_applied_in_order_and_a_few_at_a_time() -> None:
     assert alone.run() == []
 
 
-def test_a_refusal_is_the_result_of_an_entry() -> None:
+def test_a_rejection_is_the_result_of_an_entry() -> None:
     alone = Alone()
     applied = alone(lease_revoke={"ID": 9})
     assert applied.response is None
@@ -141,7 +141,7 @@ def test_a_change_applies_to_raft_and_to_the_state() -> None:
     assert alone.raft.config_state() == alone.applier.conf_state == wanted
 
 
-def test_a_change_that_is_refused_changes_neither() -> None:
+def test_a_change_that_is_rejected_changes_neither() -> None:
     alone = Alone()
     stranger = ClusterMember(3, ("http://three:2380",))
     applied = alone.change(raftpb.ConfChangeRemoveNode, stranger)
@@ -155,7 +155,7 @@ def test_a_change_that_is_refused_changes_neither() -> None:
     )
 
 
-def test_a_log_in_which_the_last_voter_goes_is_applied_to_its_end() -> None:
+def test_a_log_that_removes_the_last_voter_is_applied_to_its_end() -> None:
     alone = Alone()
     applied = alone.change(raftpb.ConfChangeRemoveNode, OWN)
     assert applied.refused is not None
@@ -165,7 +165,7 @@ def test_a_log_in_which_the_last_voter_goes_is_applied_to_its_end() -> None:
     assert alone(**put(b"k")).refused is None
 
 
-def test_a_restart_goes_on_where_the_backend_is() -> None:
+def test_a_restart_resumes_at_the_backends_index() -> None:
     alone = Alone()
     alone.change(raftpb.ConfChangeAddLearnerNode, OTHER)
     alone(**put(b"k"))
@@ -177,7 +177,7 @@ def test_a_restart_goes_on_where_the_backend_is() -> None:
     assert again.store.revision == 3
 
 
-def test_snapshots_are_due_every_so_many_entries() -> None:
+def test_snapshots_are_due_after_a_number_of_entries() -> None:
     alone = Alone(snapshot_every=10, catch_up_entries=4)
     taken = []
     for number in range(30):
@@ -192,7 +192,7 @@ def test_snapshots_are_due_every_so_many_entries() -> None:
     assert taken == [(11, 8), (22, 19)]
 
 
-def test_few_entries_that_are_large_make_a_snapshot_due_too(
+def test_a_few_large_entries_also_trigger_a_snapshot(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Otherwise a start would read gigabytes of the log, and its files would stay."""
@@ -208,7 +208,7 @@ def test_few_entries_that_are_large_make_a_snapshot_due_too(
     assert taken == [(12, 10), (22, 20)]
 
 
-def test_the_log_stays_while_the_state_is_on_its_way() -> None:
+def test_the_log_is_kept_during_a_snapshot_transfer() -> None:
     alone = Alone(snapshot_every=10, catch_up_entries=4)
     alone.replica.begin_transfer()
     alone.replica.begin_transfer()
@@ -232,7 +232,7 @@ def test_a_short_log_is_never_compacted() -> None:
     assert alone.raft.log.first_index == 1
 
 
-def test_another_state_replaces_this_one() -> None:
+def test_a_received_snapshot_replaces_the_state() -> None:
     """As the driver does it: the backend is replaced, then everything else is read again."""
     source, target = Alone(), Alone()
     source.change(raftpb.ConfChangeAddLearnerNode, OTHER)

@@ -102,7 +102,7 @@ def offered(tmp_path: Path) -> Offered:
     return Offered(tmp_path)
 
 
-async def test_a_state_that_raft_takes_is_kept(offered: Offered) -> None:
+async def test_a_snapshot_that_raft_accepts_is_kept(offered: Offered) -> None:
     message = await offered.arrives(20)
     assert offered.core.stepped == [message]
     assert offered.files == [20]
@@ -120,9 +120,7 @@ async def test_only_the_snapshot_of_an_etcd_selects_etcds_rules(
 
 
 @pytest.mark.parametrize("commit_index", [10, 25], ids=["for its own reasons", "it has that much"])
-async def test_a_state_that_raft_does_not_take_is_deleted(
-    offered: Offered, commit_index: int
-) -> None:
+async def test_a_snapshot_that_raft_ignores_is_deleted(offered: Offered, commit_index: int) -> None:
     """And only that one: the state that is being installed may be older."""
     await offered.arrives(20)
     offered.core.takes = False
@@ -139,7 +137,7 @@ async def test_a_state_that_raft_does_not_take_is_deleted(
         ({"length": 9000}, "is outside the file"),
     ],
 )
-async def test_a_state_that_cannot_be_used_is_refused(offered: Offered, wrong, text) -> None:
+async def test_an_unusable_snapshot_is_rejected(offered: Offered, wrong, text) -> None:
     with pytest.raises(UnusableSnapshot, match=text):
         await offered.arrives(20, **wrong)
     assert offered.core.stepped == offered.files == []
@@ -208,7 +206,7 @@ async def left_behind(cluster: ServedCluster) -> tuple[ServedMember, ServedMembe
 
 @pytest.mark.parametrize("is_cut_short", [False, True], ids=["whole", "cut short"])
 @pytest.mark.etcd_simulation(*SHORT_LOG)
-async def test_a_state_that_comes_again_while_it_is_installed(
+async def test_a_snapshot_may_arrive_again_during_its_installation(
     cluster: ServedCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_cut_short: bool
 ) -> None:
     """As when the acknowledgement is lost: the leader sends it again."""

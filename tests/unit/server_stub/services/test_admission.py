@@ -76,7 +76,9 @@ def outcome(check: Callable[[], None]) -> Refusal | None:
         ("HHl", None, None),
     ],
 )
-def test_adding(members: str, voter: Refusal | None, learner: Refusal | None) -> None:
+def test_adding_a_member_is_checked(
+    members: str, voter: Refusal | None, learner: Refusal | None
+) -> None:
     seen = view(members)
     assert outcome(lambda: check_addition(seen, is_learner=False)) is voter
     assert outcome(lambda: check_addition(seen, is_learner=True)) is learner
@@ -107,7 +109,7 @@ def test_adding(members: str, voter: Refusal | None, learner: Refusal | None) ->
         ("HHH", 9, None),  # unknown: refused where it is applied
     ],
 )
-def test_removing(members: str, removed: int, expected: Refusal | None) -> None:
+def test_removing_a_member_is_checked(members: str, removed: int, expected: Refusal | None) -> None:
     assert outcome(lambda: check_removal(view(members), removed)) is expected
 
 
@@ -121,7 +123,7 @@ def test_removing(members: str, removed: int, expected: Refusal | None) -> None:
         ("HDDl", None),  # started once is enough: it is no check of health
     ],
 )
-def test_promoting(members: str, expected: Refusal | None) -> None:
+def test_promoting_a_learner_is_checked(members: str, expected: Refusal | None) -> None:
     assert outcome(lambda: check_promotion(view(members))) is expected
 
 

@@ -81,7 +81,7 @@ class Site:
 ON: dict[str, Any] = {"learner_auto_promote": True, "learner_promote_healthy_seconds": 1.0}
 
 
-def test_a_leader_sees_who_keeps_up() -> None:
+def test_a_leader_detects_a_learner_that_keeps_up() -> None:
     site = Site(**ON)
     steps = [site.promotion.poll() for _ in range(6)]
     assert [isinstance(step, Promotion) for step in steps] == [False] * 4 + [True] * 2
@@ -92,13 +92,13 @@ def test_a_leader_sees_who_keeps_up() -> None:
 @pytest.mark.parametrize(
     "known", [Known(999), Known(1500, is_heard=False)], ids=["far behind", "not heard of"]
 )
-def test_a_leader_sees_who_does_not(known: Known) -> None:
+def test_a_leader_detects_a_lagging_learner(known: Known) -> None:
     site = Site(**ON)
     site.core.progress = {**site.core.progress, 3: known}
     assert not any(site.promotion.poll() for _ in range(40))
 
 
-def test_only_the_leader_looks() -> None:
+def test_only_the_leader_monitors_learners() -> None:
     site = Site(**ON)
     site.core.leader = 2
     assert not any(site.promotion.poll() for _ in range(40))
@@ -109,7 +109,7 @@ async def test_without_the_flags_nothing_is_done() -> None:
         await Site().promotion.run()
 
 
-async def test_a_refused_promotion_is_retried(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_rejected_promotion_is_retried(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(automatic_promotion, "POLL_SECONDS", 0.0)
     monkeypatch.setattr(automatic_promotion, "_RETRY_SECONDS", 0.0)
     site = Site(refusals=2, **ON)

@@ -28,7 +28,9 @@ from tests.support.server_stub.inprocess.served import Served
         ({1: "a", 2: "a", 3: "b, compacted later"}, set()),
     ],
 )
-def test_the_one_that_differs_from_most_is_wrong(hashes: dict[int, str], found: set[int]) -> None:
+def test_the_member_that_differs_from_the_majority_is_reported(
+    hashes: dict[int, str], found: set[int]
+) -> None:
     """Without a majority it may be any of those that do not agree with member 1, or that one."""
     answers = {
         member: KVHash(ord(text[0]), 9 if "later" in text else 1, 10, 10)
@@ -37,7 +39,7 @@ def test_the_one_that_differs_from_most_is_wrong(hashes: dict[int, str], found: 
     assert differing(1, answers) == found
 
 
-async def test_a_compaction_during_the_first_comparison_is_no_obstacle(
+async def test_a_compaction_during_the_first_comparison_is_tolerated(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A member that catches up applies one now and then."""
@@ -96,7 +98,7 @@ class Leader:
         ({}, [30, 20, 10] * 2, []),
     ],
 )
-async def test_compactions_are_compared_back_to_one_that_all_have(theirs, asked, accused) -> None:
+async def test_compactions_are_compared_back_to_a_common_one(theirs, asked, accused) -> None:
     leader = Leader(theirs)
     for _ in range(2):
         await leader.checks.check_compactions(0)

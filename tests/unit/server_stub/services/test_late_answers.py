@@ -113,7 +113,7 @@ PROMOTE = {"learner_auto_promote": True, "learner_promote_healthy_seconds": 10.0
 
 @pytest.mark.parametrize("look_phase", LOOK_PHASES)
 @pytest.mark.scaled
-def test_a_voter_whose_answers_are_late_is_not_dead(look_phase: int) -> None:
+def test_a_voter_with_late_responses_is_not_dead(look_phase: int) -> None:
     late = Late({1, 2, 3, 4}, set(), {4: 30}, STANDBY)
     assert not list(late.steps(3 * MINUTE_MS, look_phase))
     assert late.core.role is Role.LEADER
@@ -132,7 +132,7 @@ def test_a_silent_voter_counts_as_dead_in_time(look_phase: int) -> None:
 
 
 @pytest.mark.parametrize("look_phase", LOOK_PHASES)
-def test_a_learner_whose_answers_are_late_keeps_up(look_phase: int) -> None:
+def test_a_learner_with_late_responses_keeps_up(look_phase: int) -> None:
     late = Late({1, 2, 3}, {4}, {4: 30}, PROMOTE)
     at, step = next(late.steps(MINUTE_MS, look_phase))
     assert isinstance(step, Promotion)

@@ -81,7 +81,7 @@ def test_losing_leadership_demotes_the_lessor_at_once(successor: int) -> None:
     assert lessor.lease(1).expiry == 211.0
 
 
-def test_a_new_leader_goes_on_from_the_checkpoint() -> None:
+def test_a_new_leader_resumes_from_the_checkpoint() -> None:
     lessor = Lessor(2)
     lessor.recover([leasepb.Lease(ID=1, TTL=1000, RemainingTTL=400)])
     state = state_of(lessor)
@@ -110,7 +110,7 @@ def test_changes_of_leader_are_counted() -> None:
 # How long a proof holds
 
 
-def test_a_proof_holds_for_an_election_timeout_after_the_question() -> None:
+def test_a_confirmation_holds_for_an_election_timeout_after_its_request() -> None:
     proof = Proof(ELECTION_SECONDS, 0.0)
     assert proof.holds(1.0)
     assert not proof.holds(1.1)
@@ -119,14 +119,14 @@ def test_a_proof_holds_for_an_election_timeout_after_the_question() -> None:
     assert not proof.holds(6.1)
 
 
-def test_an_answer_to_an_earlier_question_does_not_shorten_a_proof() -> None:
+def test_a_response_to_an_earlier_request_does_not_shorten_a_confirmation() -> None:
     proof = Proof(ELECTION_SECONDS, 0.0)
     proof.given(asked_at=5.0)
     proof.given(asked_at=4.0)
     assert proof.holds(6.0)
 
 
-def test_a_proof_counts_from_the_question() -> None:
+def test_a_confirmation_counts_from_its_request() -> None:
     proof = Proof(ELECTION_SECONDS, 0.0)
     proof.given(asked_at=0.1)  # the answer had been waiting while the member was stopped
     assert not proof.holds(5.0)
@@ -252,13 +252,13 @@ async def test_the_same_leader_in_a_later_term_is_a_change(bench: Bench) -> None
     assert bench.state.is_primary
 
 
-async def test_a_leader_needs_no_proof_within_an_election_timeout(bench: Bench) -> None:
+async def test_a_leader_needs_no_confirmation_within_an_election_timeout(bench: Bench) -> None:
     bench.take_office()
     await bench.leadership.prove()
     assert bench.consensus.confirmations == 0
 
 
-async def test_one_proof_is_enough_for_an_election_timeout(bench: Bench) -> None:
+async def test_one_confirmation_is_enough_for_an_election_timeout(bench: Bench) -> None:
     bench.take_office()
     for asked_at, confirmations in [(5.0, 1), (5.5, 1), (6.0, 1), (6.5, 2), (7.5, 2), (7.6, 3)]:
         bench.now = asked_at
@@ -268,7 +268,7 @@ async def test_one_proof_is_enough_for_an_election_timeout(bench: Bench) -> None
     assert bench.leadership.late_heartbeats == 5
 
 
-async def test_only_a_primary_leader_has_a_proof(bench: Bench) -> None:
+async def test_only_a_primary_leader_has_a_confirmation(bench: Bench) -> None:
     bench.led_by(OWN)
     assert await refusal_of(bench.leadership.prove()) is LEADER_CHANGED
     bench.led_by(OTHER)
@@ -276,7 +276,7 @@ async def test_only_a_primary_leader_has_a_proof(bench: Bench) -> None:
     assert bench.consensus.confirmations == 0
 
 
-async def test_a_leader_that_was_stopped_proves_itself_once(bench: Bench) -> None:
+async def test_a_resumed_leader_confirms_its_leadership_once(bench: Bench) -> None:
     bench.take_office()
     bench.now = 5.0
     await bench.leadership.prove()
@@ -286,7 +286,7 @@ async def test_a_leader_that_was_stopped_proves_itself_once(bench: Bench) -> Non
     assert bench.consensus.confirmations == 1
 
 
-async def test_a_question_before_a_pause_proves_nothing(bench: Bench) -> None:
+async def test_a_request_from_before_a_pause_confirms_nothing(bench: Bench) -> None:
     bench.take_office()
     bench.now = 5.0
 
@@ -301,7 +301,7 @@ async def test_a_question_before_a_pause_proves_nothing(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize("refusal", [TIMEOUT, LEADER_CHANGED])
-async def test_a_proof_that_fails(bench: Bench, refusal: Refusal) -> None:
+async def test_a_failed_confirmation_raises(bench: Bench, refusal: Refusal) -> None:
     bench.take_office()
     bench.now = 5.0
     bench.consensus.refusal = refusal
@@ -309,7 +309,9 @@ async def test_a_proof_that_fails(bench: Bench, refusal: Refusal) -> None:
 
 
 @pytest.mark.parametrize("successors", [[OTHER], [0], [OTHER, OWN]])
-async def test_a_change_during_the_proof(bench: Bench, successors: list[int]) -> None:
+async def test_a_leader_change_during_a_confirmation_is_detected(
+    bench: Bench, successors: list[int]
+) -> None:
     bench.take_office()
     bench.now = 5.0
 
@@ -363,7 +365,7 @@ async def test_a_stream_with_a_leader_yields_all_replies(bench: Bench, source: S
     assert source.ended
 
 
-async def test_a_stream_that_waits_is_cut_off(bench: Bench, source: Source) -> None:
+async def test_a_waiting_stream_is_ended(bench: Bench, source: Source) -> None:
     stream = bench.cutoff.while_led(source.replies())
     reading = asyncio.create_task(anext(stream))
     await asyncio.sleep(0)
@@ -373,7 +375,7 @@ async def test_a_stream_that_waits_is_cut_off(bench: Bench, source: Source) -> N
     assert not reading.cancelled()
 
 
-async def test_a_stream_whose_reply_is_being_sent_is_cut_off_after_that(
+async def test_a_stream_is_ended_after_its_current_response_is_sent(
     bench: Bench, source: Source
 ) -> None:
     source.queue.put_nowait(1)
@@ -384,7 +386,7 @@ async def test_a_stream_whose_reply_is_being_sent_is_cut_off_after_that(
     assert source.ended
 
 
-async def test_a_cancelled_stream_is_not_refused(bench: Bench, source: Source) -> None:
+async def test_a_canceled_stream_is_not_rejected(bench: Bench, source: Source) -> None:
     stream = bench.cutoff.while_led(source.replies())
     reading = asyncio.create_task(anext(stream))
     await asyncio.sleep(0)

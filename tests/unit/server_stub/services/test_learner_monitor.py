@@ -124,7 +124,7 @@ def test_a_silent_learner_is_not_promoted() -> None:
     assert watched.run(1)
 
 
-def test_a_learner_that_was_never_heard_does_not_keep_up() -> None:
+def test_a_learner_that_never_responded_does_not_keep_up() -> None:
     """With a short log it lacks few entries, though it is not up at all."""
     watched = Watched(
         PromotionPolicy(auto_promote=True, max_lag=LAST_INDEX, healthy_seconds=1), voters=3
@@ -143,7 +143,7 @@ def test_the_learner_that_kept_up_longest_goes_first() -> None:
     assert ids(watched.run(20)) == [(Promotion, 5), (Promotion, 4)]
 
 
-def test_a_refusal_restarts_the_time() -> None:
+def test_a_rejection_restarts_the_time() -> None:
     watched = Watched(AUTO, voters=3)
     watched.run(9)
     watched.monitor.refused(4, watched.now)
@@ -260,7 +260,7 @@ def test_no_replacement_by_a_learner_that_is_not_ready() -> None:
     assert ids(watched.run(12)) == [(Promotion, 4), (Demotion, 2)]
 
 
-def test_what_a_leader_began_the_next_one_finishes() -> None:
+def test_the_next_leader_finishes_a_replacement_in_progress() -> None:
     """It finds four voters, one of them dead, and no learner."""
     watched = Watched(STANDBY, voters=4, learners=0)
     watched.dead.add(2)
@@ -303,7 +303,7 @@ def test_a_sole_voter_replaces_no_voter() -> None:
     learners=st.integers(0, 2),
     events=st.lists(st.tuples(st.integers(2, 7), st.integers(1, 45)), max_size=12),
 )
-def test_no_step_lets_fewer_voters_fail(
+def test_no_step_reduces_the_failure_tolerance(
     voters: int, learners: int, events: list[tuple[int, int]]
 ) -> None:
     """Members die and come back at random: no step lets fewer voters fail than before it did."""
@@ -319,7 +319,7 @@ def test_no_step_lets_fewer_voters_fail(
     assert watched.run(60) == [], "it settles"
 
 
-def test_nothing_to_do() -> None:
+def test_a_healthy_cluster_needs_no_step() -> None:
     assert PromotionPolicy(max_lag=1, healthy_seconds=1).is_idle
     assert not AUTO.is_idle
     assert not STANDBY.is_idle

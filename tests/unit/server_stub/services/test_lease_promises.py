@@ -213,7 +213,7 @@ async def make() -> AsyncIterator[Make]:
 @pytest.mark.parametrize("seed", range(0, 8, scaled(4, 1)))
 @pytest.mark.parametrize("tick_seconds", [0.1, 0.19, 0.29, 0.5])
 @pytest.mark.scaled
-async def test_ticks_of_a_leader_that_are_always_late(
+async def test_leases_stay_valid_when_the_leaders_ticks_are_always_late(
     make: Make, tick_seconds: float, seed: int
 ) -> None:
     """It believes for too long that it leads, after it has lost its followers."""
@@ -225,7 +225,7 @@ async def test_ticks_of_a_leader_that_are_always_late(
     assert await harness.lease_ends() >= harness.promised > start
 
 
-async def test_a_successor_that_was_asked_to_lead(make: Make) -> None:
+async def test_leases_stay_valid_across_a_leader_transfer(make: Make) -> None:
     """It is elected at once, just after its predecessor has proved that it leads."""
     harness = await make(0)
     await harness.pass_time_until(3.0)
@@ -246,7 +246,7 @@ async def test_a_successor_that_was_asked_to_lead(make: Make) -> None:
 
 
 @pytest.mark.parametrize("seed", range(8))
-async def test_answers_that_are_long_on_their_way(make: Make, seed: int) -> None:
+async def test_leases_stay_valid_with_delayed_responses(make: Make, seed: int) -> None:
     """They are of followers that it had earlier."""
     harness = await make(seed)
     harness.answers_take_seconds = 0.8
@@ -256,7 +256,7 @@ async def test_answers_that_are_long_on_their_way(make: Make, seed: int) -> None
     assert await harness.lease_ends() >= harness.promised > start
 
 
-async def test_a_leader_that_was_stopped(make: Make) -> None:
+async def test_leases_stay_valid_across_a_paused_leader(make: Make) -> None:
     harness = await make(0)
     await harness.pass_time_until(3.0)
     harness.is_cut_off = True
@@ -287,7 +287,7 @@ async def test_a_leader_that_applies_late_renews_in_time(make: Make, lag_seconds
 
 
 @pytest.mark.parametrize("tick_seconds", [0.1, 0.29, 0.5])
-async def test_a_busy_leader_asks_once_in_each_election_timeout(
+async def test_a_busy_leader_confirms_once_per_election_timeout(
     make: Make, tick_seconds: float
 ) -> None:
     harness = await make(0)

@@ -230,7 +230,7 @@ async def test_a_follower_waits_for_a_leader(cluster: Cluster) -> None:
     assert cluster[2].asked == [3]
 
 
-async def test_a_member_that_becomes_leader_answers_itself(cluster: Cluster) -> None:
+async def test_a_member_that_becomes_leader_serves_the_request_itself(cluster: Cluster) -> None:
     cluster.led_by(2, applied=False)
     renewing = asyncio.create_task(cluster[2].renewal.renew(7))
     looking = asyncio.create_task(cluster[2].renewal.time_to_live(look_at(7)))
@@ -263,7 +263,7 @@ async def test_asking_the_leader_times_out(
     assert await refusal_of(cluster[2].renewal.time_to_live(look_at(7))) is NO_LEADER
 
 
-async def test_a_leader_that_was_stopped_renews_nothing_before_it_proves_itself(
+async def test_a_resumed_leader_renews_nothing_before_it_is_confirmed(
     cluster: Cluster,
 ) -> None:
     cluster.now += 30
@@ -294,7 +294,7 @@ async def test_a_lease_that_is_not_applied_yet_is_waited_for(
     assert await refusal_of(looking) is TIMEOUT_APPLIED_INDEX
 
 
-async def test_losing_leadership_while_waiting_is_refused(cluster: Cluster) -> None:
+async def test_losing_leadership_while_waiting_is_rejected(cluster: Cluster) -> None:
     leader = cluster[1]
     leader.commit_index = 5
     looking = asyncio.create_task(leader.renewal.time_to_live(look_at(7)))
@@ -314,7 +314,7 @@ async def test_renewing_an_expired_lease_waits_until_it_is_revoked(cluster: Clus
     assert await refusal_of(renewing) is LEASE_NOT_FOUND
 
 
-async def test_an_expired_lease_of_a_deposed_leader_lives_on(cluster: Cluster) -> None:
+async def test_an_expired_lease_of_a_deposed_leader_survives(cluster: Cluster) -> None:
     cluster.pass_time(61)
     renewing = asyncio.create_task(cluster[2].renewal.renew(7))
     await turns()
@@ -395,7 +395,9 @@ def scans(monkeypatch: pytest.MonkeyPatch) -> Callable[[], Any]:
     return turns
 
 
-async def test_a_leader_without_due_leases_asks_no_question(cluster: Cluster, scans: Any) -> None:
+async def test_a_leader_without_due_leases_requests_no_confirmation(
+    cluster: Cluster, scans: Any
+) -> None:
     cluster.now += 59
     running = asyncio.create_task(cluster[1].expiry.run())
     await turns(50)
@@ -403,7 +405,7 @@ async def test_a_leader_without_due_leases_asks_no_question(cluster: Cluster, sc
     assert cluster[1].confirmations == 0
 
 
-async def test_a_leader_that_was_stopped_revokes_nothing_before_it_proves_itself(
+async def test_a_resumed_leader_revokes_nothing_before_it_is_confirmed(
     cluster: Cluster, scans: Any
 ) -> None:
     leader = cluster[1]
@@ -485,7 +487,7 @@ async def test_a_lease_that_ends_while_its_checkpoint_is_cleared_is_not_renewed(
     assert await refusal_of(renewing) is LEASE_NOT_FOUND
 
 
-async def test_a_checkpoint_that_is_under_way_is_cleared_as_well(cluster: Cluster) -> None:
+async def test_a_checkpoint_in_flight_is_cleared_as_well(cluster: Cluster) -> None:
     cluster.grant(9, 1000)
     leader = cluster[1]
     cluster.pass_time(301)
@@ -510,7 +512,7 @@ async def test_a_checkpoint_that_failed_is_due_again(cluster: Cluster) -> None:
     assert leader.lessor.due_checkpoints(cluster.now) == [(9, 692)]
 
 
-async def test_of_several_leases_those_are_renewed_that_need_no_wait(cluster: Cluster) -> None:
+async def test_leases_that_need_no_wait_are_renewed_first(cluster: Cluster) -> None:
     cluster.grant(8, 5)
     cluster.pass_time(40)
     assert await cluster[1].renewal.renew_at_once([7, 8, 9]) == [60, 0, 0]

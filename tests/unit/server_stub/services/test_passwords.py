@@ -23,7 +23,7 @@ def passwords() -> Iterator[Passwords]:
     passwords.close()
 
 
-async def test_a_password_matches_its_hash_alone(passwords: Passwords) -> None:
+async def test_a_password_matches_only_its_hash(passwords: Passwords) -> None:
     known = await passwords.hashed("open sesame")
     assert await passwords.matches("open sesame", known)
     assert not await passwords.matches("open sesame!", known)
@@ -51,7 +51,7 @@ async def test_a_guess_costs_the_same_for_a_user_who_does_not_exist(
     assert compared[0] != compared[1]
 
 
-async def test_long_passwords_are_refused(passwords: Passwords) -> None:
+async def test_long_passwords_are_rejected(passwords: Passwords) -> None:
     """bcrypt would ignore their ends."""
     with pytest.raises(Refused) as refused:
         await passwords.hashed("é" * 37)
@@ -60,7 +60,7 @@ async def test_long_passwords_are_refused(passwords: Passwords) -> None:
     assert await passwords.matches("é" * 36, known)
 
 
-async def test_a_storm_of_logins_is_refused_from_some_number_on(
+async def test_logins_beyond_a_limit_are_rejected(
     passwords: Passwords, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     go_on = threading.Event()

@@ -106,7 +106,7 @@ def refusal(waiting: asyncio.Future[Any]) -> Refusal:
     return error.refusal
 
 
-async def test_proposals_are_answered_when_they_are_applied(desk: Desk) -> None:
+async def test_proposals_complete_when_they_are_applied(desk: Desk) -> None:
     first, second = desk.put(b"1"), desk.put(b"2")
     desk.turn()
     assert len(set(desk.core.taken)) == 2
@@ -180,7 +180,7 @@ async def test_the_reason_of_a_timeout(
     assert refusal(waiting) is refusal(change) is told
 
 
-async def test_requests_are_refused_while_too_much_is_unapplied(desk: Desk) -> None:
+async def test_requests_are_rejected_while_too_much_is_unapplied(desk: Desk) -> None:
     for_leases = [
         InternalRaftRequest(lease_revoke={"ID": 1}),
         InternalRaftRequest(lease_checkpoint={"checkpoints": [{"ID": 1}]}),
@@ -207,7 +207,7 @@ async def test_a_request_that_is_too_large(desk: Desk) -> None:
     assert desk.proposals.pending == 0
 
 
-async def test_changes_of_the_membership_are_answered_by_id(desk: Desk) -> None:
+async def test_membership_changes_complete_by_id(desk: Desk) -> None:
     added, removed = (
         desk.proposals.propose_change(raftpb.ConfChange(node_id=number)) for number in (1, 2)
     )
@@ -307,7 +307,7 @@ async def test_a_leaders_own_proposals_are_never_forwarded(desk: Desk) -> None:
     assert not waiting.done()
 
 
-async def test_giving_up_refuses_all_callers(desk: Desk) -> None:
+async def test_aborting_rejects_all_callers(desk: Desk) -> None:
     desk.core.takes = False
     waiting, change = desk.put(), desk.proposals.propose_change(raftpb.ConfChange())
     await desk.proposals.finish(0.0)
@@ -320,7 +320,7 @@ async def test_giving_up_refuses_all_callers(desk: Desk) -> None:
         assert caught.value.refusal is STOPPED
 
 
-async def test_cancelled_callers_do_not_affect_others(desk: Desk) -> None:
+async def test_canceled_callers_do_not_affect_others(desk: Desk) -> None:
     gone, other = desk.put(), desk.put()
     desk.turn()
     gone.cancel()

@@ -146,7 +146,7 @@ async def test_a_confirmation_does_not_wait_for_the_applier(bench: Bench) -> Non
     assert await outcome(read) is None
 
 
-async def test_reads_of_one_turn_share_a_question(bench: Bench) -> None:
+async def test_reads_of_one_loop_iteration_share_a_read_index_request(bench: Bench) -> None:
     reads = [bench.read() for _ in range(50)]
     context = await bench.asked()
     bench.applier.index = 3
@@ -165,7 +165,7 @@ async def test_a_read_waits_for_the_applier(bench: Bench) -> None:
     assert await outcome(read) is None
 
 
-async def test_readers_that_joined_meanwhile_get_a_question_at_once(bench: Bench) -> None:
+async def test_readers_that_joined_meanwhile_get_a_request_immediately(bench: Bench) -> None:
     first = bench.read()
     context = await bench.asked()
     second = bench.read()
@@ -178,7 +178,7 @@ async def test_readers_that_joined_meanwhile_get_a_question_at_once(bench: Bench
     assert await outcome(second) is None
 
 
-async def test_a_change_of_leader_refuses_readers(bench: Bench) -> None:
+async def test_a_change_of_leader_rejects_readers(bench: Bench) -> None:
     read = bench.read()
     await bench.asked()
     bench.reads.led_by(2)
@@ -208,7 +208,7 @@ def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("impatient")
-async def test_a_lost_question_is_asked_again(bench: Bench) -> None:
+async def test_a_lost_read_index_request_is_repeated(bench: Bench) -> None:
     read = bench.read()
     first = await bench.asked()
     bench.now = RETRY_SECONDS
@@ -228,7 +228,7 @@ async def test_a_read_times_out(bench: Bench) -> None:
     assert bench.reads.timed_out == 1
 
 
-async def test_a_stop_refuses_all_readers(bench: Bench) -> None:
+async def test_a_stop_rejects_all_readers(bench: Bench) -> None:
     read = bench.read()
     await bench.asked()
     bench.reads.stop()
@@ -236,7 +236,7 @@ async def test_a_stop_refuses_all_readers(bench: Bench) -> None:
     assert await outcome(bench.read()) is STOPPED
 
 
-async def test_a_cancelled_caller_does_not_affect_others(bench: Bench) -> None:
+async def test_a_canceled_caller_does_not_affect_others(bench: Bench) -> None:
     gone, read = bench.read(), bench.read()
     context = await bench.asked()
     gone.cancel()
@@ -246,7 +246,7 @@ async def test_a_cancelled_caller_does_not_affect_others(bench: Bench) -> None:
     assert gone.cancelled()
 
 
-async def test_the_first_entry_of_a_term_repeats_the_question(bench: Bench) -> None:
+async def test_the_first_entry_of_a_term_repeats_the_request(bench: Bench) -> None:
     bench.reads.term_began()
     assert bench.core.asked == []
     read = bench.read()

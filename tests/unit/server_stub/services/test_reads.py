@@ -31,7 +31,7 @@ def join(queue: ReadQueue[str], *tickets: str, now: float = 0.0) -> None:
         queue.join(ticket, now)
 
 
-def test_waiting_readers_share_a_question(queue: ReadQueue[str]) -> None:
+def test_waiting_readers_share_a_request(queue: ReadQueue[str]) -> None:
     join(queue, "a", "b", "c")
     queue.answered(asked(queue, 0.0), 5)
     assert queue.applied(4) == []
@@ -39,7 +39,7 @@ def test_waiting_readers_share_a_question(queue: ReadQueue[str]) -> None:
     assert not queue
 
 
-def test_a_reader_after_the_question_needs_another(queue: ReadQueue[str]) -> None:
+def test_a_reader_after_the_request_needs_another(queue: ReadQueue[str]) -> None:
     """The rule that makes stale answers impossible."""
     join(queue, "early")
     first = asked(queue, 0.0)
@@ -56,7 +56,7 @@ def test_a_reader_after_the_question_needs_another(queue: ReadQueue[str]) -> Non
 
 
 @pytest.mark.parametrize("answered", [0, 1, 2])
-def test_a_question_asked_again_has_a_new_id_and_any_may_be_answered(
+def test_a_repeated_request_has_a_new_id_and_either_may_succeed(
     queue: ReadQueue[str], answered: int
 ) -> None:
     join(queue, "a")
@@ -66,7 +66,7 @@ def test_a_question_asked_again_has_a_new_id_and_any_may_be_answered(
     assert queue.applied(5) == ["a"]
 
 
-def test_a_repeated_question_covers_later_readers_and_the_first_does_not(
+def test_a_repeated_request_covers_later_readers_and_the_first_does_not(
     queue: ReadQueue[str],
 ) -> None:
     join(queue, "a")
@@ -81,7 +81,7 @@ def test_a_repeated_question_covers_later_readers_and_the_first_does_not(
     assert queue.ask(0.6) is not None, "for c"
 
 
-def test_the_answer_to_a_later_question_settles_the_earlier_ones(queue: ReadQueue[str]) -> None:
+def test_the_response_to_a_later_request_settles_earlier_ones(queue: ReadQueue[str]) -> None:
     join(queue, "a")
     first = asked(queue, 0.0)
     join(queue, "b", now=0.3)
@@ -92,7 +92,7 @@ def test_the_answer_to_a_later_question_settles_the_earlier_ones(queue: ReadQueu
     assert queue.applied(99) == []
 
 
-def test_answers_with_unknown_ids_release_no_reader(queue: ReadQueue[str]) -> None:
+def test_responses_with_unknown_ids_release_no_reader(queue: ReadQueue[str]) -> None:
     join(queue, "a")
     asked(queue, 0.0)
     queue.answered(b"\0" * 8, 5)
@@ -114,7 +114,7 @@ def test_a_confirmation_needs_no_applied_entries(queue: ReadQueue[str]) -> None:
     assert queue.applied(5) == ["late"]
 
 
-def test_a_question_is_repeated_only_when_it_is_overdue(queue: ReadQueue[str]) -> None:
+def test_a_request_is_repeated_only_when_it_is_overdue(queue: ReadQueue[str]) -> None:
     join(queue, "a")
     asked(queue, 0.0)
     assert queue.ask(RETRY_SECONDS - 0.01) is None
@@ -124,7 +124,7 @@ def test_a_question_is_repeated_only_when_it_is_overdue(queue: ReadQueue[str]) -
     assert queue.ask(RETRY_SECONDS) is not None
 
 
-def test_the_first_entry_of_a_term_is_a_reason_to_ask_again(queue: ReadQueue[str]) -> None:
+def test_the_first_entry_of_a_term_repeats_the_request(queue: ReadQueue[str]) -> None:
     join(queue, "a")
     assert queue.ask_again(0.0) is None, "nothing was asked yet"
     first = asked(queue, 0.0)
@@ -132,7 +132,7 @@ def test_the_first_entry_of_a_term_is_a_reason_to_ask_again(queue: ReadQueue[str
     assert second not in (None, first)
 
 
-def test_a_new_leader_refuses_the_readers_of_the_old_one(
+def test_a_new_leader_rejects_the_readers_of_the_old_one(
     queue: ReadQueue[str],
 ) -> None:
     join(queue, "a", "b")
@@ -153,7 +153,7 @@ def test_a_new_leader_is_asked_at_once(queue: ReadQueue[str]) -> None:
     assert queue.ask(0.1) is not None
 
 
-def test_a_reader_after_all_others_timed_out_gets_a_question_at_once() -> None:
+def test_a_reader_after_all_others_timed_out_gets_a_request_immediately() -> None:
     queue: ReadQueue[str] = ReadQueue(1, timeout_seconds=RETRY_SECONDS / 2)
     queue.led_by(1)
     join(queue, "a")
@@ -163,14 +163,14 @@ def test_a_reader_after_all_others_timed_out_gets_a_question_at_once() -> None:
     assert queue.ask(RETRY_SECONDS / 2) is not None
 
 
-def test_an_answer_just_before_the_change_counts(queue: ReadQueue[str]) -> None:
+def test_a_response_just_before_a_leader_change_counts(queue: ReadQueue[str]) -> None:
     join(queue, "a")
     queue.answered(asked(queue, 0.0), 5)
     assert queue.led_by(2) == []
     assert queue.applied(5) == ["a"]
 
 
-def test_no_question_without_a_leader(queue: ReadQueue[str]) -> None:
+def test_no_request_is_sent_without_a_leader(queue: ReadQueue[str]) -> None:
     join(queue, "a")
     context = asked(queue, 0.0)
     assert queue.led_by(0) == [], "its answer may be on the way"
@@ -209,7 +209,7 @@ def test_each_reader_has_its_own_timeout(queue: ReadQueue[str]) -> None:
     assert queue.applied(5) == ["c"]
 
 
-def test_a_reader_that_waits_for_the_applier_has_another_refusal(
+def test_a_reader_waiting_for_the_applier_gets_a_different_error(
     queue: ReadQueue[str],
 ) -> None:
     join(queue, "a", now=0.0)

@@ -168,7 +168,7 @@ async def test_invalid_urls(urls: list[str]) -> None:
     assert site.log == []
 
 
-async def test_what_is_refused_when_it_is_applied() -> None:
+async def test_invalid_changes_are_rejected_when_applied() -> None:
     site = Site(FIRST, SECOND, LEARNER)
     assert await refusal(site.sites[1].add(["http://b:1"], is_learner=True)) is PEER_URLS_EXIST
     assert await refusal(site.sites[1].add(["http://d:1"], is_learner=True)) is TOO_MANY_LEARNERS
@@ -280,7 +280,7 @@ async def test_a_promotion_without_a_leader_times_out() -> None:
         assert site.log == []
 
 
-async def test_a_follower_answers_that_it_does_not_lead() -> None:
+async def test_a_follower_responds_that_it_is_not_the_leader() -> None:
     site = Site(FIRST, SECOND, LEARNER)
     question = site.promotions[2].promote_as_leader(3)
     assert await refusal(question) is NOT_LEADER

@@ -349,7 +349,7 @@ def test_appended_keys_fill_their_pages(backend: LmdbBackend) -> None:
 
 class TestScans:
     @not_applicable(not Path("/proc/self/smaps").exists(), "only Linux reports memory per map")
-    def test_do_not_keep_the_file_in_memory(
+    def test_reads_do_not_keep_the_file_in_memory(
         self, path: Path, backend: LmdbBackend, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(backend_module, "_SCANNED_BYTES", 4_000_000)
@@ -362,7 +362,7 @@ class TestScans:
         assert start == b"019999\0"
         assert backend.size_bytes > 20_000_000
 
-    def test_work_during_commits(
+    def test_reads_and_writes_work_during_commits(
         self, backend: LmdbBackend, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(backend_module, "_SCANNED_BYTES", 1)

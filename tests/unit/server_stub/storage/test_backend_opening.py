@@ -65,7 +65,7 @@ def test_one_process_at_a_time(path: Path, backend: LmdbBackend) -> None:
         LmdbBackend(path)
 
 
-def test_a_file_cut_short(path: Path) -> None:
+def test_a_truncated_file_is_rejected(path: Path) -> None:
     backend = LmdbBackend(path)
     for number in range(500):
         backend.put(Bucket.KEY, b"%d" % number, b"x" * 1_000)

@@ -23,7 +23,7 @@ def backend(tmp_path: Path) -> Iterator[LmdbBackend]:
     backend.close()
 
 
-def test_there_and_back(tmp_path: Path, backend: LmdbBackend) -> None:
+def test_a_store_round_trips_through_etcds_format(tmp_path: Path, backend: LmdbBackend) -> None:
     """What is about the old cluster stays behind: Raft's configuration, version and downgrade."""
     old = LmdbBackend(tmp_path / "old" / "db")
     for bucket in Bucket:

@@ -23,14 +23,14 @@ def written(path: Path, key: bytes, version: bytes) -> Path:
     return path
 
 
-def test_a_row_that_is_no_key(tmp_path: Path) -> None:
+def test_a_row_that_is_not_a_key_is_reported(tmp_path: Path) -> None:
     good = KeyValue(key=b"a").SerializeToString()
     assert read_status(written(tmp_path / "good", good, b"3.6.0")).keys == 1
     with pytest.raises(BboltDamaged, match="is not a KeyValue"):
         read_status(written(tmp_path / "bad", b"\xff", b"3.6.0"))
 
 
-def test_a_version_that_is_no_text(tmp_path: Path) -> None:
+def test_a_version_that_is_not_text_is_reported(tmp_path: Path) -> None:
     good = KeyValue(key=b"a").SerializeToString()
     assert (
         read_status(written(tmp_path / "odd", good, b"3.\xff")).version

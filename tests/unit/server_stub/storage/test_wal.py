@@ -145,13 +145,13 @@ def test_reading_after_a_snapshot(tmp_path: Path) -> None:
     assert read_whole_wal(tmp_path / "wal")[0].committed_snapshots() == [(0, 0), (40, 1)]
 
 
-def test_a_snapshot_without_a_record_is_refused(tmp_path: Path) -> None:
+def test_a_snapshot_without_a_record_is_rejected(tmp_path: Path) -> None:
     filled(tmp_path / "wal", 5)
     with pytest.raises(WalCorrupt, match="no record of the snapshot at entry 3"):
         Wal.open(tmp_path / "wal", (3, 1))
 
 
-def test_a_snapshot_of_another_term_is_refused(tmp_path: Path) -> None:
+def test_a_snapshot_of_another_term_is_rejected(tmp_path: Path) -> None:
     filled(tmp_path / "wal", 3)
     wal, _ = Wal.open(tmp_path / "wal")
     wal.save_snapshot(3, 1, raftpb.ConfState())
@@ -192,21 +192,21 @@ def test_releasing_keeps_the_newest_files(tmp_path: Path) -> None:
     assert len(segments_of(tmp_path / "wal")) == 5
 
 
-def test_reading_released_entries_is_refused(tmp_path: Path) -> None:
+def test_reading_released_entries_is_rejected(tmp_path: Path) -> None:
     filled(tmp_path / "wal", 100)
     segments_of(tmp_path / "wal")[0][1].unlink()
     with pytest.raises(WalCorrupt, match="begins after entry 0"):
         Wal.open(tmp_path / "wal")
 
 
-def test_a_missing_file_is_refused(tmp_path: Path) -> None:
+def test_a_missing_file_is_rejected(tmp_path: Path) -> None:
     filled(tmp_path / "wal", 100)
     segments_of(tmp_path / "wal")[1][1].unlink()
     with pytest.raises(WalCorrupt, match="file 0000000000000001 of the log is missing"):
         Wal.open(tmp_path / "wal")
 
 
-def test_a_file_of_another_log_is_refused(tmp_path: Path) -> None:
+def test_a_file_of_another_log_is_rejected(tmp_path: Path) -> None:
     filled(tmp_path / "wal", 100)
     filled(tmp_path / "other", 100, size=101)
     name, path = segments_of(tmp_path / "wal")[2]
@@ -244,7 +244,7 @@ def test_the_file_of_an_unfinished_cut_is_removed(tmp_path: Path) -> None:
     assert not (tmp_path / "wal" / "1.tmp").exists()
 
 
-def test_a_closed_log_refuses_saves(tmp_path: Path) -> None:
+def test_a_closed_log_rejects_saves(tmp_path: Path) -> None:
     wal = Wal.create(tmp_path / "wal", METADATA)
     wal.close()
     wal.close()

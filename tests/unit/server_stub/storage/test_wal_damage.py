@@ -262,7 +262,7 @@ def test_damage_gives_an_exact_prefix_or_an_error(
 
 @settings(max_examples=scaled(25, 100), suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(content=st.binary(max_size=600), framed=st.booleans())
-def test_random_bytes_are_read_or_refused(
+def test_random_bytes_are_read_or_rejected(
     tmp_path_factory: pytest.TempPathFactory, content: bytes, framed: bool
 ) -> None:
     directory = tmp_path_factory.mktemp("log") / "wal"

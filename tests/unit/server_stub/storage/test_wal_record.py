@@ -97,7 +97,7 @@ def test_every_flipped_bit_of_data_or_checksum_is_detected() -> None:
 
 
 @pytest.mark.parametrize("cut", range(1, 32))
-def test_a_record_cut_short_is_torn(cut: int) -> None:
+def test_a_truncated_record_is_torn(cut: int) -> None:
     frame = RecordEncoder().frame(RecordType.ENTRY, b"0123456789")
     assert len(frame) == 32
     with pytest.raises(BadRecord) as caught:
@@ -116,7 +116,7 @@ def test_an_impossible_length_is_not_a_torn_write(top: int, size: int) -> None:
     assert not caught.value.torn
 
 
-def test_an_unknown_type_is_refused() -> None:
+def test_an_unknown_type_is_rejected() -> None:
     frame = RecordEncoder().frame(RecordType.ENTRY, b"x").replace(b"\x08\x02", b"\x08\x09", 1)
     with pytest.raises(BadRecord, match="unknown record type 9"):
         decoder(frame).next()

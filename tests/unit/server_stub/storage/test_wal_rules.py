@@ -59,7 +59,7 @@ def test_a_valid_log(tmp_path: Path) -> None:
         ([(RecordType.CRC, b"")], "checksum"),
     ],
 )
-def test_an_invalid_log_is_refused(tmp_path: Path, records: list[Record], reason: str) -> None:
+def test_an_invalid_log_is_rejected(tmp_path: Path, records: list[Record], reason: str) -> None:
     with pytest.raises(WalCorrupt) as caught:
         read(tmp_path, *records)
     assert reason in str(caught.value)
@@ -122,7 +122,7 @@ def test_entries_replaced_before_the_snapshot_are_not_read(
     assert [(each.Index, each.Term) for each in contents.entries] == [(4, 2)][: len(later)]
 
 
-def test_an_entry_older_than_the_snapshot_before_it_is_refused(tmp_path: Path) -> None:
+def test_an_entry_older_than_the_snapshot_before_it_is_rejected(tmp_path: Path) -> None:
     snapshot = RecordType.SNAPSHOT, walpb.Snapshot(index=1, term=3).SerializeToString()
     read(tmp_path, entry(1), snapshot, state(1, 3), entry(2, 2))
     with pytest.raises(WalCorrupt, match="entry 2 has term 2 after term 3"):

@@ -30,7 +30,7 @@ def in_background() -> Iterator[Callable[[Callable[[], Any]], Future[Any]]]:
 # Locks
 
 
-def test_a_lock_tells_who_holds_it(etcd: Any, direct: Client) -> None:
+def test_a_lock_reports_its_holder(etcd: Any, direct: Client) -> None:
     lock = etcd.lock("door", ttl=60, value="web-1")
     assert lock.holder() is None
     with lock:
@@ -59,7 +59,7 @@ def test_shared_locks_are_held_together(etcd: Any, direct: Client, in_background
     reading.result(WAIT_SECONDS).release()
 
 
-def test_a_semaphore_has_places(etcd: Any, direct: Client, in_background: Any) -> None:
+def test_a_semaphore_limits_its_holders(etcd: Any, direct: Client, in_background: Any) -> None:
     def place(**how: Any) -> Any:
         return etcd.semaphore("gpu", 2, ttl=60, **how)
 
@@ -87,7 +87,7 @@ def test_a_semaphore_has_places(etcd: Any, direct: Client, in_background: Any) -
 # Elections
 
 
-def test_leading_goes_on_after_a_loss(
+def test_a_leader_campaigns_again_after_losing_leadership(
     etcd: Any, direct: Client, work: Callable[[Any], Any]
 ) -> None:
     terms: list[int] = []
@@ -115,7 +115,9 @@ def test_an_error_of_the_leader_is_raised(etcd: Any, work: Callable[[Any], Any])
 # Barriers
 
 
-def test_a_barrier_opens_once_for_all(etcd: Any, direct: Client, in_background: Any) -> None:
+def test_a_barrier_releases_all_waiters_at_once(
+    etcd: Any, direct: Client, in_background: Any
+) -> None:
     barrier = etcd.barrier("migration")
     barrier.wait(timeout=SHORT)
     assert barrier.hold()
@@ -133,7 +135,7 @@ def test_a_barrier_opens_once_for_all(etcd: Any, direct: Client, in_background: 
     barrier.release()
 
 
-def test_a_barrier_opens_with_its_lease(etcd: Any, in_background: Any) -> None:
+def test_a_barrier_opens_when_its_lease_ends(etcd: Any, in_background: Any) -> None:
     with etcd.lease(ttl=60) as lease:
         etcd.barrier("b").hold(lease=lease)
         waiting = in_background(lambda: etcd.barrier("b").wait(timeout=WAIT_SECONDS))
@@ -156,7 +158,7 @@ def test_a_double_barrier_is_entered_and_left_together(etcd: Any, in_background:
     assert sorted(inside[:3]) == sorted(inside[3:]) == [0, 1, 2]
 
 
-def test_a_double_barrier_without_enough_ends_in_time(etcd: Any, direct: Client) -> None:
+def test_a_double_barrier_times_out_without_enough_participants(etcd: Any, direct: Client) -> None:
     with pytest.raises(WaitTimedOut):
         etcd.double_barrier("phase", 2, timeout=SHORT).enter()
     assert direct.count("phase/arrived/", prefix=True) == 0
@@ -182,7 +184,7 @@ def test_jobs_are_done_in_order(etcd: Any, direct: Client) -> None:
     assert queue.count() == direct.count("jobs/", prefix=True) == 0
 
 
-def test_a_job_comes_back_when_its_worker_fails(etcd: Any) -> None:
+def test_a_job_is_requeued_when_its_worker_fails(etcd: Any) -> None:
     queue = etcd.queue("jobs")
     queue.put('{"a": 1}')
     with pytest.raises(ZeroDivisionError), queue.take(ttl=60) as job:
@@ -195,7 +197,7 @@ def test_a_job_comes_back_when_its_worker_fails(etcd: Any) -> None:
     assert queue.count() == 0
 
 
-def test_a_job_that_was_lost_is_not_done_twice_unnoticed(etcd: Any, direct: Client) -> None:
+def test_a_lost_job_cannot_be_completed_silently(etcd: Any, direct: Client) -> None:
     queue = etcd.queue("jobs")
     queue.put("x")
     first = queue.take(ttl=60)
@@ -240,7 +242,7 @@ def test_many_workers_do_each_job_once(etcd: Any, in_background: Any) -> None:
     assert queue.count() == 0
 
 
-def test_misuse_of_queues(etcd: Any) -> None:
+def test_queue_misuse_is_rejected(etcd: Any) -> None:
     with pytest.raises(InvalidArgument, match="priority"):
         etcd.queue("jobs").put("x", priority=-1)
     with pytest.raises(InvalidArgument, match="either ttl"):
@@ -252,7 +254,7 @@ def test_misuse_of_queues(etcd: Any) -> None:
 # Parties
 
 
-def test_a_party_knows_who_is_there(
+def test_a_party_lists_its_members(
     etcd: Any, connect: Callable[..., Any], server: LocalMember
 ) -> None:
     other = connect([server.endpoint])

@@ -29,7 +29,7 @@ with Client(sys.argv[1]) as etcd, etcd.queue("jobs", max_attempts=2).take(ttl=60
 """
 
 
-def test_a_job_is_retried_fails_and_is_put_back(etcd: Any, direct: Client) -> None:
+def test_a_job_is_retried_dead_lettered_and_requeued(etcd: Any, direct: Client) -> None:
     queue = etcd.namespace("shop/").queue("jobs", max_attempts=2, retry_delay=SHORT)
     job_id = queue.put({"to": "é"})
     for attempt in (1, 2):
@@ -70,7 +70,7 @@ def test_a_due_job_overtakes_a_backlog(etcd: Any) -> None:
         assert job.text == "urgent"
 
 
-def test_the_largest_job_is_moved_everywhere(etcd: Any) -> None:
+def test_the_largest_job_fits_every_state_transition(etcd: Any) -> None:
     queue, value = etcd.queue("jobs"), b"x" * MAX_SCHEDULED_BYTES
     with pytest.raises(InvalidArgument, match="at most 1,500,000 bytes"):
         queue.put(value + b"x", delay=SHORT)
@@ -122,7 +122,7 @@ def test_due_jobs_are_moved_within_the_limits_of_the_server() -> None:
         assert etcd.count("jobs.queue/jobs/", prefix=True) == 9
 
 
-def test_a_stray_key_is_no_job(direct: Client) -> None:
+def test_a_stray_key_is_not_a_job(direct: Client) -> None:
     direct.put("jobs.queue/later/1798253528", "typed by hand")
     with pytest.raises(WaitTimedOut):
         direct.queue("jobs").take(ttl=60, timeout=SHORT).open()

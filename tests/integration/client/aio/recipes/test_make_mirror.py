@@ -59,7 +59,7 @@ def test_a_prefix_is_copied_and_followed(
         mirror.sync()
 
 
-def test_everything_is_copied_without_what_clients_note(
+def test_a_full_copy_skips_the_clients_internal_keys(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
     lease = direct.leases.grant(60)
@@ -77,7 +77,7 @@ def test_everything_is_copied_without_what_clients_note(
         assert mirrored_contents(copy) == {"x": "1"}
 
 
-def test_a_key_that_would_have_no_name_is_left_out(
+def test_a_key_that_would_become_empty_is_skipped(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
     """The other keys are still copied, and no call waits for the skipped one."""
@@ -140,7 +140,7 @@ def test_the_first_copy_fits_a_destination_with_low_limits(
         assert mirrored_contents(copy) == {}
 
 
-def test_the_next_mirror_continues_where_the_last_one_was(
+def test_a_restarted_mirror_resumes_from_its_progress(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
     direct.put("a/x", "1")
@@ -234,7 +234,7 @@ def test_a_first_copy_may_take_longer_than_the_source_keeps_its_history(
     assert pages == sorted(pages), "it never began again"
 
 
-def test_a_slow_line_gets_smaller_pages(
+def test_a_slow_link_gets_smaller_pages(
     etcd: Any, direct: Client, destination: Any, copy: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A page that exceeds the request timeout would otherwise fail forever."""
@@ -250,7 +250,7 @@ def test_a_slow_line_gets_smaller_pages(
         assert mirrored_contents(copy) == mirrored_contents(direct)
 
 
-def test_the_later_of_two_mirrors_goes_on(
+def test_the_later_of_two_mirrors_takes_over(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
     with etcd.make_mirror(destination, prefix="a/") as first:
@@ -346,7 +346,7 @@ def test_a_stopped_mirror_does_not_write_any_more(
         assert mirrored_contents(copy) == {"a/x": "2"}
 
 
-def test_bad_arguments_are_refused(
+def test_invalid_arguments_are_rejected(
     etcd: Any, server: LocalMember, destination: Any, connect: Callable[..., Any]
 ) -> None:
     for wrong in (None, server.endpoint):
@@ -366,7 +366,7 @@ def test_bad_arguments_are_refused(
             destination.make_mirror(etcd).open()
 
 
-def test_within_one_cluster(etcd: Any, direct: Client) -> None:
+def test_a_mirror_works_within_one_cluster(etcd: Any, direct: Client) -> None:
     direct.put("a/x", "1")
     with etcd.make_mirror(etcd, prefix="a/", dest_prefix="b/") as mirror:
         mirror.sync(timeout=WAIT_SECONDS)
@@ -377,7 +377,7 @@ def test_within_one_cluster(etcd: Any, direct: Client) -> None:
         mirror.sync(timeout=WAIT_SECONDS)
 
 
-def test_a_source_that_lost_its_data_does_not_take_the_copy_with_it(
+def test_a_wiped_source_does_not_erase_the_copy(
     own_server: LocalMember, destination: Any, copy: Client, connect: Callable[..., Any]
 ) -> None:
     source = connect([own_server.endpoint])
@@ -448,7 +448,7 @@ def test_a_source_that_was_replaced_while_the_destination_was_down(
         assert mirrored_contents(copy) == {"x": "1"}
 
 
-def test_programs_that_have_moved_to_the_copy_lose_nothing(
+def test_applications_that_switch_to_the_copy_lose_nothing(
     server: LocalMember, direct: Client, destination: Any, copy: Client, connect: Callable[..., Any]
 ) -> None:
     """The source recovers while the mirror is still running."""

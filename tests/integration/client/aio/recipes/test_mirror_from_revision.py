@@ -34,7 +34,7 @@ def test_a_mirror_may_begin_with_a_revision(
         assert mirrored_contents(copy) == {"there": "1", "new": "1", "old": "2"}
 
 
-def test_a_mirror_cannot_begin_with_what_is_compacted(
+def test_a_mirror_cannot_start_from_a_compacted_revision(
     etcd: Any, direct: Client, destination: Any, copy: Client
 ) -> None:
     """It must not compare all keys instead, and delete what only the destination has."""
@@ -58,7 +58,7 @@ def test_a_mirror_cannot_begin_with_what_is_compacted(
 
 
 @pytest.mark.parametrize("begins_with_a_revision", [False, True])
-def test_overwriting_revives_a_mirror_whose_next_changes_are_compacted(
+def test_overwrite_recovers_a_mirror_whose_next_changes_are_compacted(
     etcd: Any, direct: Client, destination: Any, copy: Client, begins_with_a_revision: bool
 ) -> None:
     copy.put("there", "1")
@@ -81,7 +81,7 @@ def test_overwriting_revives_a_mirror_whose_next_changes_are_compacted(
         assert mirrored_contents(copy)["b"] == "2"
 
 
-def test_a_compaction_that_ends_a_running_mirror_tells_the_way_out(
+def test_a_compaction_that_ends_a_mirror_names_the_fix(
     server: LocalMember, direct: Client, destination: Any, copy: Client, connect: Callable[..., Any]
 ) -> None:
     start = direct.put("a", "1").revision

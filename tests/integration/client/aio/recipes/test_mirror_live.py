@@ -150,7 +150,7 @@ def test_closing_the_client_ends_a_mirror(etcd: Any, direct: Client) -> None:
         mirror.sync()
 
 
-def test_without_etcd_opening_says_so(connect: Callable[..., Any], proxy: FaultProxy) -> None:
+def test_opening_without_etcd_raises(connect: Callable[..., Any], proxy: FaultProxy) -> None:
     proxy.refuse()
     with pytest.raises(NotSent):
         connect([proxy.endpoint], timeout=0.3).mirror("a/").open()

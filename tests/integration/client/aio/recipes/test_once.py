@@ -26,7 +26,7 @@ def in_background() -> Iterator[Callable[..., Future[Any]]]:
         yield pool.submit
 
 
-def test_one_of_three_machines_does_it(
+def test_one_of_three_hosts_runs_the_work(
     connect: Callable[..., Any],
     server: LocalMember,
     direct: Client,
@@ -57,14 +57,16 @@ def test_one_of_three_machines_does_it(
     assert direct.get(f"{DONE}2000-01-01")
 
 
-def test_what_has_failed_is_not_done(etcd: Any, direct: Client, work: Callable[[Any], Any]) -> None:
+def test_failed_work_is_not_recorded_as_done(
+    etcd: Any, direct: Client, work: Callable[[Any], Any]
+) -> None:
     with pytest.raises(ZeroDivisionError):
         etcd.once("report", work(lambda leadership: 1 // 0))
     assert direct.count("report.once/", prefix=True) == 0
     assert etcd.once("report", work(lambda leadership: None))
 
 
-def test_work_that_lost_its_turn_begins_again(
+def test_work_restarts_after_its_lock_is_lost(
     etcd: Any, direct: Client, work: Callable[[Any], Any]
 ) -> None:
     turns: list[int] = []
@@ -80,7 +82,7 @@ def test_work_that_lost_its_turn_begins_again(
     assert len(turns) == 2
 
 
-def test_both_kinds_of_functions_work_with_asyncio(etcd: Any, api: str) -> None:
+def test_asyncio_accepts_sync_and_async_functions(etcd: Any, api: str) -> None:
     """An error after the work has finished would make it run again."""
     assert etcd.once("report", lambda leadership: None)
     if api == "sync":
@@ -91,6 +93,6 @@ def test_both_kinds_of_functions_work_with_asyncio(etcd: Any, api: str) -> None:
             etcd.once("other", report)
 
 
-def test_in_a_namespace(etcd: Any, direct: Client, work: Callable[[Any], Any]) -> None:
+def test_once_works_in_a_namespace(etcd: Any, direct: Client, work: Callable[[Any], Any]) -> None:
     assert etcd.namespace("billing/").once("report", work(lambda leadership: None))
     assert direct.count(f"billing/{DONE}", prefix=True) == 1

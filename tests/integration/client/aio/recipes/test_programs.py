@@ -69,7 +69,7 @@ def free_port() -> Iterator[int]:
 
 
 @pytest.mark.parametrize("example", SAID)
-def test_a_program_says_what_it_should(example: str, start: Any) -> None:
+def test_an_example_prints_its_expected_output(example: str, start: Any) -> None:
     process = start("-W", "error", example)
     assert process.communicate(timeout=WAIT_SECONDS) == (SAID[example], None)
     assert process.returncode == 0
@@ -80,7 +80,7 @@ def test_the_second_cron_job_does_nothing(start: Any, same_day: None) -> None:
         assert start("cron_job.py").communicate(timeout=WAIT_SECONDS)[0] == expected
 
 
-def test_the_tests_of_a_shop_pass(start: Any) -> None:
+def test_the_shop_examples_tests_pass(start: Any) -> None:
     output, _ = start("-m", "pytest", "-q", "-p", "no:cacheprovider", "test_shop.py").communicate()
     assert "1 passed" in output
 

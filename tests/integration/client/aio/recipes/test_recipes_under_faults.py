@@ -53,7 +53,7 @@ def calls_of(client: Any) -> int:
     return sum(endpoint.calls for endpoint in client.endpoints.values())
 
 
-def test_settings_without_a_release_wait_for_one(etcd: Any, direct: Client) -> None:
+def test_settings_wait_for_the_first_release(etcd: Any, direct: Client) -> None:
     with etcd.settings("billing", report=False) as settings:
         before = calls_of(etcd)
         with pytest.raises(WaitTimedOut):
@@ -63,7 +63,7 @@ def test_settings_without_a_release_wait_for_one(etcd: Any, direct: Client) -> N
         settings.wait_for(lambda now: "a" in now, timeout=WAIT_SECONDS)
 
 
-def test_settings_go_on_after_a_repaired_pointer(etcd: Any, direct: Client) -> None:
+def test_settings_recover_after_the_pointer_is_repaired(etcd: Any, direct: Client) -> None:
     releases = direct.releases("billing")
     releases.publish({"a": 1})
     pointer = direct.get("settings/billing/default/current")
@@ -154,7 +154,7 @@ def test_the_client_may_be_closed_in_a_callback(server: LocalMember, direct: Cli
     assert set(direct.leases.list()) <= before, "earlier leases may have expired"
 
 
-async def test_what_ends_at_once_is_not_kept(server: LocalMember) -> None:
+async def test_finished_waits_are_not_retained(server: LocalMember) -> None:
     async with AsyncClient(server.endpoint) as etcd:
         for _ in range(20):
             await etcd.barrier("open").wait()
@@ -162,7 +162,7 @@ async def test_what_ends_at_once_is_not_kept(server: LocalMember) -> None:
         assert not etcd._core._running
 
 
-async def test_a_cancelled_worker_leaves_no_claim(server: LocalMember, direct: Client) -> None:
+async def test_a_canceled_worker_leaves_no_claim(server: LocalMember, direct: Client) -> None:
     queue = direct.queue("jobs")
     queue.put("x")
     async with AsyncClient(server.endpoint) as etcd, etcd.lease(ttl=60) as lease:
@@ -187,7 +187,7 @@ def test_metadata_has_to_be_json(etcd: Any, direct: Client) -> None:
     assert direct.count("services/", prefix=True) == 0
 
 
-def test_a_failing_health_check_says_why(etcd: Any, work: Callable[[Any], Any]) -> None:
+def test_a_failing_health_check_reports_its_cause(etcd: Any, work: Callable[[Any], Any]) -> None:
     def fails() -> None:
         raise OSError("the disk is gone")
 
@@ -196,7 +196,7 @@ def test_a_failing_health_check_says_why(etcd: Any, work: Callable[[Any], Any]) 
         assert "the disk is gone" in me.last_error
 
 
-async def test_a_check_that_is_cancelled_within_goes_on(server: LocalMember) -> None:
+async def test_health_checks_continue_after_an_internal_cancellation(server: LocalMember) -> None:
     calls = []
 
     async def check() -> None:
@@ -229,7 +229,7 @@ def test_closing_does_not_wait_for_a_callback_that_blocks(
     assert released.get(timeout=WAIT_SECONDS), "close() waited until the callback gave up"
 
 
-def test_addresses_that_others_have_registered(etcd: Any, direct: Client) -> None:
+def test_addresses_registered_by_other_clients_are_parsed(etcd: Any, direct: Client) -> None:
     direct.put("services/web/x", json.dumps({"Addr": "10.0.0.1"}))
     direct.put("services/web/y", json.dumps({"Addr": WEB, "Metadata": {"weight": -1}}))
     direct.put("services/web/z", json.dumps({"Addr": WEB}))
@@ -284,7 +284,7 @@ def test_sigterm_that_does_not_wake_the_event_loop() -> None:
     assert ended.returncode == 143
 
 
-async def test_a_registration_that_is_cancelled_does_not_stay(server: LocalMember) -> None:
+async def test_a_canceled_registration_is_removed(server: LocalMember) -> None:
     async with AsyncClient(server.endpoint) as etcd:
         for seconds in (0.0, 0.001, 0.002, 0.005, 0.01):
             opening = asyncio.ensure_future(etcd.register("web", WEB, drain=0).open())
@@ -297,7 +297,7 @@ async def test_a_registration_that_is_cancelled_does_not_stay(server: LocalMembe
         assert await etcd.count("services/", prefix=True) == 0
 
 
-def test_a_slow_callback_holds_up_nobody(etcd: Any, direct: Client, work: Any) -> None:
+def test_a_slow_callback_blocks_nothing_else(etcd: Any, direct: Client, work: Any) -> None:
     called, goes_on = threading.Event(), threading.Event()
     changes: list[str] = []
 
@@ -319,7 +319,7 @@ def test_a_slow_callback_holds_up_nobody(etcd: Any, direct: Client, work: Any) -
     assert changes == ["1", "3"], "and it gets the latest value"
 
 
-def test_a_view_has_to_be_open(etcd: Any) -> None:
+def test_an_unopened_view_raises(etcd: Any) -> None:
     for use in (
         dict,
         len,
@@ -333,7 +333,7 @@ def test_a_view_has_to_be_open(etcd: Any) -> None:
         etcd.services("web").pick()
 
 
-def test_settings_that_vanish_are_kept(etcd: Any, direct: Client) -> None:
+def test_deleted_settings_keep_their_last_values(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing", defaults={"a": 0}) as settings:
         direct.delete("settings/", prefix=True)
@@ -362,14 +362,14 @@ def test_unknown_names_are_not_published(etcd: Any) -> None:
     assert inheriting.publish({"db": {"size": 3}, "more": {"any": 1}}).number == 3
 
 
-def test_a_path_has_to_exist(etcd: Any) -> None:
+def test_a_missing_path_is_rejected(etcd: Any) -> None:
     settings = etcd.settings("billing", Limits)
     settings.on_change("db.poolsize")(print)
     with pytest.raises(InvalidArgument, match="poolsize"):
         settings.open()
 
 
-def test_a_blocking_client_refuses_async_functions(server: LocalMember) -> None:
+def test_a_blocking_client_rejects_async_functions(server: LocalMember) -> None:
     async def nothing(_: Any = None) -> None: ...
 
     with Client(server.endpoint) as etcd:
@@ -379,7 +379,9 @@ def test_a_blocking_client_refuses_async_functions(server: LocalMember) -> None:
             etcd.register("web", WEB, check=nothing)
 
 
-async def test_asyncio_takes_functions_of_both_kinds(server: LocalMember, direct: Client) -> None:
+async def test_asyncio_accepts_sync_and_async_functions(
+    server: LocalMember, direct: Client
+) -> None:
     seen: asyncio.Queue[Any] = asyncio.Queue()
     direct.releases("billing").publish({"key": "secret://key"})
     async with AsyncClient(server.endpoint) as etcd:
@@ -393,7 +395,7 @@ async def test_asyncio_takes_functions_of_both_kinds(server: LocalMember, direct
 
 
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
-def test_a_forked_child_is_told(server: LocalMember) -> None:
+def test_a_forked_child_gets_an_error(server: LocalMember) -> None:
     program = f"""
         import os
         from etcd_pinwheel import Client, ClientForked

@@ -45,7 +45,7 @@ def becomes(view: Any, expected: dict[str, bool]) -> None:
     view.wait_for(lambda present: shown(present) == expected, timeout=WAIT_SECONDS)
 
 
-def test_a_service_registers_and_leaves(etcd: Any, connect: Callable[..., Any]) -> None:
+def test_a_service_registers_and_deregisters(etcd: Any, connect: Callable[..., Any]) -> None:
     with etcd.services("web") as web:
         with pytest.raises(NoInstances, match="web"):
             web.pick()
@@ -62,7 +62,7 @@ def test_a_service_registers_and_leaves(etcd: Any, connect: Callable[..., Any]) 
         assert not me.registered
 
 
-def test_other_services_with_the_same_beginning_are_not_shown(etcd: Any) -> None:
+def test_services_that_share_a_name_prefix_are_not_listed(etcd: Any) -> None:
     with (
         etcd.register("user-admin", WEB, drain=0),
         etcd.register("user/admin", WEB, drain=0),
@@ -73,7 +73,7 @@ def test_other_services_with_the_same_beginning_are_not_shown(etcd: Any) -> None
         assert WEB not in users
 
 
-def test_it_comes_back_after_its_lease_was_lost(
+def test_an_instance_registers_again_after_losing_its_lease(
     etcd: Any, direct: Client, proxy: FaultProxy, connect: Callable[..., Any]
 ) -> None:
     """go-kratos/kratos#3883, zeromicro/go-zero#4201, gogf/gf#3167, smallnest/rpcx#420."""
@@ -90,7 +90,7 @@ def test_it_comes_back_after_its_lease_was_lost(
         becomes(web, {WEB: False})
 
 
-def test_it_comes_back_after_somebody_deleted_its_key(
+def test_an_instance_registers_again_after_its_key_is_deleted(
     etcd: Any, direct: Client, proxy: FaultProxy, connect: Callable[..., Any]
 ) -> None:
     """zeromicro/go-zero#4960."""
@@ -104,7 +104,7 @@ def test_it_comes_back_after_somebody_deleted_its_key(
         becomes(web, {WEB: False})
 
 
-def test_nothing_stays_behind(etcd: Any, direct: Client) -> None:
+def test_deregistering_leaves_no_keys(etcd: Any, direct: Client) -> None:
     """apache/dubbo-go#688, multigres/multigres#1376: entries without a lease."""
     before = set(direct.leases.list())
     with etcd.register("web", WEB, drain=0):
@@ -114,7 +114,7 @@ def test_nothing_stays_behind(etcd: Any, direct: Client) -> None:
     assert set(direct.leases.list()) == before
 
 
-def test_closing_the_client_takes_leave(
+def test_closing_the_client_deregisters_the_instance(
     connect: Callable[..., Any], server: LocalMember, direct: Client
 ) -> None:
     etcd = connect([server.endpoint])
@@ -125,7 +125,7 @@ def test_closing_the_client_takes_leave(
         becomes(web, {})
 
 
-def test_it_is_registered_only_when_it_is_ready(etcd: Any) -> None:
+def test_an_instance_registers_only_when_ready(etcd: Any) -> None:
     """apache/shenyu#1266."""
     with etcd.services("web") as web, etcd.register("web", WEB, ready=False, drain=0) as me:
         assert not me.registered
@@ -136,7 +136,7 @@ def test_it_is_registered_only_when_it_is_ready(etcd: Any) -> None:
         becomes(web, {})
 
 
-def test_it_is_registered_while_its_health_check_holds(
+def test_an_instance_is_registered_while_its_health_check_passes(
     etcd: Any, work: Callable[[Any], Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     healthy = [False]
@@ -198,7 +198,7 @@ def test_picks_follow_the_weights(etcd: Any) -> None:
         assert [each.host for each in web.instances] == ["10.0.0.1", "10.0.0.2"]
 
 
-def test_a_fraction_of_another_program_is_a_fraction_of_the_picks(etcd: Any) -> None:
+def test_a_fractional_weight_from_another_client_is_honored(etcd: Any) -> None:
     for name, weight in {"one": 1, "half": 0.5, "none": None}.items():
         value = {"Op": 0, "Addr": "10.0.0.1:80", "Metadata": {"weight": weight}}
         etcd.put(f"services/web/{name}", json.dumps(value))
@@ -235,7 +235,7 @@ def test_an_instance_without_weight_gets_no_calls_at_once(etcd: Any, layout: Lay
             web.pick()
 
 
-def test_what_refuses_a_registration_is_raised(etcd: Any) -> None:
+def test_a_rejected_registration_raises(etcd: Any) -> None:
     with pytest.raises(InvalidArgument, match="address"):
         etcd.register("web", "nowhere").open()
     for wrong in ({"ttl": 0}, {"drain": -1}, {"ready": "yes"}, {"check_interval": 0}):
@@ -247,7 +247,7 @@ def test_what_refuses_a_registration_is_raised(etcd: Any) -> None:
 
 
 @pytest.mark.parametrize("way", ["with", "signal"])
-def test_sigterm_takes_leave(way: str, server: LocalMember, direct: Client) -> None:
+def test_sigterm_deregisters_the_instance(way: str, server: LocalMember, direct: Client) -> None:
     """go-chassis/go-chassis#710, apache/dubbo#2514: callers have time to notice."""
     program = f"""
         import signal, sys, time

@@ -69,7 +69,7 @@ def test_environments_and_shared_settings(etcd: Any, direct: Client) -> None:
         settings.wait_for(lambda now: now.log == "error", timeout=WAIT_SECONDS)
 
 
-def test_a_release_that_does_not_fit_is_not_published(etcd: Any, direct: Client) -> None:
+def test_an_invalid_release_is_not_published(etcd: Any, direct: Client) -> None:
     releases = etcd.releases("billing", Settings, env="prod")
     releases.publish({"db": {"size": 7}})
     before = direct.get_prefix("settings/").revision
@@ -115,7 +115,7 @@ def test_rolling_back_keeps_everything(etcd: Any) -> None:
         releases.rollback(9)
 
 
-def test_nobody_overwrites_a_change_unknowingly(etcd: Any) -> None:
+def test_a_concurrent_change_is_not_overwritten(etcd: Any) -> None:
     releases = etcd.releases("billing")
     releases.publish({"a": 1})
     releases.publish({"a": 2}, based_on=1)
@@ -133,7 +133,7 @@ def test_nobody_overwrites_a_change_unknowingly(etcd: Any) -> None:
     assert releases.current().values == {"a": 1}
 
 
-def test_releases_published_together_all_count(etcd: Any) -> None:
+def test_concurrent_releases_all_take_effect(etcd: Any) -> None:
     releases = etcd.releases("billing")
     threads = [threading.Thread(target=releases.publish, args=({"a": n},)) for n in range(4)]
     for thread in threads:
@@ -143,7 +143,7 @@ def test_releases_published_together_all_count(etcd: Any) -> None:
     assert sorted(each.number for each in releases.history()) == [1, 2, 3, 4]
 
 
-def test_some_instances_try_a_release(etcd: Any, direct: Client) -> None:
+def test_a_canary_reaches_some_instances(etcd: Any, direct: Client) -> None:
     """apolloconfig/apollo#849: addresses had to be known in advance."""
     releases = direct.releases("billing")
     releases.publish({"a": 1})
@@ -170,7 +170,7 @@ def test_some_instances_try_a_release(etcd: Any, direct: Client) -> None:
     eventually(lambda: releases.users() == (), 10)  # before the reports could expire
 
 
-def test_who_publishes_is_told_which_trials_end(etcd: Any) -> None:
+def test_the_publisher_learns_which_canaries_end(etcd: Any) -> None:
     releases = etcd.releases("billing")
     releases.publish({"a": 1})
     second = releases.start_trial({"a": 2}, labels={"n": "2"})
@@ -182,7 +182,7 @@ def test_who_publishes_is_told_which_trials_end(etcd: Any) -> None:
     assert releases.rollback(1).ended_trials == ()
 
 
-def test_a_copy_of_another_environment_is_not_used(
+def test_a_cache_file_of_another_environment_is_ignored(
     own_server: LocalMember, connect: Callable[..., Any], tmp_path: Path, logged: Any
 ) -> None:
     etcd = connect([own_server.endpoint])
@@ -204,7 +204,7 @@ def test_a_copy_of_another_environment_is_not_used(
         assert (settings.source, settings.current.db) == ("copy", "staging-db")
 
 
-def test_a_copy_is_used_when_more_is_inherited_than_before(
+def test_a_cache_file_is_used_after_inheritance_grows(
     own_server: LocalMember,
     connect: Callable[..., Any],
     tmp_path: Path,
@@ -227,7 +227,7 @@ def test_a_copy_is_used_when_more_is_inherited_than_before(
     )
 
 
-def test_a_copy_of_an_earlier_version_is_used_with_a_warning(
+def test_a_cache_file_of_an_earlier_version_loads_with_a_warning(
     connect: Callable[..., Any], tmp_path: Path, logged: Any
 ) -> None:
     etcd = connect(["127.0.0.1:1"], timeout=0.3)
@@ -240,9 +240,7 @@ def test_a_copy_of_an_earlier_version_is_used_with_a_warning(
         etcd.settings("billing", env="staging", cache_file=copy).open()
 
 
-def test_a_name_that_is_a_number_in_the_defaults_is_told(
-    etcd: Any, direct: Client, logged: Any
-) -> None:
+def test_a_numeric_name_in_the_defaults_is_reported(etcd: Any, direct: Client, logged: Any) -> None:
     direct.releases("billing").publish({"ports": {8080: "web"}})
     with etcd.settings("billing", defaults={"ports": {8080: "admin"}}) as settings:
         assert settings.current.ports["8080"] == "web"
@@ -253,7 +251,7 @@ def test_a_name_that_is_a_number_in_the_defaults_is_told(
     assert settings_warnings(logged) == [doubt]
 
 
-def test_a_misspelt_name_is_told(etcd: Any, direct: Client, logged: Any) -> None:
+def test_a_misspelled_name_is_reported(etcd: Any, direct: Client, logged: Any) -> None:
     direct.releases("billing", env="prod").publish({"a": 1})
     for app, env in (("billing", "prod"), ("biling", "prod"), ("billing", "production")):
         with etcd.settings(app, env=env) as settings:
@@ -293,7 +291,7 @@ def settings_warnings(logged: Any) -> list[str]:
     return [each["reason"] for each in logged if each["event"] == "settings_doubtful"]
 
 
-def test_a_missed_change_is_found_by_looking(
+def test_a_missed_change_is_found_by_polling(
     proxy: FaultProxy, direct: Client, connect: Callable[..., Any]
 ) -> None:
     """apolloconfig/apollo#5313: some clients stayed stale for hours."""
@@ -341,7 +339,7 @@ def test_secrets_are_resolved_and_not_kept(
         assert "hidden" not in f"{settings!r} {copy.read_text()} {logged}"
 
 
-def test_a_damaged_store_is_told(etcd: Any, direct: Client) -> None:
+def test_a_damaged_store_is_reported(etcd: Any, direct: Client) -> None:
     direct.releases("billing").publish({"a": 1})
     with etcd.settings("billing") as settings:
         direct.txn().then(put("settings/billing/default/current", "no JSON")).commit()

@@ -39,7 +39,7 @@ def read(key: bytes, revision: int, at: int = 9) -> RangeResult:
         ("read_committed", []),
     ],
 )
-def test_what_each_isolation_level_checks(isolation: Any, expected: list[str]) -> None:
+def test_each_isolation_level_detects_its_conflicts(isolation: Any, expected: list[str]) -> None:
     """The levels match clientv3's concurrency.STM."""
     attempt = StmAttempt(isolation)
     assert attempt.read_revision == 0
@@ -83,7 +83,7 @@ def test_transfers_keep_the_sum(etcd: Any, work: Callable[[Any], Any]) -> None:
     assert sum(int(etcd.get(name).value) for name in accounts) == 300
 
 
-def test_counting_together(etcd: Any) -> None:
+def test_concurrent_increments_all_count(etcd: Any) -> None:
     with ThreadPoolExecutor(4) as pool:
         results = list(pool.map(lambda _: etcd.counter("n").add(timeout=WAIT_SECONDS), range(40)))
     assert sorted(results) == list(range(1, 41)), "each result once"
@@ -130,9 +130,7 @@ def test_a_conflict_runs_the_function_again(
     assert direct.get("k").value == b"**"
 
 
-def test_endless_conflicts_end_in_time(
-    etcd: Any, direct: Client, work: Callable[[Any], Any]
-) -> None:
+def test_endless_conflicts_time_out(etcd: Any, direct: Client, work: Callable[[Any], Any]) -> None:
     def interrupted(tx: Any) -> None:
         tx.get("k")
         tx.put("k", "1")

@@ -62,7 +62,7 @@ def test_address_is_detected_from_advertised_urls(
 
 
 @pytest.mark.process
-def test_an_address_for_this_machine_only_is_a_warning(etcd: Any, routes: dict[str, str]) -> None:
+def test_a_loopback_address_causes_a_warning(etcd: Any, routes: dict[str, str]) -> None:
     with pytest.warns(UserWarning, match=r"'web' is registered as 127\.0\.0\.1:80, which no other"):
         etcd.register("web", ":80", drain=0).open()
     with warnings.catch_warnings():

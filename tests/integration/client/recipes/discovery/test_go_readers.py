@@ -39,7 +39,7 @@ def go(go_reader: Path, server: LocalMember) -> Callable[..., subprocess.Popen[s
     return start
 
 
-def test_go_s_grpc_finds_registered_services(go: Any, direct: Client) -> None:
+def test_grpc_go_resolves_registered_services(go: Any, direct: Client) -> None:
     served = grpc.server(ThreadPoolExecutor(2))
     health_pb2_grpc.add_HealthServicer_to_server(health.HealthServicer(), served)
     address = f"127.0.0.1:{served.add_insecure_port('127.0.0.1:0')}"
@@ -55,7 +55,7 @@ def test_go_s_grpc_finds_registered_services(go: Any, direct: Client) -> None:
     served.stop(None).wait()
 
 
-def test_barriers_are_shared(go: Any, direct: Client) -> None:
+def test_barriers_interoperate_with_go(go: Any, direct: Client) -> None:
     barrier = direct.barrier("b")
     barrier.hold()
     waiting = go("barrier", "b")
@@ -65,7 +65,7 @@ def test_barriers_are_shared(go: Any, direct: Client) -> None:
     assert waiting.communicate(timeout=WAIT_SECONDS)[0] == "open\n"
 
 
-def test_shared_locks_keep_go_s_mutex_out(go: Any, direct: Client) -> None:
+def test_shared_locks_exclude_the_go_mutex(go: Any, direct: Client) -> None:
     with direct.lock("door", ttl=60, shared=True) as lock:
         waiting = go("lock", "door")
         eventually(lambda: direct.count("door/", prefix=True) == 2, WAIT_SECONDS)

@@ -98,7 +98,7 @@ def test_calls_go_to_the_live_instances(
 
 
 @pytest.mark.process
-async def test_the_same_with_asyncio(
+async def test_async_calls_go_to_the_live_instances(
     server: LocalMember, greeter: Callable[[bytes], tuple[Greeter, str]]
 ) -> None:
     first, address = greeter(b"first")
@@ -152,7 +152,7 @@ SHARED = "greeter.internal"
     ],
     ids=["one host", "two hosts", "a name", "a name and an address", "a common name", "an option"],
 )
-def test_certificates_are_those_of_the_instances(
+def test_certificates_are_verified_against_the_instances(
     secured: list[Secured],
     settings: dict[str, Any],
     etcd: Any,

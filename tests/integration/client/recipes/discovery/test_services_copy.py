@@ -103,7 +103,7 @@ def test_unwritable_cache_file_is_not_fatal(
 
 
 @pytest.mark.process
-async def test_a_disk_that_hangs_holds_up_neither_the_loop_nor_the_view(
+async def test_a_hung_disk_blocks_neither_the_loop_nor_the_view(
     server: LocalMember, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     disk, waits = threading.Event(), []

@@ -119,13 +119,13 @@ def additions(how: Add, clients: int, seed: int, seconds: float = 1.0) -> list[i
 @pytest.mark.parametrize("seed", range(scaled(1, 2)))
 @pytest.mark.parametrize("clients", scaled([4], [4, 8]))
 @pytest.mark.scaled
-def test_each_has_its_turn_as_fast_as_by_hand(clients: int, seed: int) -> None:
+def test_contending_updates_are_as_fast_as_a_manual_retry_loop(clients: int, seed: int) -> None:
     ours, by_hand = additions(add, clients, seed), additions(add_by_hand, clients, seed)
     assert min(ours) > max(ours) / 3
     assert sum(ours) > 0.9 * sum(by_hand)
 
 
-def test_a_run_has_what_was_there_just_before(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_rerun_sees_the_latest_values(monkeypatch: pytest.MonkeyPatch) -> None:
     """After a backoff it rereads. Without one, it reuses what the failed commit read."""
     server = Server(0)
     kv: Any = KV(server)
@@ -153,7 +153,7 @@ def test_a_run_has_what_was_there_just_before(monkeypatch: pytest.MonkeyPatch) -
     assert max(ages) < 10 * WAY_SECONDS
 
 
-def test_pauses_do_not_grow_with_the_number_of_runs() -> None:
+def test_backoff_does_not_grow_with_the_number_of_runs() -> None:
     """Backoff depends on an attempt's duration, and half of the retries are immediate."""
     random = Random(0)
     pauses = [transaction.pause_seconds(random, 0.01) for _ in range(1000)]

@@ -36,7 +36,7 @@ def harness() -> QueueHarness:
 # Jobs that are due later
 
 
-def test_a_worker_wakes_when_a_job_is_due_and_asks_nothing_before(harness: QueueHarness) -> None:
+def test_a_worker_sleeps_without_requests_until_a_job_is_due(harness: QueueHarness) -> None:
     harness.put("last", delay=2 * HOUR)
     taking = harness.begin(harness.queue().take(ttl=TTL).open())
     harness.sent.clear()
@@ -106,7 +106,7 @@ def test_large_jobs_are_moved_one_by_one(harness: QueueHarness) -> None:
 # Attempts
 
 
-def test_attempts_go_on_across_delays_until_the_job_fails(harness: QueueHarness) -> None:
+def test_attempts_are_counted_across_delays_until_the_job_fails(harness: QueueHarness) -> None:
     job_id, queue = harness.put("x"), harness.queue(3, lambda attempts: 10**attempts)
     seen = []
     for _ in range(3):
@@ -140,7 +140,7 @@ def test_a_job_that_kills_its_workers_fails(harness: QueueHarness) -> None:
 
 @pytest.mark.parametrize("has_own_lease", [False, True])
 @pytest.mark.parametrize("arrives", ["before", "after", "never"])
-def test_a_cancelled_take_is_no_attempt(
+def test_a_canceled_take_does_not_count_as_an_attempt(
     harness: QueueHarness, arrives: str, has_own_lease: bool
 ) -> None:
     harness.put("x")
@@ -198,7 +198,9 @@ ENDS: dict[str, tuple[Callable[[AsyncJob], Any], list[str]]] = {
 
 @pytest.mark.parametrize("error", [None, OSError()])
 @pytest.mark.parametrize("end", ENDS)
-def test_leaving_does_nothing_after_a_decision(harness: QueueHarness, end: str, error: Any) -> None:
+def test_leaving_the_block_does_nothing_after_ack_or_nack(
+    harness: QueueHarness, end: str, error: Any
+) -> None:
     harness.put("x")
     job = harness.take(harness.queue(5, HOUR), lease=harness.lease())
     decide, folders = ENDS[end]
@@ -210,7 +212,7 @@ def test_leaving_does_nothing_after_a_decision(harness: QueueHarness, end: str, 
 
 
 @pytest.mark.parametrize("end", ["given back", "delayed", "failed"])
-def test_a_lost_job_is_not_done_wherever_it_is_now(harness: QueueHarness, end: str) -> None:
+def test_a_lost_job_cannot_be_completed_in_any_state(harness: QueueHarness, end: str) -> None:
     harness.put("x")
     queue, (decide, folders) = harness.queue(5, HOUR), ENDS[end]
     paused = harness.take(queue)
@@ -221,7 +223,7 @@ def test_a_lost_job_is_not_done_wherever_it_is_now(harness: QueueHarness, end: s
     assert harness.folders == folders
 
 
-def test_giving_back_the_last_attempt_fails_the_job(harness: QueueHarness) -> None:
+def test_nacking_the_last_attempt_fails_the_job(harness: QueueHarness) -> None:
     harness.put("x")
     queue = harness.queue(1)
     harness.do(harness.take(queue).nack(delay=5))
@@ -242,7 +244,7 @@ def test_a_delay_is_kept_through_an_outage(harness: QueueHarness) -> None:
 @pytest.mark.parametrize(
     ("delay", "error"), [(lambda _: 1 / 0, ZeroDivisionError), (lambda _: "1", InvalidArgument)]
 )
-def test_a_wrong_function_for_the_delay_keeps_no_job(
+def test_a_failing_delay_function_does_not_strand_the_job(
     harness: QueueHarness, delay: Any, error: Any
 ) -> None:
     harness.put("x")
@@ -273,7 +275,7 @@ def test_a_job_that_cannot_be_moved_stays(
 
 @pytest.mark.scaled
 @pytest.mark.parametrize("seed", range(scaled(3, 60)))
-def test_no_job_is_lost_or_doubled_by_lost_and_late_requests(
+def test_no_job_is_lost_or_duplicated_by_lost_and_late_requests(
     harness: QueueHarness, seed: int
 ) -> None:
     rng, queue = Random(seed), harness.queue(3, lambda attempts: attempts - 1)

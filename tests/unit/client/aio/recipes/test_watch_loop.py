@@ -52,7 +52,7 @@ def following(steps: Iterator[Any], reported: list[str] | None = None) -> WatchL
     return loop
 
 
-def test_pauses_grow_until_it_goes_well(backoff: list[float]) -> None:
+def test_backoff_grows_until_a_pass_succeeds(backoff: list[float]) -> None:
     reported: list[str] = []
     failures = [EtcdError(str(number)) for number in range(10)]
     loop = following(iter([*failures, lambda: loop.backoff.reset(), EtcdError("again")]), reported)
@@ -65,7 +65,7 @@ def test_pauses_grow_until_it_goes_well(backoff: list[float]) -> None:
     assert at_end == 0
 
 
-def test_it_ends_with_its_client(backoff: list[float]) -> None:
+def test_the_loop_ends_with_its_client(backoff: list[float]) -> None:
     reported: list[str] = []
     loop = following(iter([ClientClosed()]), reported)
     loop.run()
@@ -80,7 +80,7 @@ def test_any_exception_is_reported_and_retried(backoff):
     assert (reported, len(backoff)) == (["a bug"], 1)
 
 
-def test_what_wakes_it_is_not_missed() -> None:
+def test_no_wakeup_is_missed() -> None:
     loop = following(iter([]))
     loop.wake()
     loop.wake()
@@ -91,7 +91,7 @@ def test_what_wakes_it_is_not_missed() -> None:
 @pytest.mark.parametrize(
     ("seen", "deadline", "last"), [([0, "", "x"], WAIT_SECONDS, "x"), ([0], NOW, 0)]
 )
-def test_calls_wait_until_they_see_something(
+def test_calls_wait_for_the_first_result(
     seen: list[Any], deadline: float, last: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     loop = following(iter([]))
@@ -103,7 +103,7 @@ def test_calls_wait_until_they_see_something(
         assert loop.until(lambda: "", WAIT_SECONDS) == ""
 
 
-def test_its_watches_end_with_it() -> None:
+def test_the_loops_watches_end_with_it() -> None:
     stopped: list[str] = []
     loop = following(iter([]))
     loop.watches += [SimpleNamespace(stop=lambda name=name: stopped.append(name)) for name in "ab"]
@@ -112,7 +112,7 @@ def test_its_watches_end_with_it() -> None:
     assert loop.watches == []
 
 
-def test_closing_interrupts_no_clean_up() -> None:
+def test_closing_does_not_interrupt_cleanup() -> None:
     """This holds even if close() arrives while the loop is busy and not interruptible."""
     begun, proceed, is_clean = threading.Event(), threading.Event(), threading.Event()
     loop = following(iter([lambda: (begun.set(), proceed.wait(WAIT_SECONDS))]))
@@ -134,7 +134,7 @@ def test_closing_interrupts_no_clean_up() -> None:
     assert is_clean.is_set()
 
 
-def test_work_is_interrupted_before_it_is_over(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closing_interrupts_work_in_progress(monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise the worker could start its cleanup and be interrupted during it."""
     loop = following(iter([]))
     seen: list[tuple[str, bool]] = []

@@ -37,7 +37,7 @@ def test_every_format(name):
     assert not catalog.unreadable
 
 
-def test_names_with_slashes_and_registrations_of_go():
+def test_names_with_slashes_and_go_registrations_are_parsed():
     form = format_of("own", "apps/")
     catalog = Catalog(form, None)
     catalog.load(stored(form, "team/web", one()))

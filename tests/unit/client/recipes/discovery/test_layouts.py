@@ -138,7 +138,7 @@ def test_third_party_weights(written: Any, weight: float) -> None:
 @pytest.mark.parametrize(
     ("metadata", "weight"), [({}, 1), ({"weight": "50"}, 0.5), ({"weight": "0"}, 0)]
 )
-def test_kratos_counts_in_hundreds(metadata: dict[str, str], weight: float) -> None:
+def test_kratos_weights_are_scaled_by_100(metadata: dict[str, str], weight: float) -> None:
     """The default weight in go-kratos is 100 (selector/node/direct/direct.go)."""
     endpoints = ["grpc://10.0.0.8:80"]
     value = {"id": "x", "name": "web", "metadata": metadata, "endpoints": endpoints}

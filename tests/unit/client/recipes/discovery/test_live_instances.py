@@ -97,7 +97,7 @@ def test_grace_period_runs_only_while_etcd_responds() -> None:
     assert service.shown == ""
 
 
-def test_reading_again_protects_too() -> None:
+def test_a_reread_also_protects_against_mass_expiry() -> None:
     service = registry("a", "b")
     changes = service.view.replace([], 1, 100.0)
     assert {change.kind for change in changes} == {"changed"}, "they are stale now"
@@ -132,7 +132,7 @@ def test_the_grace_starts_again_after_an_outage() -> None:
     assert service.shown == "(a)"
 
 
-def test_a_key_that_registers_another_instance_leaves_no_ghost() -> None:
+def test_a_key_that_switches_instances_leaves_no_stale_entry() -> None:
     view = LiveInstances("web", GoZeroLayout(), 0.5, GRACE)
     view.replace([], 1, 0.0)
     for revision, address in enumerate(["a:1", "b:1", "no address"], 2):
@@ -143,7 +143,7 @@ def test_a_key_that_registers_another_instance_leaves_no_ghost() -> None:
     assert list(view.invalid) == ["web/7"]
 
 
-def test_the_first_read_is_no_change() -> None:
+def test_the_first_read_is_not_a_change() -> None:
     view = LiveInstances("web", LAYOUT, 0.5, GRACE)
     ((key, value),) = LAYOUT.write("web", Instance("a", "a:1"), 1).items()
     assert view.replace([KeyValue(key.encode(), value.encode(), 2, 2, 1, 1)], 2, 0.0) == []

@@ -133,7 +133,7 @@ def test_internal_keys_are_not_copied() -> None:
     assert not Route(b"a/", b"").is_copied(b"a/__etcd_pinwheel/mirrors/")
 
 
-def test_a_key_needs_a_name_in_the_copy() -> None:
+def test_a_key_that_would_become_empty_is_skipped() -> None:
     """A key equal to the prefix has an empty name once the prefix is stripped."""
     assert not Route(b"a/", b"").is_copied(b"a/")
     assert Route(b"a/", b"b/").is_copied(b"a/")
@@ -170,7 +170,7 @@ def test_uncompared_keys_are_skipped() -> None:
     )
 
 
-def test_a_transaction_is_full_by_keys_or_by_bytes() -> None:
+def test_a_transaction_is_limited_by_keys_and_bytes() -> None:
     small = tuple(event(b"a/%d" % number, b"", 9) for number in range(PAGE_KEYS // 2))
     assert share(WatchBatch(9, small)) == 0.5
     assert share(WatchBatch(9, (event(b"a/x", b"-" * PAGE_BYTES, 9),))) > 1
@@ -317,11 +317,11 @@ def test_takeover_checks_protect_the_destination(
 # Lag
 
 
-def test_the_lag_before_anything_is_known() -> None:
+def test_the_lag_is_unknown_at_first() -> None:
     assert LagMeter().lag(5.0) == MirrorLag(0, math.inf)
 
 
-def test_a_mirror_that_starts_again_knows_its_lag() -> None:
+def test_a_restarted_mirror_knows_its_lag() -> None:
     meter = LagMeter()
     meter.complete(5, datetime.fromtimestamp(100, UTC))
     assert (meter.reached, meter.lag(107.0)) == (5, (0, 7.0))
