@@ -102,7 +102,8 @@ _OUTCOME_UNKNOWN: Final = frozenset(
 it: that the store is full (protos/refusal_effects.py)."""
 
 # The built-in transport knows whether a request was sent. With grpcio, only the messages of gRPC
-# core tell, under code Unavailable. They are not an API, so test_what_was_sent.py provokes each one
+# core tell, under code Unavailable. They are not an API, so test_sent_or_unsent.py provokes each
+# one
 # with the installed grpcio. A proxy built on gRPC core sends them about its own upstream, where
 # they also mean that the request went no further.
 _NEVER_LEFT: Final = (

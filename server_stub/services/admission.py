@@ -15,7 +15,7 @@ from ...protos.errors import LEARNER_NOT_READY, NOT_ENOUGH_STARTED, UNHEALTHY, R
 from ..cluster.membership import ClusterMember
 
 HEALTHY_SECONDS: Final = 5.0
-"""How long a peer must have been connected to count as healthy."""
+"""The time for which a peer must have been connected to count as healthy."""
 READY_FRACTION: Final = 0.9
 """The fraction of the leader's log that a learner needs before it can be promoted."""
 

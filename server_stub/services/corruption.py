@@ -28,7 +28,7 @@ from .reads import Reads
 log = logging.getLogger(__name__)
 
 CONNECTED_SECONDS: Final = 1.0
-"""How long the check at startup waits for the other members to connect."""
+"""The time that the check at startup waits for the other members to connect."""
 
 
 class DataInconsistent(Exception):

@@ -22,7 +22,7 @@ from .leadership import Leadership
 log = logging.getLogger(__name__)
 
 LINGER_SECONDS: Final = 0.03
-"""How long a stopping ex-leader keeps forwarding proposals, until the others know the new one."""
+"""The time for which a stopping ex-leader forwards proposals, until the others know the new one."""
 
 
 class LeaderTransfer:

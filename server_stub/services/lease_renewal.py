@@ -39,7 +39,7 @@ log = logging.getLogger(__name__)
 T = TypeVar("T")
 
 CATCH_UP_SECONDS: Final = 1.0
-"""How long the leader waits for its applier before it responds about a lease."""
+"""The time that the leader waits for its applier before it responds about a lease."""
 _RETRY_SECONDS: Final = 0.05
 EXPIRED_OR_REVOKED: Final = -1
 """The TTL reported for a lease that does not exist."""

@@ -9,7 +9,7 @@ from typing import Final
 log = logging.getLogger(__name__)
 
 REMOVED_STOP_SECONDS: Final = 1.0
-"""How long a removed member keeps running, to finish replicating its removal. As in etcd."""
+"""The time for which a removed member keeps running to replicate its removal, as in etcd."""
 
 
 class Removal:

@@ -15,7 +15,7 @@ from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.slow
 
-CHECKED = Path(__file__).with_name("typing_of_both_faces.py")
+CHECKED = Path(__file__).with_name("typing_of_both_clients.py")
 TYPED_PAGES = (
     "README.md",
     "docs/index.md",

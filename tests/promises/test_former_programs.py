@@ -44,7 +44,7 @@ SAID = {
     "recipes/transfers.py": "alice has 90\ntransfers: 1\n",
     "recipes/work_queue.py": "made cat.jpg\nmade dog.jpg\n",
 }
-"""What the programs print that need only a member."""
+"""The output of the programs that need only a member."""
 RECIPES = "tests/integration/client/aio/recipes/test_programs.py"
 OPERATIONS = "tests/interop/operations"
 TESTED = {
@@ -57,7 +57,7 @@ TESTED = {
     "operations/replace_member.py": f"{OPERATIONS}/test_replace_member.py",
     "operations/switch_cluster.py": f"{OPERATIONS}/test_switch_cluster.py",
     "recipes/gunicorn.conf.py": f"{RECIPES}::test_workers_of_gunicorn_are_one_instance",
-    "recipes/test_shop.py": f"{RECIPES}::test_the_tests_of_a_shop_pass",
+    "recipes/test_shop.py": f"{RECIPES}::test_the_shop_examples_tests_pass",
     "recipes/web_service.py": f"{RECIPES}::test_a_web_service_registers_itself",
 }
 """The tests of the others, which run them with what they need. Names may be beginnings."""

@@ -1,4 +1,4 @@
-"""Clients go on with what the recipes and users of an earlier release have left.
+"""Clients continue with the recipe keys and users that an earlier release has stored.
 
 ``stored-acd6e9b.tar.xz`` was written by acd6e9b. ``recipes`` is the directory of a member that was
 killed, ``recipes.db`` a snapshot of it, ``billing.json`` the local copy of a program's settings,

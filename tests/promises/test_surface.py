@@ -46,7 +46,7 @@ CORRECTED = {
         "a member that is back served nothing for up to 5 seconds"
     ),
     "etcd_pinwheel.NoSpace.class: is no Refused any more": (
-        "the write may have been carried out; where it was refused, the error is NoSpaceRefused"
+        "the write may have been applied; where it was rejected, the error is NoSpaceRefused"
     ),
     "etcd_pinwheel.balancers.HealthAwareOptions.(): slow_start was 5.0 by default, is 1.0": (
         "a member that is back had too small a share for too long"

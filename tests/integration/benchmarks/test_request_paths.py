@@ -24,7 +24,7 @@ def messages(*sent: tuple[str, str, int]) -> list[Message]:
 def test_the_first_follower_to_confirm_counts() -> None:
     put = messages(
         (CLIENT, "a", BIG),
-        ("a", CLIENT, SMALL),  # not the answer: a window update
+        ("a", CLIENT, SMALL),  # not the response: a window update
         ("a", "b", SMALL),  # a heartbeat
         ("a", "b", BIG),
         ("a", "c", BIG),

@@ -1,4 +1,4 @@
-"""How a command ends that failed."""
+"""Exit codes and messages of failed commands."""
 
 from __future__ import annotations
 

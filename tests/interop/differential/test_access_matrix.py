@@ -1,4 +1,4 @@
-"""Who may call what while authentication is on: every RPC, by callers of five kinds."""
+"""Permissions while authentication is on: every RPC, called by five kinds of callers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ REFUSALS = {
     "token": "etcdserver: invalid auth token",
     "denied": "etcdserver: permission denied",
 }
-"""How a caller is refused; "-": not at all."""
+"""The error that a caller gets, or "-" for none."""
 TABLE = """
 AuthDisable           empty   token   denied  denied  -
 AuthEnable            empty   token   denied  denied  -
@@ -77,7 +77,7 @@ EXPECTED = {name: words for name, *words in map(str.split, TABLE.strip().splitli
 
 @pytest.fixture(scope="module")
 def secured(start_servers: Callable[..., Servers]) -> Pair:
-    """Servers of their own: authentication would be in the way of other tests."""
+    """Dedicated servers, because authentication would disturb other tests."""
     pair = start_servers("--bcrypt-cost=4").pair
     secure(pair)
     return pair

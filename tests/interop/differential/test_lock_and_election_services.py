@@ -59,7 +59,7 @@ class Waiting:
         return call.future(self._request, timeout=20)
 
     def outcome(self) -> Outcome:
-        """Wait for the answers, and compare them."""
+        """Wait for the responses, and compare them."""
         etcd, bundled = map(_outcome, self._calls)
         self._pair.compare(self._rpc, self._request, etcd, bundled, token=False)
         return etcd

@@ -197,7 +197,7 @@ def forget_first(side: Side) -> None:
 
 
 def test_members_with_unreachable_new_addresses_match_etcd(three: Sides) -> None:
-    """They go on answering, the leader too, also when another member restarts in between."""
+    """All members keep responding, even if another member restarts in between."""
     for at, url in enumerate((NOWHERE, ELSEWHERE)):
         three.each(
             lambda side, at=at, url=url: ["member", "update", own(at)(side), "--peer-urls", url]

@@ -95,7 +95,7 @@ START: list[Call] = [
 
 @pytest.fixture(scope="module")
 def secured(start_servers: Callable[..., Servers]) -> Pair:
-    """Servers of their own: authentication would be in the way of other tests."""
+    """Dedicated servers, because authentication would disturb other tests."""
     return start_servers("--bcrypt-cost=4").pair
 
 

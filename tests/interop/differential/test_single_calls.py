@@ -350,7 +350,7 @@ def test_grpc_health(pair: Pair, service: str) -> None:
 
 
 def test_grpc_health_of_all(pair: Pair) -> None:
-    """The answer is compared as bytes: older releases of the library do not know the message."""
+    """The response is compared as bytes, because older releases of the library lack the message."""
 
     def listed(side: Remote) -> list[bytes]:
         call = side.channel.unary_unary("/grpc.health.v1.Health/List", None, None)

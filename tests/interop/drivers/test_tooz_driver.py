@@ -1,4 +1,4 @@
-"""What tooz's own tests do not see: URLs, faults, leaks, and its etcd3gw driver beside ours."""
+"""Cases that tooz's tests omit: URLs, faults, leaks, and running next to its etcd3gw driver."""
 
 from __future__ import annotations
 
@@ -338,7 +338,7 @@ def test_stop_leaves_nothing(distant: Client, start: Start) -> None:
         lock.acquire()
 
 
-# Beside tooz's etcd3gw driver
+# Next to tooz's etcd3gw driver
 
 
 @pytest.fixture

@@ -84,7 +84,7 @@ Launch = Callable[..., Agent]
 
 @pytest.fixture
 def launch(tmp_path: Path, variables: dict[str, str]) -> Iterator[Launch]:
-    """Runs the command of the page, with further flags in the place of its own."""
+    """Runs the page's command, with some of its flags replaced."""
     program = pages.block("torchrun.md", "python", [])
     (tmp_path / program.partition("\n")[0].removeprefix("# ")).write_text(program)
     agents: list[Agent] = []

@@ -23,7 +23,7 @@ STATE = "torchrun/jobs/job/state"
 
 
 class Agents:
-    """Makes agents' views of a job, each with a client of its own."""
+    """Creates agents' views of a job, each with a separate client."""
 
     def __init__(self, endpoint: str) -> None:
         self._endpoint = endpoint

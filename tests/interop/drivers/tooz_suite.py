@@ -1,6 +1,6 @@
 """Runs the tests that tooz has for every driver, on ``TOOZ_TEST_URL``; prints a report as JSON.
 
-A program of its own, since these tests leave coordinators running.
+It is a separate program, because these tests leave coordinators running.
 """
 
 from __future__ import annotations

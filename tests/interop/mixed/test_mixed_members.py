@@ -1,4 +1,4 @@
-"""What members of both kinds ask each other, and must decide alike, under a leader of either."""
+"""Requests and decisions that both kinds of members must agree on, under a leader of either."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ DEBIANS_ETCD = Path("/usr/bin/etcd")
 PROGRAMS = {"bundled": None, "etcd 3.5": ETCD, "etcd 3.4": DEBIANS_ETCD}
 METRIC = re.compile(r"\b(?:etcd|grpc_server|os_fd|process)_[a-z_]+\b")
 MEASURED_FIRST = {"etcd_network_peer_round_trip_time_seconds"}
-"""What etcd exports only once it has measured it, after five seconds."""
+"""Metrics that etcd exports only once it has measured them, after five seconds."""
 needs_promtool = pytest.mark.skipif(
     shutil.which("promtool") is None, reason="promtool is not installed (Debian: prometheus)"
 )

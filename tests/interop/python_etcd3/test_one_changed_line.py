@@ -17,7 +17,7 @@ pytestmark = pytest.mark.process
 
 TOUR = Path(__file__).with_name("tour.py")
 PRINTED = TOUR.with_suffix(".txt")
-"""What it prints with python-etcd3 0.12.0."""
+"""The program's output with python-etcd3 0.12.0."""
 ORIGINAL = Peer("python-etcd3", "etcd3-tour", (*PYTHON_ETCD3.requirements, "tenacity==6.1.0"))
 """With the tenacity of its time: with later ones, a lock that has to wait raises TypeError."""
 

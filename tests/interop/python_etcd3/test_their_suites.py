@@ -30,7 +30,7 @@ SOURCES = {
     "cslab-etcd3==0.12.1": "36cc95442806264c46a89caaceb6042751cbc246d1baea6910019344d9be8e45",
 }
 RESULTS = {"etcd3==0.12.0": (79, 3), "cslab-etcd3==0.12.1": (86, 6)}
-"""How many tests pass, and how many are left out."""
+"""The number of tests that pass, and the number that are left out."""
 NOT_KEPT = (
     "test_failover_during_watch",  # expects a watch to end when its member fails
     "test_prefix_range_end",  # expects the wrong range for a prefix that ends in 0xff

@@ -1,4 +1,4 @@
-"""What a package index shows of the README, which has no other file of the repository."""
+"""The README as a package index shows it, without the repository's other files."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ from tests.support.paths import ROOT
 EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
 ROOMS = ("cli", "client", "console", "server_stub", "src")
 PACKAGE = re.compile(r".*/etcd-pinwheel")
-"""What the docs tell pip to install, until the package is on an index.
+"""The argument that the docs give pip, until the package is on an index.
 
 A bare ``.`` would install the reader's application when run in its directory.
 """

@@ -2,7 +2,7 @@
 
 So no acknowledged write is lost, no write is applied twice (with ``retry="safe"``, the default), no
 linearizable read is stale, and watches report every event once and in order. The checker detects
-all these errors (test_checker_catches.py), whether the client or the server causes them.
+all these errors (test_checker_sensitivity.py), whether the client or the server causes them.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Uses both clients and some recipes, before and after a member's restart: run by test_packed.py.
 
-It prints where it is, and goes on when it gets a line.
+It prints its location, and continues when it reads a line.
 """
 
 import asyncio

@@ -13,7 +13,7 @@
 - SetEndpoints with others: they are connected or dropped: new_endpoints_are_connected
 - An error moves the pin (only in etcd's design notes): switch_
 
-Errors, retries and tokens are in test_generation_tables.py. grpc does the reconnecting and its
+Errors, retries and tokens are in test_policy_tables.py. grpc does the reconnecting and its
 backoff. etcd 3.2.0 to 3.2.9, which drop all connections except the pin's, are not modeled.
 """
 

@@ -2,7 +2,7 @@
 
 The sections are the pin cycle, the live list, the unhealthy list, mayPin and SetEndpoints. Which
 errors switch the pin (of reads, of writes, a caller's short deadline), what is retried, tokens and
-streams are in test_generation_tables.py, and calls that wait for a pin in test_generation_calls.py.
+streams are in test_policy_tables.py, and calls that wait for a pin in test_policy_calls.py.
 test_probe.py has the health check (an unknown service counts as healthy). Keepalive is grpc's part:
 a lost ping ends the connection. A switch that blocks until the old pin is closed needs no test,
 since there is no pin until then.

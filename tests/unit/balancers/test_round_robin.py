@@ -11,7 +11,7 @@
 - SetEndpoints with the same endpoints: the_same_endpoints_again_change_nothing
 
 The retry interceptor with its backoff and error classes, learners and tokens are in
-test_generation_tables.py. Reconnecting, keepalive and message sizes are grpc's part.
+test_policy_tables.py. Reconnecting, keepalive and message sizes are grpc's part.
 """
 
 from __future__ import annotations

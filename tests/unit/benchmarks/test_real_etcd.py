@@ -1,4 +1,4 @@
-"""Which real etcd the tests and benchmarks use."""
+"""The choice of a real etcd for the tests and benchmarks."""
 
 from __future__ import annotations
 

@@ -120,7 +120,7 @@ ONE_API = {
     *("Transaction", "Watch"),
 }
 LIVE = ONE_API | {f"Async{name}" for name in ONE_API} | {"Call"}
-"""What has connections cannot be had in another process."""
+"""An object with connections cannot be sent to another process."""
 NO_OBJECTS = {"Interceptor", "Isolation", "Layout", "Retry"}
 """Types that are only written down."""
 

@@ -1,4 +1,4 @@
-"""What ``compat.etcd3`` does that python-etcd3 does not, and that its own tests cannot see."""
+"""Behavior that ``compat.etcd3`` adds to python-etcd3, which python-etcd3's tests cannot see."""
 
 from __future__ import annotations
 

@@ -204,7 +204,7 @@ def test_only_one_ping_is_in_flight():
 def test_a_ping_acknowledgment_may_wait_for_a_call_unless_much_was_sent(
     size: int, can_wait: bool
 ) -> None:
-    """By the answer's time, a server decides how much data it accepts at once."""
+    """A server uses the acknowledgment's timing to decide how much data it accepts at once."""
     pair = Pair().exchange()
     (request,) = pair.start(data=bytes(size))
     pair.answer(request.id)

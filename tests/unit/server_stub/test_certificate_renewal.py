@@ -61,7 +61,7 @@ async def test_a_renewed_certificate(port: Port) -> None:
 
 
 async def test_another_kind_of_key(port: Port) -> None:
-    """OpenSSL would keep the old certificate beside the new one, and still show it."""
+    """OpenSSL would keep the old certificate next to the new one, and still present it."""
     renewed = with_rsa(port.server, port.authority)
     await eventually_async(lambda: port.shown_to(port.caller) == renewed)
 

@@ -1,4 +1,4 @@
-"""Which callers are let in: by common name, by host, and unless they are revoked."""
+"""The admission of callers by common name, by host and by revocation list."""
 
 from __future__ import annotations
 

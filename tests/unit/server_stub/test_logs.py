@@ -21,7 +21,7 @@ others = logging.getLogger("another_library")
 
 @pytest.fixture(autouse=True)
 def unchanged_loggers() -> Iterator[None]:
-    """``configure`` is for a process of its own."""
+    """``configure`` is meant for a dedicated process."""
     root, package = logging.getLogger(), logging.getLogger("etcd_pinwheel.server_stub")
     before, levels = list(root.handlers), (root.level, package.level)
     yield

@@ -21,7 +21,7 @@ def piped(monkeypatch):
 
 
 @pytest.mark.process
-@pytest.mark.skipif(not shutil.which("setsid"), reason="needs a terminal of its own")
+@pytest.mark.skipif(not shutil.which("setsid"), reason="needs a separate terminal")
 def test_a_password_is_prompted_at_a_terminal(etcd_member):
     """What is typed does not appear."""
     keyboard, terminal = os.openpty()

@@ -1,4 +1,4 @@
-"""What was interrupted, or failed for lack of a thread, is done by the next call.
+"""The next call completes work that was interrupted, or that failed for lack of a thread.
 
 Ctrl-C can come anywhere, and a thread may fail to start: neither may leave a client that cannot
 connect any more, or connections that are never closed.

@@ -67,7 +67,7 @@ def ready(client: Any) -> set[str]:
 
 
 class Hung:
-    """A member that answers nothing that takes a quorum: paused, or cut off from its peers."""
+    """A member that serves nothing that needs a quorum: paused, or partitioned from its peers."""
 
     def __init__(self, cluster: LocalCluster, member: AnyMember) -> None:
         self._cluster, self._member = cluster, member

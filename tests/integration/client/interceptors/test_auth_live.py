@@ -131,7 +131,7 @@ def test_permission_denied_is_raised_without_a_new_login(guarded: Secured, alice
 
 
 def test_roots_maintenance_calls_refresh_their_token(guarded: Secured, connect: Connect) -> None:
-    """3.5 has words of its own for it, with code Unknown."""
+    """etcd 3.5 uses a different message, with code Unknown."""
     root = connect(guarded.endpoints, username="root", password="root's")
     endpoint = guarded.endpoints[0]
     first = root.maintenance.hash_kv(endpoint)
@@ -159,7 +159,7 @@ def test_authentication_is_switched_off_and_on(
     finally:
         guarded.enable()
     # These generations took "user name is empty" for final, which they only hear from an old etcd:
-    # it refuses the old token while authentication is off, and so they go on without one
+    # it rejects the old token while authentication is off, so the calls continue without one
     if policy.startswith("pinned") and server_kind == "etcd" and not CURRENT.is_since("3.5.36"):
         with pytest.raises(Unauthenticated):
             alice.put("a", "on")

@@ -74,7 +74,7 @@ def test_a_write_may_be_applied_and_still_raise_no_space(
             assert etcd.maintenance.alarms()
         if any(etcd.get(key) for key in failed):
             return
-    pytest.fail("no write was carried out and refused")
+    pytest.fail("no write was both applied and rejected")
 
 
 def test_exactly_once_determines_which_writes_were_applied(

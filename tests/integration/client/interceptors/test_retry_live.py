@@ -79,7 +79,7 @@ def cluster(server_kind: str) -> Iterator[LocalCluster]:
 
 
 def audit(cluster: LocalCluster, writes: Writes) -> dict[str, int]:
-    """Ask the survivors how often each write was carried out."""
+    """Ask the surviving members how often each write was applied."""
     living = [member.endpoint for member in cluster if member.is_alive]
     with Client(living, balancer="health_aware", timeout=TIMEOUT_SECONDS) as reader:
         found = {kv.key.decode(): kv.version for kv in reader.get_prefix("w/")}
@@ -107,7 +107,7 @@ def test_each_write_is_applied_once_when_the_leader_is_killed(
 
 
 def lose_answers(client: Any, lost: int) -> None:
-    """Let the next transactions be carried out, and their answers get lost."""
+    """Let the next transactions be applied, and drop their responses."""
     is_async = isinstance(client, Blocked)
     inner = client._inner if is_async else client
     (url,) = inner.endpoints

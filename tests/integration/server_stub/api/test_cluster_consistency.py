@@ -1,4 +1,4 @@
-"""What clients can rely on in a cluster: three simulated members under partitions."""
+"""Consistency guarantees of a cluster: three simulated members under partitions."""
 
 from __future__ import annotations
 

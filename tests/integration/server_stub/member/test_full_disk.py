@@ -88,7 +88,7 @@ def test_a_full_disk_during_a_store_write_is_handled(
 def test_a_full_disk_during_a_snapshot_copy_is_handled(
     small_disk: Callable[[int], Path], tmp_path: Path
 ) -> None:
-    """The call is refused with the reason, and the member goes on."""
+    """The call is rejected with the reason, and the member keeps running."""
     disk = small_disk(6)
     with (
         LocalMember(f"--wal-dir={tmp_path / 'wal'}", data_dir=disk) as member,

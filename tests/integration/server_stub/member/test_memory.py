@@ -1,4 +1,4 @@
-"""How much memory a member uses while it gets large values, and when it starts with them."""
+"""A member's memory use while it receives large values, and when it starts with them."""
 
 from __future__ import annotations
 

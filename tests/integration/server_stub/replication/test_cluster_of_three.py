@@ -201,7 +201,7 @@ STEPS: list[tuple[type, str]] = [
 async def test_a_member_survives_a_crash_during_snapshot_installation(
     cluster: ServedCluster, monkeypatch: pytest.MonkeyPatch, owner: type, step: str, is_done: bool
 ) -> None:
-    """At every step, the next start finds the old state or the new one, and goes on."""
+    """At every step, the next start finds the old state or the new one, and continues."""
     real, away = getattr(owner, step), cluster.followers[0]
 
     def crash(self: Any, *given: Any) -> None:

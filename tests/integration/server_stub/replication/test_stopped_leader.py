@@ -1,4 +1,4 @@
-"""A leader whose process is stopped for longer than an election takes, and then goes on.
+"""A leader whose process is paused for longer than an election takes, and then resumes.
 
 It believes that no time has passed: that it leads, that its reads are up to date, and then, all at
 once, that every lease has run out (etcd issues 12528, 15247, 20418, 21417).

@@ -65,7 +65,7 @@ def use_harmed(lmdb_file: Path, seeds: range) -> None:
 @pytest.mark.process
 @pytest.mark.parametrize("seeds", [range(30), range(30, 300)])
 def test_damage_never_kills_the_process(lmdb_file: Path, seeds: range) -> None:
-    """A process of its own does the forks: the tests' must not (see ``conftest.no_forks``)."""
+    """A separate process forks, because the tests' must not (see ``conftest.no_forks``)."""
     forking = get_context("spawn").Process(target=use_harmed, args=(lmdb_file, seeds))
     forking.start()
     forking.join()

@@ -18,7 +18,7 @@ TTL = 600
 
 
 async def only_stray_reachable(cluster, *, resets):
-    """Turn a follower into a cluster of its own, and cut the test's host off from the rest."""
+    """Turn a follower into a separate cluster, and partition the test's host from the rest."""
     await cluster.move_leader(cluster[1])
     cluster[0].wipe(standalone=True)
     await cluster[0].start()

@@ -113,7 +113,7 @@ def test_a_graceful_disconnect_lets_calls_and_streams_end_first(
     registration = channel.pool.register(first, lambda: moved.append(A))
     balancer.actions[FailedOver] = [Disconnect(A, graceful=True), Connect(A)]
     channel.failed_over(first, Failure.TIMED_OUT)
-    assert runtime.did[2:] == [("open", A)]  # beside the old connection
+    assert runtime.did[2:] == [("open", A)]  # next to the old connection
     assert balancer.told[-1] == Disconnected(A, "closed by the balancer")
     later = channel.pick(READ, 50.0)
     assert later is not first

@@ -1,4 +1,4 @@
-"""What is asked of a member, and what is made of its answers; no wire, no clock."""
+"""The requests of a probe and the evaluation of their responses, without sockets or a clock."""
 
 from __future__ import annotations
 

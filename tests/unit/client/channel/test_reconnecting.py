@@ -171,7 +171,7 @@ def test_the_latest_error_is_reported_even_during_an_attempt(runtime: Attempted)
     assert runtime.channel.reasons() == {A: CONNECTION_LOST}
     runtime.say(A, FAILING, "refused")
     assert runtime.channel.reasons() == {A: "refused"}
-    runtime.pass_time(LONGEST)  # and the next attempt is under way
+    runtime.pass_time(LONGEST)  # and the next attempt is in progress
     assert runtime.channel.reasons() == {A: "refused"}
     assert runtime.channel.view()[A].state is FAILING
     runtime.say(A, FAILING, "certificate expired")
@@ -292,7 +292,7 @@ def test_a_direct_call_does_not_report_an_earlier_failure(runtime: Attempted) ->
     with pytest.raises(StopIteration) as reached:
         flow.send(None)
     assert reached.value.value is runtime.channel.pool.current[A]
-    assert runtime.channel.pool.current[A].record.backoff.due is None, "the attempt is under way"
+    assert runtime.channel.pool.current[A].record.backoff.due is None, "an attempt is running"
 
 
 def test_a_targeted_call_uses_a_connection_that_recovers_by_itself(runtime):
@@ -364,7 +364,7 @@ def test_a_connection_in_use_is_kept(runtime: Attempted) -> None:
     registration.leave()
     assert runtime.pick() is subchannel
     runtime.pass_time(MAX_IDLE_SECONDS * 2)
-    assert runtime.pick() is subchannel, "the call before is under way still"
+    assert runtime.pick() is subchannel, "the previous call is still in flight"
 
 
 def test_calls_prefer_a_recently_used_connection() -> None:

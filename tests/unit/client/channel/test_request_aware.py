@@ -1,4 +1,4 @@
-"""What the client tells balancers of the original and of the request-aware interface."""
+"""The events that balancers get through the original and the request-aware interface."""
 
 from dataclasses import replace
 

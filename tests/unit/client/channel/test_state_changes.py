@@ -1,4 +1,4 @@
-"""What the client reports of endpoints, pins, health and moves: found by comparing."""
+"""Reports of changes to endpoints, pins, health and streams, which are found by comparison."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an error says besides the server's text: that a write may have happened, and what to do."""
+"""Advice that an error adds to the server's text: that a write may have happened, and the fix."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How a call that was tried several times ends."""
+"""The outcome of a call with several attempts."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ GONE = AttemptFailed(Code.NOT_FOUND, table.LEASE_NOT_FOUND.text)
         (rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT, [BROKEN, TOO_LARGE], ConnectionLost),
         (rpcs.KV_PUT, Idempotency.NON_IDEMPOTENT, [BROKEN, UNSENT], ConnectionLost),
         (rpcs.LEASE_LEASE_REVOKE, Idempotency.NON_IDEMPOTENT, [BROKEN, GONE], LeaseNotFound),
-        # A read changes nothing, so its last answer is the best one
+        # A read changes nothing, so its last response is the best one
         (rpcs.KV_RANGE, Idempotency.IDEMPOTENT, [BROKEN, COMPACTED], Compacted),
         (rpcs.KV_RANGE, Idempotency.IDEMPOTENT, [UNSENT], NotSent),
     ],

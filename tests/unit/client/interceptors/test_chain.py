@@ -1,4 +1,4 @@
-"""What the application's interceptors see and can change."""
+"""The data that the application's interceptors see and can change."""
 
 import math
 

@@ -1,4 +1,4 @@
-"""Writes on a network that loses, delays and repeats: how often was each carried out?
+"""The number of times that writes are applied on a network that loses, delays and duplicates.
 
 The store is the bundled server's, in this process; the network is the test's.
 """
@@ -84,7 +84,7 @@ class Site:
 
 
 def times(store: UnreliableStore, name: str) -> int:
-    """How often a write of a key was carried out."""
+    """The number of times that a write of a key was applied."""
     found = store.get(name.encode())
     return found.version if found is not None else 0
 
@@ -102,7 +102,7 @@ WRITES: dict[str, Callable[..., Flow[Any]]] = {
     "plain txn": lambda call, name, **how: txn.commit(call, Txn().then(put(name)), **how),
 }
 AT_MOST_ONCE = [fate for fate in Fate if fate not in (Fate.DONE_AND_DELAYED, Fate.DOUBLED)]
-"""What a transport does that delivers an attempt once or not at all."""
+"""The behavior of a transport that delivers an attempt at most once."""
 COPIED = [fate for fate in Fate if fate is not Fate.DOUBLED]
 """And one that makes copies of what it has not answered."""
 
@@ -143,7 +143,7 @@ class Weather:
             self._store.arrive(self._random.randrange(1000), stays=stays)
 
     def times(self, name: str) -> int:
-        """How often our write of a key was carried out."""
+        """The number of times that this client's write of a key was applied."""
         return times(self._store, name) - self.by_others.count(name)
 
 
@@ -189,7 +189,7 @@ def test_a_write_is_applied_once(
         assert count == 0 or name not in refused, name
 
 
-# What its answer was
+# Recovering the response
 
 KEYS = ["a", "b", "c"]
 key_names = st.sampled_from(KEYS)
@@ -221,7 +221,7 @@ def transactions(draw: st.DrawFn) -> Txn:
 @settings(max_examples=scaled(25, 100))
 @given(st.lists(st.tuples(transactions(), st.booleans()), min_size=1, max_size=5))
 def test_the_first_outcome_is_recovered(program: list[tuple[Txn, bool]]) -> None:
-    """The same transactions, on two stores: here all is answered, there the first answers lost."""
+    """The same transactions on two stores, one of which loses the first responses."""
     plain, troubled = Site(seed=7), Site(seed=7)
     for site in (plain, troubled):
         site.warm_up()
@@ -427,7 +427,7 @@ def test_an_unambiguous_rejection_is_raised_and_the_slot_is_reused() -> None:
     assert len(site.harness.sent) == 2
 
 
-# A full store, which says the same whether a write was refused or carried out
+# A full store, whose error is the same whether a write was rejected or applied
 
 
 @pytest.mark.parametrize("before", [[], [Fate.LOST], [Fate.DELAYED]])

@@ -1,4 +1,4 @@
-"""Which calls require a leader, and how a rejection is retried."""
+"""The calls that require a leader, and the retry of a rejection."""
 
 import pytest
 

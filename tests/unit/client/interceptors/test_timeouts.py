@@ -1,4 +1,4 @@
-"""How long things may take: as long as was said, ``math.inf`` for ever, and nothing else."""
+"""Timeouts are as long as requested, and ``math.inf`` means no limit."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tests.support.client.harness import A, B, C, ClientHarness
 
 LATE = AttemptFailed(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")
 FOREVER_MS = 2**31 - 1
-"""What is never to grpc."""
+"""The timeout that grpc treats as infinite."""
 
 
 @pytest.mark.parametrize("api", [Client, AsyncClient])

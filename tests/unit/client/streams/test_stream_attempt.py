@@ -1,4 +1,4 @@
-"""What a stream's attempt reports to the balancer."""
+"""The reports of a stream's attempt to the balancer."""
 
 from __future__ import annotations
 

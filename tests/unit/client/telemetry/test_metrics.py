@@ -1,4 +1,4 @@
-"""What Prometheus gets, without a server."""
+"""Prometheus metrics, without a server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is recorded of a call, with a fake runtime and clock."""
+"""The record of a call, with a fake runtime and clock."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the Auth service checks or rewrites before it proposes an entry."""
+"""The checks and rewrites of the Auth service before it proposes an entry."""
 
 from __future__ import annotations
 

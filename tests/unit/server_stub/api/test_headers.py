@@ -1,4 +1,4 @@
-"""The revision in an answer's header is that of its own entry, whatever was applied since."""
+"""A response's header has the revision of its entry, whatever was applied since."""
 
 from __future__ import annotations
 

@@ -45,7 +45,7 @@ async def test_a_defragmentation(
 
 @pytest.mark.parametrize("turns", range(5))
 async def test_a_change_while_the_watch_prepares_to_wait(turns: int) -> None:
-    """The last answer is of the last status, however quickly it changes."""
+    """The last response has the last status, however quickly the status changes."""
     never = asyncio.Event()
     health = Health(SimpleNamespace(is_open=True), never.wait, pauses_for_defragment=True)
     statuses = health.Watch(SimpleNamespace(service=""), Call({}))

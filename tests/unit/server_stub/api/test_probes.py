@@ -42,7 +42,7 @@ async def test_a_healthy_member(served: Served) -> None:
 
 async def test_corruption_does_not_fail_the_liveness_probe(served: Served) -> None:
     await served(rpcs.MAINTENANCE_ALARM, action=1, memberID=9, alarm=NOSPACE)
-    assert (await ask(served, "/readyz"))[0] == 200, "reads and deletions go on"
+    assert (await ask(served, "/readyz"))[0] == 200, "reads and deletions still work"
     await served(rpcs.MAINTENANCE_ALARM, action=1, memberID=9, alarm=CORRUPT)
     failed = "[-]data_corruption failed: alarm activated: CORRUPT\n"
     status, told = await ask(served, "/readyz")

@@ -1,4 +1,4 @@
-"""Which branch a transaction takes and when it is refused: tables on a plain state."""
+"""The branch that a transaction takes, and its rejection, as tables on a plain state."""
 
 from __future__ import annotations
 
@@ -183,7 +183,7 @@ def test_all_comparisons_must_hold() -> None:
 TAKE_ALL = [RequestOp(request_delete_range={"key": b"a", "range_end": b"\0"})]
 TAKE_LATER = [RequestOp(request_delete_range={"key": b"aa", "range_end": b"\0"})]
 TAKE_RANGE = [RequestOp(request_delete_range={"key": b"a", "range_end": b"b"})]
-"""A deletion "from a key on" may stand beside a put of such a key, as in etcd; others may not."""
+"""As in etcd, only an open-ended deletion may overlap a put in the same transaction."""
 
 FAULTS: list[tuple[str, list[RequestOp], Refusal | None]] = [
     ("a put", [put(b"x")], None),

@@ -1,4 +1,4 @@
-"""Who is logged in, by a clock of the test's own."""
+"""Login state, with a fake clock."""
 
 from __future__ import annotations
 

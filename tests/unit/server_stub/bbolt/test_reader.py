@@ -19,7 +19,7 @@ FIRST, SECOND, THIRD, BRANCH, ROOT = range(2, 7)
 """The pages: three leaves with four keys each, the branch above them, and the list of buckets."""
 METAS = (0, PAGE)
 ELEMENTS = 16
-"""Where the elements of a page begin."""
+"""The offset of a page's elements."""
 
 
 @pytest.fixture

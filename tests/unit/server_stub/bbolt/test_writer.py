@@ -1,4 +1,4 @@
-"""What is written can be read, and has the form that bbolt relies on when it changes a file."""
+"""A written file can be read, and has the form that bbolt relies on when it changes a file."""
 
 from __future__ import annotations
 

@@ -216,7 +216,7 @@ def test_deprecated_flags_get_etcds_warning() -> None:
 
 
 TOGETHER = {"listen-client-urls": ["--advertise-client-urls=http://127.0.0.1:7"]}
-"""What else some flags need."""
+"""The other flags that some flags require."""
 FITTING = {"election-timeout": "2000", "auto-compaction-retention": "30m"}
 """Values that suit the defaults of other flags."""
 

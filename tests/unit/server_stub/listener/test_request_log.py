@@ -1,4 +1,4 @@
-"""Which calls are logged, and with which trace."""
+"""The calls that are logged, and their trace contexts."""
 
 from __future__ import annotations
 

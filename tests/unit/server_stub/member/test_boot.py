@@ -1,4 +1,4 @@
-"""How often a start reads the log."""
+"""The number of times that a start reads the log."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ def settings(name: str = "a", url: str = A, **fields: Any) -> Settings:
 
 
 class Others:
-    """The answers, by peer URL."""
+    """The responses, by peer URL."""
 
     def __init__(self, **answers: ClusterInfo) -> None:
         self.answers = {{"a": A, "b": B, "c": C}[name]: info for name, info in answers.items()}
@@ -127,7 +127,7 @@ OTHER = Cluster.initial(settings(initial_cluster_token="other"))
 
 
 async def test_an_initial_member_among_members_of_another_cluster_starts() -> None:
-    """They may be what still runs at the addresses of its own cluster."""
+    """They may still be running at the addresses of this member's cluster."""
     assert (
         await first_start(settings(), Others(b=info(OTHER, "b"), c=info(OTHER)))
     ).is_bootstrapping
@@ -308,7 +308,7 @@ async def test_members_are_matched_by_address_not_by_spelling() -> None:
 
 
 async def test_a_cluster_is_found_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    """For a member that restarts before it has any entry: it asks until it gets an answer."""
+    """A member that restarts before it has any entry retries until it gets a response."""
     monkeypatch.setattr(module, "ASK_AGAIN_SECONDS", 0.0)
     others = Others(a=info(Cluster.initial(settings(initial_cluster_token="x"))))
 

@@ -1,4 +1,4 @@
-"""What a member publishes at its start, and what it does when that is refused."""
+"""The attributes that a member publishes at its start, and the handling of a rejection."""
 
 from __future__ import annotations
 

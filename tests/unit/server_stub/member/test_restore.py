@@ -90,7 +90,7 @@ async def test_one_member(snapshot: Path, tmp_path: Path) -> None:
 
 
 async def test_restored_revisions_can_be_bumped(snapshot: Path, tmp_path: Path) -> None:
-    """A client that has seen revision 50 of the lost store learns that it has to read anew."""
+    """A client that has seen revision 50 of the lost store learns that it must read again."""
     await restore(order(snapshot, tmp_path / "new", bump_revision=1000))
     async with Served(tmp_path / "new") as served:
         found = await served(rpcs.KV_RANGE, key=b"counted")

@@ -13,7 +13,7 @@ STEPS = st.lists(st.tuples(st.sampled_from(["set", "add", "delete"]), KEYS), max
 
 
 def filled(steps: list[tuple[str, bytes]]) -> tuple[SortedMap[int], dict[bytes, int]]:
-    """Carry out the steps on a mapping with small leaves, and on a dictionary."""
+    """Apply the steps to a mapping with small leaves, and to a dictionary."""
     made: SortedMap[int] = SortedMap(max_leaf_keys=4)
     model: dict[bytes, int] = {}
     for number, (step, key) in enumerate(steps):

@@ -1,4 +1,4 @@
-"""How a member's responses change its progress, and the window of unanswered appends."""
+"""The effect of a member's responses on its progress, and the window of pending appends."""
 
 from __future__ import annotations
 

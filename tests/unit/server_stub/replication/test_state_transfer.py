@@ -231,7 +231,7 @@ async def test_a_snapshot_may_arrive_again_during_its_installation(
 async def test_the_log_does_not_start_with_an_unreadable_state(
     cluster: ServedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The next start goes on from the old state."""
+    """The next start continues from the old state."""
     _, away = await left_behind(cluster)
 
     def lost(path: Path) -> Any:

@@ -1,4 +1,4 @@
-"""What a leader sees of its members, and how it promotes them."""
+"""A leader's view of its members, and their promotion."""
 
 from __future__ import annotations
 

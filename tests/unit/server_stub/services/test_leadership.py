@@ -128,7 +128,7 @@ def test_a_response_to_an_earlier_request_does_not_shorten_a_confirmation() -> N
 
 def test_a_confirmation_counts_from_its_request() -> None:
     proof = Proof(ELECTION_SECONDS, 0.0)
-    proof.given(asked_at=0.1)  # the answer had been waiting while the member was stopped
+    proof.given(asked_at=0.1)  # the response had been waiting while the member was paused
     assert not proof.holds(5.0)
 
 

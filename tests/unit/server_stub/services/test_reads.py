@@ -1,4 +1,4 @@
-"""Linearizable reads: which readers an answer releases."""
+"""Linearizable reads: the readers that a response releases."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_a_reader_after_the_request_needs_another(queue: ReadQueue[str]) -> None
     queue.answered(first, 5)
     assert queue.applied(5) == ["early"]
     queue.answered(first, 5)
-    assert queue.applied(5) == [], "an answer counts once"
+    assert queue.applied(5) == [], "a response counts once"
     second = asked(queue, 0.2)
     assert second != first
     queue.answered(second, 6)
@@ -106,7 +106,7 @@ def test_a_confirmation_needs_no_applied_entries(queue: ReadQueue[str]) -> None:
     join(queue, "b")
     context = asked(queue, 0.0)
     queue.join("late", 0.1, applied=False)
-    assert queue.applied(99) == [], "it needs the answer"
+    assert queue.applied(99) == [], "it needs the response"
     queue.answered(context, 5)
     assert queue.applied(4) == ["confirmed"]
     assert queue.applied(5) == ["a", "b"]
@@ -173,7 +173,7 @@ def test_a_response_just_before_a_leader_change_counts(queue: ReadQueue[str]) ->
 def test_no_request_is_sent_without_a_leader(queue: ReadQueue[str]) -> None:
     join(queue, "a")
     context = asked(queue, 0.0)
-    assert queue.led_by(0) == [], "its answer may be on the way"
+    assert queue.led_by(0) == [], "its response may be in flight"
     join(queue, "b", now=0.1)
     assert queue.ask(5.0) is None
     queue.answered(context, 5)

@@ -1,4 +1,4 @@
-"""What ``snapshot status`` says of files that are damaged."""
+"""The output of ``snapshot status`` for damaged files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every refusal states whether the request may have been carried out."""
+"""Every etcd error states whether the request may have been applied."""
 
 import pytest
 

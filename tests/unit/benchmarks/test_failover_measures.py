@@ -1,4 +1,4 @@
-"""The failover benchmark's figures, measures and audits, over made-up recordings."""
+"""The failover benchmark's measures and audits, over synthetic recordings."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A call's life under each of clientv3's generations, with a fake runtime and clock."""
+"""Calls under each of clientv3's policies, with a fake runtime and clock."""
 
 from __future__ import annotations
 

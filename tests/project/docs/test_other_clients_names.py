@@ -1,4 +1,4 @@
-"""The tables of names in other clients: ours are run, and theirs are found in their packages."""
+"""The tables of names in other clients: this client's names run, and the others exist."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ CLIENTS = {
     "redis-py": "__import__('redis').Redis()",
     "python-consul": "__import__('consul').Consul()",
 }
-"""How each is made; none of them connects by that."""
+"""The expression that creates each client. None of them connects yet."""
 PACKAGES = ("etcd3gw", "kazoo", "redis", "python-consul")
 ALL = Peer("all", "elsewhere", (*PYTHON_ETCD3_MASTER.requirements, *AETCD.requirements, *PACKAGES))
 

@@ -1,4 +1,4 @@
-"""Questions between members: answers, refusals, timeouts, lost connections."""
+"""Requests between members: responses, rejections, timeouts and lost connections."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Users and roles change while members fail: what a user saw is strictly serializable.
 
-Every change makes the writes that are under way too old. The client sends them again, which must
-not carry out one of them twice.
+Every change outdates the writes that are in flight. The client sends them again, which must
+not apply any of them twice.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What a set of ranges covers, compared with a search through all pieces between their ends."""
+"""The coverage of a set of ranges, compared with an exhaustive search."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Each policy's error table and retry rule, row by row: three against what clientv3 did.
 
 ``FAILURES`` is the reference: for what a call may meet, what each policy makes of it, for a call
-that may be repeated and for one that may not.
+that is idempotent and for one that is not.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ BROKEN: Rows = (
     (RETRY, RETURN),
     (SWITCH_RETRY, SWITCH_RETURN),
 )
-"""The connection failed with the call under way."""
+"""The connection failed with the call in flight."""
 GAVE_UP: Rows = (*BROKEN[:3], (RETRY, RETURN))
 """The member could not finish it."""
 NO_LEADER: Rows = (*BROKEN[:3], (SWITCH_RETRY, SWITCH_RETRY))
@@ -56,7 +56,7 @@ RAFTS_OWN: Rows = (*FINAL[:3], (RETRY, RETURN))
 TOKEN: Rows = ((REFRESH, REFRESH),) * 4
 NEWER_REFRESH: Rows = (*FINAL[:2], *TOKEN[2:])
 
-# code on the wire, text -> (may be repeated, may not) of each of POLICIES
+# code on the wire, text -> (idempotent, not idempotent) of each of POLICIES
 FAILURES: dict[tuple[Code, str], Rows] = {
     # grpc's own: nothing was sent
     (Code.UNAVAILABLE, UNCONNECTED): UNSENT,
@@ -153,7 +153,7 @@ def test_every_row_gives_its_decision(failure: tuple[Code, str], position: int) 
 
 
 def ruled(policy: str, code: Code, *, known: bool) -> Row:
-    """What a policy makes of an answer by its code; ``known``: the text is one of etcd's."""
+    """A policy's decision by status code. ``known`` means that the text is one of etcd's."""
     unavailable, cut_short = (
         code is Code.UNAVAILABLE,
         code in {Code.DEADLINE_EXCEEDED, Code.CANCELLED},
@@ -185,7 +185,7 @@ DEVIATIONS = {
     # only health_aware knows that these changed nothing
     table.NO_LEADER.text,
     table.TOO_MANY_REQUESTS.text,
-    # never the answer to what may be repeated
+    # never the response to an idempotent request
     table.UNHEALTHY.text,
     # with a token of its own kind
     table.INVALID_AUTH_TOKEN.text,
@@ -273,7 +273,7 @@ def test_no_policy_resends_a_write_that_may_have_been_applied(
             assert verdict in {RETURN, SWITCH_RETURN}
 
 
-# Which RPCs may be repeated
+# Idempotency of RPCs
 
 UNARY = [rpc for rpc in rpcs.ALL if not rpc.client_streaming and not rpc.server_streaming]
 
@@ -316,7 +316,7 @@ SINCE_3_2_10 = {
     ],
 )
 def test_rpcs_are_classified_by_idempotency(policy: str, repeatable: set[Rpc[Any, Any]]) -> None:
-    """Except for Authenticate, which none of them repeats: an extra token does no harm."""
+    """Except for Authenticate, which none of them retries, although an extra token is harmless."""
     kind_of = BUILT_IN[policy].table.kind_of
     classified = {rpc for rpc in UNARY if kind_of(rpc) is Idempotency.IDEMPOTENT}
     assert classified == repeatable | {rpcs.AUTH_AUTHENTICATE}
@@ -366,7 +366,7 @@ def test_token_refresh_follows_the_policy(policy: str, others: RetryDecision) ->
 
 @pytest.mark.parametrize("policy", MODELS)
 def test_streams_never_move_a_pin(policy: str) -> None:
-    """Watches have loops of their own in all three; no verdict of theirs switches an endpoint."""
+    """Watches have separate loops in all three, and their errors never switch an endpoint."""
     errors = BUILT_IN[policy].table
     verdicts = {verdict for row in errors.rows.values() for verdict in row}
     assert not errors.streams_fail_over or not verdicts & {SWITCH_RETRY, SWITCH_RETURN}

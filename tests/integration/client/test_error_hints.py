@@ -1,4 +1,4 @@
-"""What refusals add when the caller probably meant something else."""
+"""Hints in error messages about what the caller probably meant."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Leases in a cluster: the leader answers, whichever member is asked, and only it revokes."""
+"""Leases in a cluster: any member accepts requests, but only the leader renews and revokes."""
 
 from __future__ import annotations
 
@@ -444,7 +444,7 @@ async def test_long_leases_are_checkpointed_and_renewing_clears_it(
 
 
 def checkpoint(cluster: Cluster, lease_id: int, remaining_seconds: int) -> None:
-    """Checkpoint a lease, and let a new leader go on from there."""
+    """Checkpoint a lease, and let a new leader continue from there."""
     for member in cluster.members.values():
         member.lessor.checkpoint(lease_id, remaining_seconds, cluster.now)
     cluster.led_by(1)

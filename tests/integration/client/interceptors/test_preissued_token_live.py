@@ -1,4 +1,4 @@
-"""Clients that log in with a ready token, before an etcd whose tokens are signed."""
+"""Clients with a pre-issued token, against an etcd that signs its tokens."""
 
 from __future__ import annotations
 

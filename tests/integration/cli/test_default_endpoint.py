@@ -1,4 +1,4 @@
-"""The flags about TLS with the usual address, in a network that no other process sees."""
+"""TLS flags with the default endpoint, in a private network namespace."""
 
 import os
 import shutil
@@ -42,7 +42,7 @@ def has_networks():
 @pytest.mark.process
 @pytest.mark.real_etcd
 @since("3.7")
-@pytest.mark.skipif(not has_networks(), reason="a network of its own needs root and unshare")
+@pytest.mark.skipif(not has_networks(), reason="a private network needs root and unshare")
 @pytest.mark.parametrize("has_tls", [False, True])
 def test_tls_flags_apply_to_the_default_endpoint(has_tls, tmp_path):
     flags = []

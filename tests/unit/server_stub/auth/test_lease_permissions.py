@@ -1,4 +1,4 @@
-"""Whoever uses a lease needs a right to each of its keys, however many there are."""
+"""Using a lease requires permission for each of its keys, however many there are."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Connections that come back, on both faces: after outages, pauses and renewed certificates."""
+"""Reconnection after outages, idle periods and certificate renewals, with both clients."""
 
 from __future__ import annotations
 

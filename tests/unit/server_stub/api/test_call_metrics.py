@@ -1,4 +1,4 @@
-"""What is counted about calls takes a limited amount of memory."""
+"""Call metrics take a limited amount of memory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What type checkers must see. Checked, never run: see test_types.py."""
+"""The types that type checkers must infer. Checked, never run: see test_types.py."""
 
 from __future__ import annotations
 

@@ -39,7 +39,7 @@ NEWER_REQUESTS = [
     ("/v3/nothing", "{}"),
     ("/v3/kv/", "{}"),
 ]
-"""Which etcd up to 3.5 answers otherwise: it took one form of Base64, and Go's own of bytes."""
+"""Cases that differ up to etcd 3.5, which accepted one form of Base64 and Go's form of bytes."""
 
 CONDITION = {"key": A, "target": "VERSION", "result": "GREATER", "version": "0"}
 PUT = {"request_put": {"key": A, "value": B, "prev_kv": True}}
@@ -85,7 +85,7 @@ REQUESTS: list[tuple[str, Any]] = [
 
 
 def lines(body: str) -> list[Any]:
-    """Return the documents of an answer, without the fields of errors that only one release has."""
+    """Return the documents of a response, without the error fields that only one release has."""
     documents = [json.loads(line) for line in body.splitlines()] if body.startswith("{") else [body]
     for document in documents:
         if "code" in document:

@@ -1,4 +1,4 @@
-"""Who has which marker key, and since when: as data, with a clock that is a number."""
+"""Allocation of the marker keys of exactly-once writes, with a fake clock."""
 
 from __future__ import annotations
 

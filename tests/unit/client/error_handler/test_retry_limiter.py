@@ -1,4 +1,4 @@
-"""How many calls are retried at once: as data, and simulated with many calls."""
+"""The limit on concurrent retries, as data and simulated with many calls."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What clients are told of their leases holds, whichever member leads next."""
+"""The TTLs that clients were given hold, whichever member leads next."""
 
 from __future__ import annotations
 
@@ -120,7 +120,7 @@ class LeaseCluster:
         self.is_written_to = False
         """Whether other clients have the first member propose something with every tick."""
         self.is_cut_off = False
-        """Whether the first member is cut off; messages on their way to it still arrive."""
+        """Whether the first member is partitioned. Messages in flight to it still arrive."""
         self.promised = 0.0
         """Until when the lease lives, according to the first member's answers to the client."""
         self.questions = 0
@@ -196,7 +196,7 @@ Make = Callable[[int], Awaitable[LeaseCluster]]
 
 @pytest.fixture
 async def make() -> AsyncIterator[Make]:
-    """Make a cluster whose client has got an answer."""
+    """Create a cluster whose client has received a response."""
     made: list[LeaseCluster] = []
 
     async def make(seed: int) -> LeaseCluster:

@@ -1,4 +1,4 @@
-"""The harness itself detects every changed answer, and reports no other difference."""
+"""The harness detects every changed response, and reports no other difference."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ Fault = Callable[[Any], list[Any]]
 
 
 class FaultyStream(Stream):
-    """A stream that changes each answer."""
+    """A stream that changes each response."""
 
     fault: Fault
 

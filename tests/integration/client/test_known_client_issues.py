@@ -1,7 +1,6 @@
-"""What users of other Python clients complain about most, held against this one.
+"""The most reported issues of other Python clients, checked against this one.
 
-The issues named are python-etcd3's (kragniz/python-etcd3) unless another repository is. Watches and
-leases have a file of their own.
+Issue numbers are python-etcd3's (kragniz/python-etcd3) unless another repository is named.
 """
 
 from __future__ import annotations
@@ -175,7 +174,7 @@ async def test_asyncio_is_supported(server: LocalMember) -> None:
 
 
 def test_tls_is_set_per_endpoint() -> None:
-    """martyanov/aetcd#37: TLS; each endpoint with a name of its own."""
+    """martyanov/aetcd#37: TLS, with a different server name for each endpoint."""
     etcd = Client(
         [
             Endpoint("https://10.0.0.1:2379", Tls(server_name="one.example")),

@@ -50,7 +50,7 @@ def test_members_with_an_empty_directory_are_rejected(cluster: LocalCluster) -> 
         lose_data(member)
         said = refusal(member)
         assert f"member {cluster_id_of(cluster, member):x} has already been bootstrapped" in said
-    assert cluster.statuses(), "the others go on"
+    assert cluster.statuses(), "the others keep running"
 
 
 def test_an_empty_directory_is_rejected_when_all_start_together(cluster: LocalCluster) -> None:

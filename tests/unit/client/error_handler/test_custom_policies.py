@@ -1,4 +1,4 @@
-"""Policies of one's own: by object and by entry point, and what is wrong with some."""
+"""Custom policies, given as objects or entry points, and their validation."""
 
 from __future__ import annotations
 

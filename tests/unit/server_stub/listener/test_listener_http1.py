@@ -112,7 +112,7 @@ async def test_targets_in_absolute_form(
 
 
 async def test_responses_are_sent_without_delay(serve: Any, http1: Any) -> None:
-    """Without TCP_NODELAY, an answer could wait for the client's acknowledgement."""
+    """Without TCP_NODELAY, a response could wait for the client's acknowledgment."""
     served = await serve()
     client = await http1(served)
     client.writer.write(b"GET /hello HTTP/1.1\r\nhost: x\r\n\r\n")
@@ -324,7 +324,7 @@ async def test_plain_requests_over_http2(serve: Any, raw: Any) -> None:
 
 
 async def test_an_oversized_body_gets_one_error_response(serve: Any, raw: Any) -> None:
-    """Also when the answer is held back, and the client keeps sending."""
+    """Even if the response is delayed, and the client keeps sending."""
     served = await serve(max_message_bytes=10_000)
     client = await raw(served, {SettingsFrame.INITIAL_WINDOW_SIZE: 0})
     asked = 0

@@ -114,7 +114,7 @@ class LoginHarness(ClientHarness):
 
 
 class Crowd:
-    """Calls under way at the same time; each is at its last step."""
+    """Concurrent calls, each waiting at its latest step."""
 
     def __init__(self, harness: LoginHarness, flows: list[Flow[Any]]) -> None:
         self.harness = harness
@@ -132,7 +132,7 @@ class Crowd:
         return found
 
     def go(self, *flows: Flow[Any]) -> None:
-        """Have these go on: what they sent is answered, what they waited for has come."""
+        """Resume these calls: their requests get responses, and their waits end."""
         for flow in flows:
             step = self.steps.pop(flow)
             try:
@@ -355,7 +355,7 @@ def test_a_wrong_password_raises_the_servers_message_immediately(policy: str, ro
 @pytest.mark.parametrize("policy", ["pinned_single", "round_robin", "health_aware"])
 @pytest.mark.parametrize("failure", [UNSENT, BROKEN, NO_LEADER, LEARNER])
 def test_a_failed_login_moves_to_another_endpoint(policy: str, failure: AttemptFailed) -> None:
-    """Also if it may have been carried out: a second token does no harm."""
+    """Even if it may have been applied, because a second token is harmless."""
     harness = LoginHarness(policy)
     if policy == "pinned_single":
         harness.logins.append(failure)
@@ -447,7 +447,7 @@ def test_a_wrong_password_fails_all_waiting_calls() -> None:
     crowd.go(*crowd.at(Send))
     crowd.go(*crowd.at(AwaitChange))
     assert [type(end) for end in crowd.ends] == [Unauthenticated] * 100
-    assert len(set(map(id, crowd.ends))) == 100  # each has a traceback of its own
+    assert len(set(map(id, crowd.ends))) == 100  # each has a separate traceback
     assert harness.tokens == ["login"]
 
 

@@ -1,4 +1,4 @@
-"""Members whose answers are late: what a leader decides, with a real Raft."""
+"""A leader's decisions about members with late responses, with a real Raft."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ HEARTBEAT_MS = 50
 LOOK_MS = round(POLL_SECONDS * 1000)
 MINUTE_MS = 60_000
 LOOK_PHASES = range(0, HEARTBEAT_MS, scaled(30, 10))
-"""How long after a tick a look is, in milliseconds."""
+"""The delay between a tick and a check, in milliseconds."""
 
 ANSWERS = {
     raftpb.MsgPreVote: raftpb.MsgPreVoteResp,
@@ -39,7 +39,7 @@ ANSWERS = {
 
 
 def answer_to(asked: Message) -> Message:
-    """Return the answer of a member that agrees to everything."""
+    """Return the response of a member that agrees to everything."""
     index = asked.index + len(asked.entries) if asked.type == raftpb.MsgApp else 0
     return Message(ANSWERS[asked.type], asked.sender, asked.to, asked.term, index=index)
 
