@@ -176,8 +176,3 @@ nav:
       - Testing API: reference/testing.md
       - Console API: reference/console.md
       - Upgrade guide: reference/upgrading.md
-  - Development:
-      - Connections and logins: development/core.md
-      - Client bug search: development/search.md
-      - Raft simulation: development/simulation.md
-      - Server protocols: development/server-protocols.md

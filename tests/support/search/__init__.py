@@ -1,1 +1,1 @@
-"""A random search for client bugs in the simulation. See docs/development/search.md."""
+"""A random search for client bugs in the simulation. See README.md in this directory."""
