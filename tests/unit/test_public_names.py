@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import ast
+import re
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
 import etcd_pinwheel
+from tests.support.paths import ROOT
 
 
 def test_a_star_import_gives_all_public_names() -> None:
@@ -23,3 +25,9 @@ def test_a_star_import_gives_all_public_names() -> None:
 
 def test_the_version_matches_the_package_metadata() -> None:
     assert etcd_pinwheel.__version__ == version("etcd-pinwheel")
+
+
+def test_the_changelog_starts_with_this_version_and_repeats_none():
+    versions = re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)
+    assert versions[0] == etcd_pinwheel.__version__.partition(".dev")[0]
+    assert len(versions) == len(set(versions))
