@@ -6,7 +6,10 @@ changes before it. A watch therefore resumes at its last event, and expects to r
 again, followed by nothing up to its position. Anything else proves that the history has diverged.
 A lagging member cannot cause a mismatch, because it has a prefix of the same history.
 
-A replay is never required. It skips revisions that have been compacted or are too far back.
+A replay is never required. It skips revisions that have been compacted or are too far back. It
+also misses a restore if the last event recurred identically while earlier ones differ, if only a
+last revision of over ``MAX_REPLAY_EVENTS`` differs, or through etcd's grpc-proxy if the user may
+read only the watched key.
 
 Through etcd's grpc-proxy, a replay needs a private range (private_range.py). After a start at a
 compacted revision, other watches of the range would join the dead upstream watch.

@@ -445,6 +445,14 @@ def _(pair: Pair, fresh: Fresh) -> None:
     behaves(pair, "a role name of more than 32,768 bytes", *ends)
 
 
+@reproduces("long-password")
+def _(pair: Pair, fresh: Fresh) -> None:
+    request = pb.AuthUserAddRequest(name="alice", password="x" * 73)
+    etcd, bundled = fresh().pair.on_each(lambda side: side.call(rpcs.AUTH_USER_ADD, request).status)
+    assert etcd in ("UNKNOWN bcrypt: password length exceeds 72 bytes", "OK")  # OK with old bcrypt
+    behaves(pair, "a password of more than 72 bytes", etcd, bundled)
+
+
 @reproduces("name-not-utf8")
 def _(pair: Pair, fresh: Fresh) -> None:
     path, request = rpcs.AUTH_ROLE_ADD.path, b"\x0a\x01\xfe"  # field 1, the name

@@ -24,6 +24,32 @@ async def stopped_cluster(cluster, etcd):
     await etcd.get("k")
 
 
+async def pinned_to_another_cluster(cluster, etcd):
+    async with AsyncClient(cluster.endpoints, cluster_id="7") as pinned:
+        await pinned.get("k")
+
+
+async def wiped_member(cluster):
+    """Restart a member as a separate, empty cluster."""
+    await cluster.move_leader(cluster[1])
+    cluster[0].wipe(standalone=True)
+    await cluster[0].start()
+
+
+async def two_clusters(cluster, etcd):
+    await wiped_member(cluster)
+    async with AsyncClient(cluster.endpoints[:2]) as mixed:
+        await mixed.get("k")
+
+
+async def only_a_wiped_member(cluster, etcd):
+    await wiped_member(cluster)
+    for member in cluster.members[1:]:
+        member.pause()
+    async with AsyncClient(cluster.endpoints) as newcomer:
+        await newcomer.get("k")
+
+
 async def no_user(cluster, etcd):
     await enable_auth(cluster)
     await etcd.get("k")
@@ -90,6 +116,9 @@ async def misspelled_environment(cluster, etcd):
 SIMULATED = {
     "no endpoint could be reached": stopped_cluster,
     "Connection refused": stopped_cluster,
+    "no endpoint belongs to cluster": pinned_to_another_cluster,
+    "the endpoints belong to different clusters": two_clusters,
+    "it may be a wiped member": only_a_wiped_member,
     "user name is empty": no_user,
     "invalid user ID or password": wrong_password,
     "exactly-once writes need readwrite permission on the marker prefix": no_marker_permission,
