@@ -19,7 +19,7 @@ from ruamel.yaml.nodes import Node, ScalarNode
 from ruamel.yaml.representer import RoundTripRepresenter
 
 from ...yaml_tabs import TabScanner
-from .timestamps import with_text
+from ..timestamps import with_text
 from .yaml_limits import BoundedComposer
 from .yaml_problems import explain_error
 

@@ -92,7 +92,7 @@ MOVED_MODULES: Final = {
     "client.policies.throttling": "client.error_handler.retry_limiter",
     "client.proxy": "client.config_sources.proxy",
     "client.recipes.configuration.json_file": "client.formats.json_file",
-    "client.recipes.configuration.timestamps": "client.formats.timestamps",
+    "client.recipes.configuration.timestamps": "client.timestamps",
     "client.recipes.configuration.yaml_file": "client.formats.yaml_file",
     "client.recipes.configuration.yaml_limits": "client.formats.yaml_limits",
     "client.recipes.configuration.yaml_problems": "client.formats.yaml_problems",

@@ -22,7 +22,7 @@ from .... import environment
 from ....nesting import TooDeep, check_depth, parse_json
 from ...arguments import is_text, whole_number
 from ...errors import InvalidArgument, SettingsError
-from ...formats.timestamps import as_text
+from ...timestamps import as_text
 from .limits import MAX_READABLE_DEPTH, MAX_RELEASE_BYTES, check_limits, check_stored
 from .values import DEFAULT_ENV, all_values, below, same_names
 

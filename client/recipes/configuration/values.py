@@ -7,7 +7,7 @@ from typing import Any, Final, NoReturn
 
 from ....lazy_dataclass import dataclass
 from ...errors import InvalidArgument
-from ...formats.timestamps import as_text
+from ...timestamps import as_text
 
 DEFAULT_ENV: Final = "default"
 """The environment whose settings all others inherit."""
