@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property, wraps
-from pathlib import Path
 from typing import Any, Concatenate, Final, NoReturn, ParamSpec, Self, TypeVar
 
 from ...client.channel.endpoint_view import ConnectivityState
@@ -253,7 +252,8 @@ def read_tls(ca: PathLike, key: PathLike | None, cert: PathLike | None) -> Tls:
 
 def _read_pem(path: PathLike) -> bytes:
     try:
-        return Path(path).read_bytes()
+        with open(path, "rb") as file:  # not pathlib, which the client does not import
+            return file.read()
     except OSError:
         if active_isolation() is None:
             raise
