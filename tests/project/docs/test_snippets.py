@@ -41,7 +41,7 @@ GUIDE = [
 """The other integration pages need their frameworks, so tests/interop runs them."""
 HOME = ROOT / "README.md", ROOT / "docs" / "index.md"
 PAGES = {str(page.relative_to(ROOT)): page.read_text() for page in (*HOME, *GUIDE)}
-BLOCK = re.compile(r"^```(python|toml)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+BLOCK = re.compile(r"^```(python|toml|yaml(?=\n# \w+\.yaml))\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 ARCHIVED_PAGES = {
     f"{release}:{path}": text
     for release, path, text in archived_pages()
