@@ -32,7 +32,8 @@ def whole_seconds(given: Mapping[str, Any], name: str, default: int) -> int:
     """Parse an option such as ``30`` or ``2m`` as positive whole seconds. Raises ConfigError."""
     raw = given.get(name, default)
     with suppress(TypeError, ValueError, OverflowError):
-        number = parse_duration(raw) if isinstance(raw, str) else int(raw)
+        has_unit = isinstance(raw, str) and raw.strip()[-1:].isalpha()
+        number = parse_duration(raw) if has_unit else int(raw)
         if number > 0 and number == int(number):
             return int(number)
     raise ConfigError(name, f"must be a positive whole number of seconds; got {raw!r}")

@@ -90,7 +90,7 @@ def test_torchruns_timeout_option_is_not_the_request_timeout() -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "value"), [("ttl", "0"), ("ttl", "1h"), ("read_timeout", "-1"), ("protocol", "ftp")]
+    ("name", "value"), [("ttl", "0"), ("ttl", "1d"), ("read_timeout", "-1"), ("protocol", "ftp")]
 )
 def test_a_bad_option_is_named(name: str, value: str) -> None:
     with pytest.raises(ConfigError, match=f"^{name}: .*{value}"):
