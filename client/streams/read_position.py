@@ -68,13 +68,15 @@ class ReadPosition:
         if not (unread := self._run.stop()):
             return None
         events = tuple(event for event in unread if event.revision == unread[0].revision)
-        self._run = _Run(events[0].revision, unread[len(events) :])
+        last_read = self._run.last_read(len(unread))  # in case the batch is taken back
+        self._run = _Run(events[0].revision, unread[len(events) :], last_read)
         return WatchBatch(events[0].revision, events)
 
     def take_back(self, events: Iterable[WatchEvent]) -> None:
         """Push back events that never reached the caller."""
         if unread := [*events, *self._run.stop()]:
-            self._run = _Run(min(self.revision, unread[0].revision - 1), unread)
+            before = min(self.revision, unread[0].revision - 1)
+            self._run = _Run(before, unread, self._run.last_read(len(unread)))
 
     def drop_later_revisions(self) -> None:
         """Drop the converted events, except for the rest of a revision that was read in part."""
@@ -82,7 +84,7 @@ class ReadPosition:
             return
         run, self._is_closed = self._run, True
         unread = run.stop()
-        last_read = run.events[-len(unread) - 1].revision if len(unread) < len(run.events) else 0
+        last_read = run.last_read(len(unread))
         self._run = _Run(run.revision, [event for event in unread if event.revision == last_read])
 
     def _drop_all(self) -> None:
@@ -98,11 +100,15 @@ class ReadPosition:
 class _Run:
     """Converted events that end with a complete revision. Each is handed out exactly once."""
 
-    __slots__ = ("_before", "_stopped_at", "_unread", "events", "steps")
+    __slots__ = ("_before", "_last_read", "_stopped_at", "_unread", "events", "steps")
 
-    def __init__(self, before: int, events: Sequence[WatchEvent]) -> None:
-        """``before`` is the last revision that was read completely before these events."""
+    def __init__(self, before: int, events: Sequence[WatchEvent], last_read: int = 0) -> None:
+        """``before`` is the last revision that was read completely before these events.
+
+        ``last_read`` is the revision of the event before them, which they may continue.
+        """
         self._before = before
+        self._last_read = last_read
         self.events = events
         self._unread = deque(events)
         self.steps = map(deque[WatchEvent].popleft, repeat(self._unread))
@@ -117,6 +123,10 @@ class _Run:
         if read < len(events):
             read = bisect_left(events, events[read].revision, key=attrgetter("revision"))
         return events[read - 1].revision if read else self._before
+
+    def last_read(self, unread: int) -> int:
+        """Return the revision of the last event that was read, if this many remain unread."""
+        return self.events[-unread - 1].revision if unread < len(self.events) else self._last_read
 
     def stop(self) -> list[WatchEvent]:
         """Remove and return the unread events, without counting them as read."""

@@ -1,6 +1,6 @@
 """Converting events ahead of the consumer changes neither their order nor ``revision``."""
 
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcd_pinwheel.client.streams.read_position import ReadPosition
@@ -13,8 +13,10 @@ OPTIONS = WatchOptions(WatchCreateRequest(key=b"k", start_revision=1), True, 100
 @given(
     st.lists(st.integers(1, 8), min_size=1).map(sorted),
     st.integers(1, 6),
-    st.lists(st.sampled_from(["event", "batch", "interrupted"])),
+    st.lists(st.sampled_from(["event", "batch", "interrupted", "interrupted batch"])),
 )
+@example([1, 1], 1, ["event", "interrupted"])
+@example([1, 1, 2], 6, ["event", "interrupted batch"])
 def test_any_mix_of_reads_delivers_each_event_once(revisions, read_ahead, steps):
     kvs = [{"kv": {"mod_revision": r, "version": n}} for n, r in enumerate(revisions)]
     response, watcher = WatchResponse(events=kvs), OPTIONS.watcher()
@@ -28,6 +30,8 @@ def test_any_mix_of_reads_delivers_each_event_once(revisions, read_ahead, steps)
             assert {event.revision for event in batch.events} == {batch.revision}
             read += batch.events
             assert batch.revision not in revisions[len(read) :]
+        elif step == "interrupted batch":
+            position.take_back((position.next_batch() or position.consume(watcher.take())).events)
         else:
             while (event := position.next_event()) is None:
                 position.begin(watcher.take(read_ahead))
