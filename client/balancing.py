@@ -171,12 +171,9 @@ def _pinned_multi(random: Random, options: Mapping[str, Any]) -> Balancer:
 def _pinned_single(random: Random, options: Mapping[str, Any]) -> Balancer:
     _check_names("pinned_single", options, "dial_timeout_seconds")
     if isinstance(text := options.get("dial_timeout_seconds"), str):
-        from ..go_syntax import seconds
+        from ..go_syntax import option_seconds
 
-        try:
-            options = {"dial_timeout_seconds": seconds(text)}
-        except ValueError as error:
-            raise ValueError(f"dial_timeout_seconds {error}") from None
+        options = {"dial_timeout_seconds": option_seconds("dial_timeout_seconds", text)}
     return balancers.PinnedSingle(**options)
 
 

@@ -202,12 +202,9 @@ def _parsed(name: str, value: Any) -> Any:
     """Convert a duration that is written as text to seconds. Raises ValueError."""
     if name in _NOT_DURATIONS or not isinstance(value, str):
         return value
-    from ...go_syntax import seconds
+    from ...go_syntax import option_seconds
 
-    try:
-        return seconds(value)
-    except ValueError as error:
-        raise ValueError(f"{name} {error}") from None
+    return option_seconds(name, value)
 
 
 def _unmet_requirement(name: str, value: Any) -> str:

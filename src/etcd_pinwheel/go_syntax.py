@@ -70,6 +70,14 @@ def seconds(text: str) -> float:
         raise ValueError(f"must be {accepted}; got {text!r}") from None
 
 
+def option_seconds(name: str, text: str) -> float:
+    """Parse a balancer option as :func:`seconds` does, and name it in the error."""
+    try:
+        return seconds(text)
+    except ValueError as error:
+        raise ValueError(f"{name} {error}") from None
+
+
 def duration_text(seconds: float) -> str:
     """Format seconds as a Go duration, such as "100ms", "1m0s" or "1h0m0.5s"."""
     whole = round(seconds * 10**9)
