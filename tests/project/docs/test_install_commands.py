@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import re
 import shlex
-import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.requirements import EXTRAS
 
-EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
 ROOMS = ("cli", "client", "console", "server_stub", "src")
 PACKAGE = re.compile(r".*/etcd-pinwheel")
 """The argument that the docs give pip, until the package is on an index.
