@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from .former_paths import FormerPaths
 from .lazy import lazy_attributes
 
-__version__ = "1.0.0"
+__version__ = "1.1.0.dev0"
 
 if TYPE_CHECKING:
     from .client.aio.client import AsyncClient as AsyncClient
