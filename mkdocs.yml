@@ -46,7 +46,6 @@ plugins:
           options:
             extensions:
               - docs/reference/docstrings.py
-              - docs/reference/lazy_dataclasses.py
               - docs/reference/named_tuples.py
             docstring_style: google
             filters: ["!^_"]

@@ -37,9 +37,9 @@ The built-in policies use different parts of the interface:
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Literal, NamedTuple, Protocol, TypeAlias
 
-from ..lazy_dataclass import dataclass
 from .actions import (
     Action,
     CheckQuorum,

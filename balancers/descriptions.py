@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum, IntEnum, auto
 from typing import NamedTuple, Protocol, TypeAlias
-
-from ..lazy_dataclass import dataclass
 
 Endpoint: TypeAlias = str
 """A member's normalized client URL, such as ``http://10.0.0.1:2379``."""

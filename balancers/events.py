@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias
 
-from ..lazy_dataclass import dataclass
 from .descriptions import (
     Endpoint,
     Failure,

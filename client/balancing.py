@@ -8,6 +8,7 @@ point in the group ``etcd_pinwheel.balancers``. See docs/load-balancing/custom.m
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias, cast
 
@@ -16,7 +17,6 @@ from tenacity.wait import wait_base
 from .. import balancers
 from ..balancers.adapter import is_request_aware
 from ..balancers.api import Balancer, Omitted
-from ..lazy_dataclass import dataclass
 from .error_handler.backoff import Backoff, FailoverPace, NoBackoff, QuorumBackoff
 from .error_handler.classification import Cause
 from .error_handler.decision import (

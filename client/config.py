@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import field, fields, replace
+from dataclasses import dataclass, field, fields, replace
 from numbers import Number
 from typing import (
     TYPE_CHECKING,
@@ -22,7 +22,6 @@ from typing import (
     get_args,
 )
 
-from ..lazy_dataclass import dataclass
 from .arguments import TOKEN_FORMAT, Duration, in_seconds, is_async, is_text, is_token
 from .config_sources.precedence import PASSWORD_SETTINGS, collect, merge
 from .config_sources.schema import (

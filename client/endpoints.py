@@ -13,14 +13,13 @@ import os
 import re
 import sys
 from collections.abc import Container, Iterable, Mapping
-from dataclasses import field, fields
+from dataclasses import dataclass, field, fields
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
 from .. import environment
 from ..balancers.pickling import accepts_older_pickles
-from ..lazy_dataclass import dataclass
 from .arguments import is_text
 from .errors import ConfigError
 

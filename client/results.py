@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Final, overload
 
-from ..lazy_dataclass import dataclass
 from ..protos import etcdserverpb as pb
 from ..protos import mvccpb
 

@@ -12,10 +12,9 @@ write. server.py and client.py add what only one side does. The rules:
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import ClassVar, Final, Generic, TypeVar
 
-from ..lazy_dataclass import dataclass
 from . import frames
 from .flood_limits import FloodBudget
 from .frames import ErrorCode, Setting

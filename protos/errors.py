@@ -10,10 +10,9 @@ server/etcdserver/api/v3rpc/util.go, and probes of a real etcd 3.5.1.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final
-
-from ..lazy_dataclass import dataclass
 
 
 class Code(IntEnum):

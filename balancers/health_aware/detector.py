@@ -13,10 +13,10 @@ because etcd accepts clients only once it has a leader.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ...lazy_dataclass import dataclass
 from ..api import Action, Drain, Failure, Health, Identity
 from ..timing import overdue_after
 from .health import Trigger

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import fields
+from dataclasses import dataclass, fields
 from math import isfinite
 from typing import Any, Final, get_args
 
-from ...lazy_dataclass import dataclass
 from ..api import MonotonicReads, Omitted
 
 # Latency

@@ -11,10 +11,10 @@ drain a budget that responses refill. While the budget is exhausted, one member 
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ...lazy_dataclass import dataclass
 from ..api import Action, Connect, Disconnect, Drain, Health, Omitted, Probe
 from ..budget import Budget
 from .members import Member, Members

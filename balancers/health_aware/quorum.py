@@ -19,10 +19,10 @@ one arrives, the search widens only after that much time.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ...lazy_dataclass import dataclass
 from ..api import CheckQuorum, Health, RequestAwareAction, WakeCalls
 from ..timing import MEMORY_SECONDS, Estimate
 from .members import Member, Members

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Final, TypeAlias
 
 from ...balancers.api import EndpointStatus, Health
 from ...balancers.pickling import accepts_older_pickles
-from ...lazy_dataclass import dataclass
 
 NO_REASON: Final = "no reason known"
 

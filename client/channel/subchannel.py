@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable, Iterable
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from itertools import count
 from math import inf
@@ -12,7 +12,6 @@ from typing import Any, Final, Protocol
 
 from ...balancers.api import Health, Identity
 from ...http2.delivery import Delivery
-from ...lazy_dataclass import dataclass
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..endpoints import Endpoint

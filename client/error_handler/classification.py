@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
@@ -15,7 +16,6 @@ from google.protobuf.message import Message
 
 from ...balancers.api import Failure
 from ...http2.delivery import Delivery
-from ...lazy_dataclass import dataclass
 from ...protos import errors as table
 from ...protos.errors import Code
 from ...protos.refusal_effects import POSSIBLY_APPLIED_BY

@@ -11,11 +11,10 @@ retry mode (retry_modes.py).
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
-from ...lazy_dataclass import dataclass
 from ...protos import errors as table
 from ...protos import rpcs
 from ...protos.errors import Code

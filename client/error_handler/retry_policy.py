@@ -7,12 +7,12 @@ the calling thread, and would decide what to retry, which is the error handler's
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
 from tenacity import BaseRetrying, Future, RetryAction, RetryCallState, Retrying, wait_none
 from tenacity.stop import stop_base
 
-from ...lazy_dataclass import dataclass
 from ...protos.rpc import Rpc
 from ..arguments import is_async
 from ..errors import EtcdError, InvalidArgument

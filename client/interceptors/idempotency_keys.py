@@ -10,12 +10,11 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from random import Random
 from typing import Final
 
 from ... import environment
-from ...lazy_dataclass import dataclass
 from ..config import EXACTLY_ONCE_PREFIX
 from ..metadata import Metadata
 from ..runtime.clock import clock_that_counts_sleep

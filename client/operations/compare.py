@@ -8,10 +8,9 @@ one of :func:`version`, :func:`create_revision`, :func:`mod_revision`, :func:`va
 
 from __future__ import annotations
 
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, NoReturn, TypeAlias
 
-from ...lazy_dataclass import dataclass
 from ...protos.etcdserverpb import Compare as ComparePb
 from ..errors import InvalidArgument
 from ..keys import KeyLike, LeaseLike, to_bytes, to_lease_id, to_range

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
-from ...lazy_dataclass import dataclass
 from ...protos import errors as table
 from ...protos.etcdserverpb import (
     LeaseGrantRequest,

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from ...balancers.api import Consistency
-from ...lazy_dataclass import dataclass
 from ...protos import etcdserverpb as pb
 from ...protos import rpcs
 from ..arguments import Duration, is_text, whole_number

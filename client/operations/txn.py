@@ -9,11 +9,10 @@ A :class:`Txn` is immutable: each method returns a new one. It can be an operati
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final, NoReturn, Self, TypeAlias
 
 from ...balancers.api import Consistency
-from ...lazy_dataclass import dataclass
 from ...protos.etcdserverpb import (
     DeleteRangeRequest,
     PutRequest,

@@ -4,9 +4,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from ...lazy_dataclass import dataclass
 from ..arguments import Duration, Ttl
 from ..error_handler.retry_modes import Retry
 from ..keys import KeyLike, LeaseLike, to_bytes

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
-from ....lazy_dataclass import dataclass
 from ...errors import InvalidArgument
 from ...timestamps import as_text
 
