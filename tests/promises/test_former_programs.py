@@ -59,6 +59,7 @@ TESTED = {
     "recipes/gunicorn.conf.py": f"{RECIPES}::test_workers_of_gunicorn_are_one_instance",
     "recipes/test_shop.py": f"{RECIPES}::test_the_shop_examples_tests_pass",
     "recipes/web_service.py": f"{RECIPES}::test_a_web_service_registers_itself",
+    "scenarios": "tests/promises/test_scenario_files.py",
 }
 """The tests of the others, which run them with what they need. Names may be beginnings."""
 

@@ -1,4 +1,7 @@
-"""The scenario files that 9e49142 printed or documented still describe the same runs."""
+"""The scenario files that a release printed or documented still describe the same runs.
+
+A release records only the files that no earlier one had.
+"""
 
 import json
 from dataclasses import asdict
@@ -8,7 +11,11 @@ import pytest
 from etcd_pinwheel.benchmarks.failover.scenario_file import read_scenario
 from tests.support.paths import PROMISES
 
-FILES = json.loads((PROMISES / "scenarios-9e49142.json").read_text())
+FILES = [
+    pytest.param(name, file, id=f"{path.stem}-{name}")
+    for path in sorted(PROMISES.glob("scenarios-*.json"))
+    for name, file in json.loads(path.read_text()).items()
+]
 
 
 def released_part(value, released):
@@ -20,8 +27,8 @@ def released_part(value, released):
     return value
 
 
-@pytest.mark.parametrize("name", FILES)
-def test_a_scenario_file_is_read_as_in_its_release(name, tmp_path):
-    path, expected = tmp_path / name, FILES[name]["read"]
-    path.write_text(FILES[name]["text"], "utf-8")
+@pytest.mark.parametrize(("name", "file"), FILES)
+def test_a_scenario_file_is_read_as_in_its_release(name, file, tmp_path):
+    path, expected = tmp_path / name, file["read"]
+    path.write_text(file["text"], "utf-8")
     assert released_part(asdict(read_scenario(path)), expected) == expected

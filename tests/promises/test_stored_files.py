@@ -1,4 +1,4 @@
-"""Pickles, cache files and TOML configuration that a release wrote are still readable."""
+"""Pickles, cache files and client configuration that a release wrote are still readable."""
 
 from __future__ import annotations
 
@@ -83,3 +83,20 @@ def test_the_toml_configuration_loads(files: Path) -> None:
     assert (config.transport, config.max_concurrent_retries) == ("http2", 64)
     options = config.balancer_options
     assert (len(options), options["trial_within"], options["eject_after"]) == (14, 1.5, 3)
+
+
+def test_the_yaml_and_json_configurations_load(tmp_path: Path) -> None:
+    files = ARCHIVES["2bf4425"].extract(tmp_path) / "files"
+    with Client(config=files / "client.yaml") as etcd:
+        config = etcd.config
+    assert [(each.url, each.zone) for each in config.endpoints] == [
+        ("http://a.invalid:2379", None),
+        ("https://b.invalid:2379", "west"),
+    ]
+    assert (config.balancer, config.timeout) == ("health_aware", 90.0)
+    assert balancers.HealthAwareOptions.of(config.balancer_options).silence == 0.5
+
+    with Client(config=files / "client.json") as etcd:
+        config = etcd.config
+    assert [each.url for each in config.endpoints] == ["http://a.invalid:2379"]
+    assert (config.balancer, config.timeout) == ("round_robin", 2.5)

@@ -24,7 +24,7 @@ from tests.support.paths import PROMISES, ROOT
 
 T = TypeVar("T")
 
-RELEASES = ("9e49142", "99e7d28", "68782b6", "acd6e9b")
+RELEASES = ("2bf4425", "9e49142", "99e7d28", "68782b6", "acd6e9b")
 """Newest first. The programs of 15d47e6 are plain files in ``programs-15d47e6``, and always run."""
 BLOCK = re.compile(r"^```\w+\n.*?^```$", re.MULTILINE | re.DOTALL)
 

@@ -6,7 +6,8 @@ Never regenerate an archive with a later release. Each contains:
   killed with SIGKILL and missed the last writes. Member d started from the leader's snapshot.
 - ``backup.db``: a snapshot of that cluster.
 - ``standby/``: a member that a mirror copied ``shop/`` to. It lacks the last three changes.
-- ``files/``: pickles, cache files, a TOML configuration and the console's notes.
+- ``files/``: pickles, cache files, a TOML configuration and the console's notes. Since 2bf4425,
+  there is also a configuration in YAML and one in JSON.
 - ``expected.json``: what the release itself read from all of this.
 
 The write-ahead logs are stored as sparse files, so extracting a fresh copy takes milliseconds.
@@ -53,7 +54,7 @@ class Archive:
         return unpack(self._name, directory)
 
 
-ARCHIVES = {release: Archive(release) for release in ("68782b6", "99e7d28", "9e49142")}
+ARCHIVES = {release: Archive(release) for release in ("68782b6", "99e7d28", "9e49142", "2bf4425")}
 
 
 @contextmanager
