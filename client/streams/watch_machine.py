@@ -27,16 +27,8 @@ from ...protos.etcdserverpb import (
     WatchResponse,
 )
 from ...protos.rpcs import WATCH_WATCH
-from ..auth.token import TokenRejections
 from ..error_handler.classification import is_about_token, was_not_processed
-from ..errors import (
-    CallError,
-    HistoryLost,
-    NotEtcd,
-    PermissionDenied,
-    ReplyTooLarge,
-    Unauthenticated,
-)
+from ..errors import CallError, HistoryLost, PermissionDenied, Unauthenticated
 from .heartbeat import PING, Heartbeat
 from .history import HistoryCheck
 from .private_range import NONCE_BYTES
@@ -65,15 +57,9 @@ from .watch_errors import (
     is_other_cluster,
     stalled,
 )
+from .watch_failures import FATAL, StreamFailures
 from .watcher import NO_ID, RawBatch, Watcher, WatcherState
 
-FATAL: Final = (NotEtcd, PermissionDenied, ReplyTooLarge, Unauthenticated)
-"""Stream errors that end all watches, after any retries for tokens or oversized responses."""
-MAX_OVERSIZED_RETRIES: Final = 3
-"""etcd does not fragment events that are ready before it has confirmed the watch's creation. That
-happens only while its stream is busy, so a new stream is likely to get them in fragments."""
-OVERSIZED_RESET_SECONDS: Final = 10.0
-"""A stream that served all of its watches for this long is past the oversized response."""
 _NEVER: Final = float("inf")
 
 
@@ -98,12 +84,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         """Denied watches whose permission check is in flight, with the error and stream number."""
         self._opened = 0
         """The sequence number of the latest stream."""
-        self._token_rejections = TokenRejections()
-        """Streams that were rejected as a whole for their token."""
-        self._oversized = 0
-        """The number of consecutive streams that ended with an oversized response."""
-        self._resumed_at = _NEVER
-        """The time at which the current stream first had no watch left to create."""
+        self._failures = StreamFailures(has_password=has_password)
         self._creations = Creations()
         self._live: dict[int, Watcher] = {}
         self._buffers = Buffers(self._live)
@@ -236,7 +217,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._progress.reset()
         self._heartbeat.start(self.view.check_seconds, now)
         # A backlog of created responses makes etcd more likely to skip fragmentation
-        self._creations.stream_opened(may_pipeline=not self._oversized)
+        self._creations.stream_opened(may_pipeline=not self._failures.oversized)
         self._create_next(now)
 
     def _on_message(self, message: WatchResponse, now: float) -> None:
@@ -273,18 +254,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         waiting = self._creations.watchers
         for watcher in waiting:
             watcher.is_unblocking = False
-        if now - self._resumed_at >= OVERSIZED_RESET_SECONDS:
-            self._oversized = 0
-        self._resumed_at = _NEVER
-        if self._has_password and is_about_token(error):
-            is_final = not self._token_rejections.add(now)
-        elif isinstance(error, ReplyTooLarge) and any(w.request.fragment for w in waiting):
-            self._oversized += 1
-            is_final = self._oversized > MAX_OVERSIZED_RETRIES
-        else:
-            is_final = isinstance(error, FATAL)
-        if is_final:
-            self._oversized = 0
+        if self._failures.is_final(error, waiting, now):
             for watcher in [each for each in waiting if not self._survives(each, error)]:
                 self._end(watcher, error)
 
@@ -390,7 +360,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return bool(self._creations.is_proxied) and not (watcher.private or watcher.must_share)
 
     def _on_accepted(self, watcher: Watcher, response: WatchResponse) -> None:
-        self._token_rejections.clear()
+        self._failures.token_rejections.clear()
         is_behind = response.header.revision < watcher.known_revision
         watcher.accept(response.watch_id, response.header)
         self._live[response.watch_id] = watcher
@@ -526,7 +496,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             request = watcher.creation(self._opened, watch_id, nonce)
             self._send(WatchRequest(create_request=request))
         if not self._creations:
-            self._resumed_at = min(self._resumed_at, now)
+            self._failures.record_resumption(now)
             self._request_progress(now)
 
     def _probe(self, watcher: Watcher, now: float) -> None:

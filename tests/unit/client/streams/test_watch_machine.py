@@ -30,11 +30,11 @@ from etcd_pinwheel.client.streams.stream import (
     SetTimer,
 )
 from etcd_pinwheel.client.streams.watch_creations import CREATE_TIMEOUT_SECONDS
-from etcd_pinwheel.client.streams.watch_machine import (
+from etcd_pinwheel.client.streams.watch_failures import (
     MAX_OVERSIZED_RETRIES,
     OVERSIZED_RESET_SECONDS,
-    WatchMachine,
 )
+from etcd_pinwheel.client.streams.watch_machine import WatchMachine
 from etcd_pinwheel.client.streams.watcher import RawBatch, Watcher, WatcherState
 from etcd_pinwheel.protos.errors import Code
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
