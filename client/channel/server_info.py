@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from ...balancers.api import Identity
 from ..runtime.flow import Metadata
+from ..server_profile import Profile
 
 
 class ServerInfo(NamedTuple):
@@ -18,7 +19,8 @@ class ServerInfo(NamedTuple):
     lacks_etcd: bool = False
     """Whether the server implements neither Txn nor Status."""
     version: str | None = None
-    is_grpc_proxy: bool = False
+    profile: Profile = Profile.ETCD
+    """ETCD until a check shows otherwise."""
     rejects_member_list: bool = False
     status_denied_for: Metadata | None = None
     """The token, possibly empty, whose user may not call Status."""
@@ -30,11 +32,11 @@ class ServerInfo(NamedTuple):
     def lists_members(self) -> bool:
         """Whether a linearizable MemberList proves a quorum.
 
-        etcd 3.4 ignores that flag, and grpc-proxy lists only itself.
+        etcd 3.4 ignores that flag, and other servers list only themselves.
         """
         release = tuple(map(int, re.findall(r"\d{1,9}", self.version or "")[:2]))
-        return release >= (3, 5) and not (self.is_grpc_proxy or self.rejects_member_list)
+        return release >= (3, 5) and self.profile is Profile.ETCD and not self.rejects_member_list
 
     def after_reconnect(self) -> ServerInfo:
         """Return what is assumed of the endpoint's next connection."""
-        return ServerInfo(is_learner=self.is_learner, is_grpc_proxy=self.is_grpc_proxy)
+        return ServerInfo(is_learner=self.is_learner, profile=self.profile)

@@ -8,8 +8,7 @@ window that ends too early grows to the next larger distance that has occurred b
 gaps between the parts of a key space repeat. A window that was too wide is remembered with its
 count, and limits the later ones. A wrong guess costs time, but never changes a page.
 
-Only etcd gets windows. Other servers of its API may understand only the ranges that Kubernetes
-sends: kine derives a prefix from the range's end. They report no cluster ID.
+Only etcd gets windows, because other servers may understand only prefixes (server_profile.py).
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from copy import copy
 from typing import Final
 
 from ...protos.errors import Code
-from ...protos.etcdserverpb import RangeRequest, RangeResponse, ResponseHeader
+from ...protos.etcdserverpb import RangeRequest, RangeResponse
 from ...protos.rpcs import KV_RANGE
 from ..arguments import Duration
 from ..error_handler.request_kinds import consistency_of
@@ -27,6 +26,7 @@ from ..errors import CallError, FutureRevision
 from ..interceptors.caller import Caller
 from ..keys import FROM_KEY
 from ..runtime.flow import Flow
+from ..server_profile import Profile, profile_of
 
 CHEAP_COUNT: Final = 5000
 """etcd counts this many keys in about the time that another request would take."""
@@ -70,7 +70,8 @@ class KeyWindows:
             part.range_end = end
             response = yield from self._send(caller, copy(part), deadline)
             if end == request.range_end:
-                self._uses_windows = response.count > CHEAP_COUNT and is_from_etcd(response.header)
+                is_etcd = profile_of(response.header) is Profile.ETCD
+                self._uses_windows = is_etcd and response.count > CHEAP_COUNT
             if not response.more and len(response.kvs) < response.count and not caller.hides_keys:
                 raise keys_missing(len(response.kvs), response.count)
             self._keys_until[end] = response.count + (0 if page is None else len(page.kvs))
@@ -138,11 +139,6 @@ def keys_missing(read: int, count: int) -> CallError:
     """Return the error for pages that lack keys."""
     text = f"the pages had only {read} of {count} keys; read the range in one request"
     return CallError(text, code=Code.DATA_LOSS, rpc=KV_RANGE.path)
-
-
-def is_from_etcd(header: ResponseHeader) -> bool:
-    """Return whether a response comes from etcd, rather than from another server of its API."""
-    return header.cluster_id != 0
 
 
 def _text_from(bound: bytes) -> bytes:

@@ -22,10 +22,11 @@ from ..arguments import INT64_MAX, Duration, whole_number
 from ..errors import CallError
 from ..interceptors.caller import Caller
 from ..keys import KeyLike
-from ..operations.key_windows import CHEAP_COUNT, KeyWindows, is_from_etcd, keys_missing
+from ..operations.key_windows import CHEAP_COUNT, KeyWindows, keys_missing
 from ..operations.kv import range_request
 from ..results import RangeResult, to_key_values
 from ..runtime.flow import AttemptFailed, Flow, T
+from ..server_profile import Profile, profile_of
 from .range_stream import RangeStream
 
 MIN_STREAMED_PAGE: Final = 1000
@@ -139,7 +140,7 @@ class Scan(Generic[T]):
         self._was_quick = caller.now() - started < STREAM_SHARE * self._seconds / 2
         if self._header is None:
             self._remaining = response.count
-            if not is_from_etcd(response.header):
+            if profile_of(response.header) is not Profile.ETCD:
                 self._streams_left = 0
         self._header = response.header
         return Page(response.header, response.kvs, self._remaining, response.more)

@@ -14,6 +14,7 @@ from ...error_handler.classification import has_lost_route, is_unanswered
 from ...runtime import events
 from ...runtime.dispatcher import Dispatcher
 from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Step, T, with_metadata, wrap_steps
+from ...server_profile import Profile
 from ..failure_reason import cause
 from ..history import History
 from ..subchannel import Subchannel
@@ -112,7 +113,8 @@ class Checks:
 
         def check(requests: Requests) -> Flow[None]:
             try:
-                if (yield from requests.members(token.metadata)) is None:
+                yield from requests.members(token.metadata)
+                if subchannel.info.profile is Profile.GRPC_PROXY:
                     events.grpc_proxy_with_authentication(subchannel.url)
             except AttemptFailed as failed:  # the proxy responds by itself, never with an error
                 if is_unanswered(failed):
@@ -129,7 +131,7 @@ def diagnose_stream(subchannel: Subchannel, rpc: Rpc[Any, Any]) -> str:
     grpc-proxy serves its clients' streams from separate upstream streams, and does not pass on
     their errors. No client can change which token those carry, so it can only name the cause.
     """
-    if not subchannel.info.is_grpc_proxy:
+    if subchannel.info.profile is not Profile.GRPC_PROXY:
         return ""
     return (
         f"the endpoint is etcd's grpc-proxy, which {_PROXY_LIMITATIONS[rpc.path]}; "

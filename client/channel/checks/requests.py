@@ -16,6 +16,7 @@ from ....protos.rpc import Rpc
 from ...error_handler.classification import TOKEN_REJECTIONS, UNREACHABLE_CODES, effective_code
 from ...runtime.dispatcher import Dispatcher
 from ...runtime.flow import AttemptFailed, Flow, Metadata, Send, Sleep
+from ...server_profile import Profile, profile_of
 from ..subchannel import Subchannel
 
 if TYPE_CHECKING:
@@ -87,13 +88,20 @@ class Requests(NamedTuple):
                 self.learn(status_denied_for=_metadata(token))
             return None
         self.learn(is_learner=status.isLearner, version=status.version)
+        profile = profile_of(status.header)
+        if profile is Profile.EMULATION or self.subchannel.info.profile is Profile.EMULATION:
+            self.learn(profile=profile)  # a forwarded Status does not reveal grpc-proxy
         return status
 
     def members(self, metadata: Metadata = (), *, linearizable: bool = False) -> Flow[Any]:
-        """Return the member list, or None from grpc-proxy, whose own list has no cluster ID."""
+        """Return the member list, or None from a server that lists only itself."""
         listed = yield self.send(rpcs.CLUSTER_MEMBER_LIST, metadata, linearizable=linearizable)
-        self.learn(is_grpc_proxy=not listed.header.cluster_id)
-        return listed.members if listed.header.cluster_id else None
+        if listed.header.cluster_id:
+            self.learn(profile=Profile.ETCD)
+            return listed.members
+        if self.subchannel.info.profile is not Profile.EMULATION:
+            self.learn(profile=Profile.GRPC_PROXY)
+        return None
 
     def read_quorum(self, metadata: Metadata) -> Flow[None]:
         """Send a linearizable read. An authentication error counts as a success.
