@@ -9,6 +9,7 @@ from ...balancers.api import DoneInfo, Failure, ResponseHeader
 from ...protos.errors import Code
 from ...protos.rpc import Rpc
 from ..auth.token import Token, reject_if_known
+from ..channel.checks.health import find_member_id
 from ..channel.subchannel import StreamRegistration, Subchannel
 from ..error_handler.request_kinds import STREAM
 from ..errors import EtcdError
@@ -62,10 +63,20 @@ class StreamAttempt:
     def view(self) -> StreamView:
         """Describe the stream's surroundings."""
         channel, subchannel = self._caller.channel, self._subchannel
-        missing_bytes = 0 if self.stream is None else self.stream.missing_bytes
-        has_proxy = subchannel is not None and subchannel.has_proxy
-        seconds = channel.stream_check_seconds
-        return StreamView(seconds, channel.history.revision, missing_bytes, has_proxy)
+        view = StreamView(channel.stream_check_seconds, channel.history.revision)
+        if subchannel is None or self.stream is None:
+            return view
+        return view._replace(
+            missing_bytes=self.stream.missing_bytes,
+            has_proxy=subchannel.has_proxy,
+            profile=subchannel.info.profile,
+        )
+
+    def read_member_id(self, timeout_seconds: float, then: Callable[[int], None]) -> None:
+        """Ask which member responds on the stream's connection. Call this without any lock."""
+        if self._subchannel is not None:
+            checks = self._caller.channel.checks
+            checks.start(find_member_id, self._subchannel, then, lambda _: 0, timeout_seconds)
 
     def report_overdue(self) -> None:
         """Tell the balancer that the stream owes a response."""

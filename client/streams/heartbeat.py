@@ -5,18 +5,21 @@ tell them apart, because a proxy may send any other request to another member.
 
 Rule 1: asking. The client asks once per interval, and again if there is no response. etcd ignores
 a progress request while a watch lags or starts in the future, but it always rejects ``PING``.
-Progress comes first, because some releases log a warning for a ping with an expired token.
+A ping is sent only when needed, because some releases log a warning if its token has expired.
 
 Rule 2: passing. Any message passes the check, and so does a part of a large one. But a response
 below a revision that the client knew beforehand shows a lag, which only that revision ends. Behind
 a proxy, the balancer's quorum checks miss a lag, so the client reads a revision to compare with.
 
-Rule 3: racing. A stream that fails the check stays open, while *rival* streams look for another
+Rule 3: waiting. etcd is also silent while it prepares a large response. So the client asks who
+responds on the stream's connection. If that is the stream's member, the stream is only busy.
+
+Rule 4: racing. A stream that fails the check stays open, while *rival* streams look for another
 member. The watches move only if a rival passes first. So a slow cluster, a slow link or a stalled
 process moves nothing.
 
-Rule 4: backoff. Slow responses extend the time limit. So does each move until a check has passed,
-because grpcio does not report the progress of a large message, which every move would restart.
+Rule 5: backoff. Slow responses extend the time limit. So does each move (move_backoff.py), because
+rule 3 fails behind a proxy, and grpcio does not report the progress of a large message.
 """
 
 from __future__ import annotations
@@ -29,17 +32,20 @@ from typing import Final
 
 from ...balancers.timing import Estimate
 from ...protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse
+from ..server_profile import Profile
+from .move_backoff import MoveBackoff
 from .progress import ProgressRequests
 from .stream import (
     Action,
     CancelStream,
     OnExtraStream,
     OpenStream,
+    ReadMemberId,
     RefreshRevision,
     SendMessage,
     StreamView,
 )
-from .watch_creations import Creations
+from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations
 from .watcher import NO_ID, Watcher
 
 PING: Final = WatchRequest(
@@ -47,6 +53,8 @@ PING: Final = WatchRequest(
 )
 """An invalid watch. Since 3.4.38, 3.5.24 and 3.6.6, etcd rejects the revision before it looks at
 the token. Earlier releases reject the user or the empty range."""
+VALID_PING: Final = WatchRequest(create_request=WatchCreateRequest(key=b"\1", start_revision=2**62))
+"""A watch without events, for an emulation. The machine cancels it like any unknown watch."""
 
 RESPONSE_SECONDS: Final = 0.5
 """The minimum time for a response. A false alarm costs only a rival and a quorum check."""
@@ -82,18 +90,22 @@ class Heartbeat:
         random: Random,
         creations: Creations,
         progress: ProgressRequests,
+        moves: MoveBackoff,
         actions: list[Action[WatchRequest]],
     ) -> None:
         self._random = random
         self._creations = creations
         self._progress = progress
+        self._moves = moves
         self._do = actions.append
         self.due_at = inf
         self._step = _Step.ASK
         self._interval_seconds = 0.0
         self._asked_at = inf
+        self._pinged_at = self._heard_at = -inf
+        self._member_id = 0
+        """The member that serves the stream, or 0 if that is unknown."""
         self._latency = Estimate(MAX_RESPONSE_SECONDS)
-        self._moves = 0
         self._missing_bytes = 0
         self._wanted = 0
         """The revision that the member should have reached."""
@@ -113,7 +125,7 @@ class Heartbeat:
 
     def start(self, interval_seconds: float, now: float) -> None:
         """Await the first response of a new stream, whose create request serves as the question."""
-        self._interval_seconds, self._wanted = interval_seconds, 0
+        self._interval_seconds, self._wanted, self._member_id = interval_seconds, 0, 0
         if interval_seconds:
             self._await_response(now)
 
@@ -130,14 +142,28 @@ class Heartbeat:
 
     def heard(self, message: WatchResponse, now: float) -> None:
         """Record a message. Only the header of a response has the member's current revision."""
+        self._heard_at = now
+        if message.created:
+            self._member_id = message.header.member_id
+        elif message.fragment:
+            self._creations.postpone_deadline(now + CREATE_TIMEOUT_SECONDS)
         if self._is_behind or message.created or message.watch_id == NO_ID:
             self._is_behind = self._lags(message.header)
         if self._step is _Step.ASK:
             if self._is_behind:  # an event has passed the check ahead of the response
                 self._await_response(now)
         elif not self._is_behind:
-            self._latency.sustain(now - self._asked_at, now)
-            self._moves = 0
+            # The wait for an ignored progress request is not latency
+            asked_at = max(self._asked_at, self._pinged_at) if message.created else self._asked_at
+            self._latency.sustain(now - asked_at, now)
+            self.rest(now)
+
+    def member_responded(self, member_id: int, now: float) -> None:
+        """Record the result of ReadMemberId, which may show that the stream is only busy."""
+        is_silent = self._step in (_Step.RACE, _Step.MOVE) and not self._is_behind
+        is_plausible = now - self._heard_at < self._moves.busy_seconds
+        if is_silent and is_plausible and 0 != member_id == self._member_id:
+            self._creations.postpone_deadline(now + CREATE_TIMEOUT_SECONDS)
             self.rest(now)
 
     def advance(self, view: StreamView, watcher: Watcher | None, now: float) -> int:
@@ -151,45 +177,51 @@ class Heartbeat:
         elif step is _Step.ASK:
             self._ask(view, watcher, now)
         elif step is _Step.ASK_AGAIN:
-            self._ping()
+            self._ping(now)
+            if watcher and self._member_id and not (view.has_proxy or self._is_behind):
+                self._do(ReadMemberId(max(self._limit(now), CREATE_TIMEOUT_SECONDS)))
             self._step, self.due_at = _Step.RACE, now + self._limit(now) / 2
         elif step is _Step.MOVE:
             self._rivals.remove(self._winner)
-            self._moves += 1
+            if not self._is_behind:
+                self._moves.record_move()
             return self._winner
         elif self._is_behind and self._tries >= QUICK_RIVALS:
             self._unreached, self._wanted = self._wanted, 0
             self.rest(now)
+        elif not self._is_behind and (held_until := self._moves.held_until) > now:
+            self.due_at = min(held_until, now + self._interval_seconds)
         else:
-            self._ping()
+            self._ping(now)
             self._open_rival(now)
         return 0
 
     def _ask(self, view: StreamView, watcher: Watcher | None, now: float) -> None:
         self._wanted = 0 if view.revision == self._unreached else view.revision
         self._await_response(now)
-        # A progress request crashes the grpc-proxy of etcd 3.4
-        if self._creations.is_proxied is False and (request := self._progress.heartbeat(now)):
+        takes_progress = self._creations.profile in (Profile.ETCD, Profile.EMULATION)
+        if request := takes_progress and self._progress.heartbeat(now):
             self._do(request)
-        else:
-            self._ping()
+        if not request or self._progress.is_ignored:
+            self._ping(now)
         if view.has_proxy and watcher and now >= self._refresh_at:
             self._refresh_at = now + max(REFRESH_SECONDS, self._interval_seconds)
             self._do(RefreshRevision(watcher.request.key))
 
-    def _ping(self) -> None:
+    def _ping(self, now: float) -> None:
         if self._creations.try_start_ping():
-            self._do(SendMessage(PING))
+            self._pinged_at = now
+            is_emulation = self._creations.profile is Profile.EMULATION
+            self._do(SendMessage(VALID_PING if is_emulation else PING))
 
     def _await_response(self, now: float) -> None:
         self._step, self._asked_at, self.due_at = _Step.ASK_AGAIN, now, now + self._limit(now) / 2
 
     def _limit(self, now: float) -> float:
-        usual = max(RESPONSE_SECONDS, 2 * self._latency.get(now))
-        return min(usual * 4.0 ** min(self._moves, 4), MAX_RESPONSE_SECONDS)
+        return min(max(RESPONSE_SECONDS, 2 * self._latency.get(now)), MAX_RESPONSE_SECONDS)
 
     def _lags(self, header: ResponseHeader) -> bool:
-        """Compare a revision, unless it comes from grpc-proxy or kine, which send no cluster ID."""
+        """Compare a revision, unless a server other than etcd has made it up."""
         return header.revision < self._wanted and bool(header.cluster_id)
 
     # Rivals

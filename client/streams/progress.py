@@ -11,6 +11,9 @@ versions respond with the store's current revision, ahead of events that are que
 for a lagging watch (etcd issue 15220). The client therefore reads the member's version first. It
 sends an older member only the requests of heartbeat.py, whose responses advance no position.
 
+Requests go only to a stream that is known not to lead to grpc-proxy. An emulation's progress is
+treated like an older member's, whatever version it reports (server_profile.py).
+
 A response proves nothing about a watch that was created after the request, even if it arrives after
 that watch's created response.
 """
@@ -81,6 +84,8 @@ class ProgressRequests:
         self._is_refresh_due = False
         self._is_background = False
         """Whether the outstanding request was sent before any application asked for progress."""
+        self.is_ignored = False
+        """Whether the server has dropped the last request."""
         self.refresh_at: float | None = None
         """The time of the next background request, or None if there will be none."""
         self.overdue_at: float | None = None
@@ -99,33 +104,30 @@ class ProgressRequests:
         """Whether a live watch is waiting for progress. Others request it once they are live."""
         return any(watcher.state is WatcherState.LIVE for watcher in self._watchers)
 
+    @property
+    def is_due(self) -> bool:
+        """Whether the application or the background refresh needs a request."""
+        return self._is_refresh_due or self.is_wanted
+
     def schedule_refresh(self, now: float) -> None:
         """Schedule the next background request, unless there is one or it would prove nothing."""
         if self.refresh_at is None and (self._in_order or self._version_reads_left):
             self.refresh_at = now + self._random.uniform(*REFRESH_SECONDS)
 
-    def start_refresh_if_due(self, now: float, *, has_watches: bool) -> bool:
-        """Handle the refresh timer, and return whether a request became due.
-
-        The timer stops while the stream has no live watch.
-        """
+    def start_refresh_if_due(self, now: float, *, has_watches: bool) -> None:
+        """Handle the refresh timer, which stops while the stream has no live watch."""
         if self.refresh_at is None or self.refresh_at > now:
-            return False
+            return
         self.refresh_at = None
         if has_watches:
             self.refresh()
             self.schedule_refresh(now)
-        return has_watches
-
-    def skip_refresh(self) -> None:
-        """Drop a due background request. grpc-proxy only logs an error for each one."""
-        self._is_refresh_due = False
 
     def expire_request(self, now: float) -> bool:
         """Stop waiting for an overdue response, and return whether there was one."""
         if self.overdue_at is None or self.overdue_at > now:
             return False
-        self.overdue_at = None
+        self.overdue_at, self.is_ignored = None, True
         return True
 
     def refresh(self) -> None:
@@ -140,7 +142,7 @@ class ProgressRequests:
         """Return the next step toward getting progress, or None if there is nothing to do yet."""
         if self._in_order is False:
             self._is_refresh_due = False
-        if self.overdue_at is not None or not (self._is_refresh_due or self.is_wanted):
+        if self.overdue_at is not None or not self.is_due:
             return None
         if self._in_order is None:
             if self._is_reading_version:
@@ -169,9 +171,13 @@ class ProgressRequests:
         self._version_reads_left = self._version_reads_left - 1 if version is None else 0
         self._in_order = answers_in_order(version)
 
+    def distrust(self) -> None:
+        """Let no response on this stream prove anything, without reading the version."""
+        self._in_order, self._version_reads_left = False, 0
+
     def record_response(self, revision: int, live: Iterable[Watcher]) -> list[Progress]:
         """Record a progress response, and return what it means for each watch that it covers."""
-        self.overdue_at = None
+        self.overdue_at, self.is_ignored = None, False
         self._responses += 1
         proven = revision if self._in_order else None
         covered = [each for each in live if proven is None or self._covers(each, revision)]

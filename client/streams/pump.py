@@ -32,6 +32,7 @@ from .stream import (
     Q,
     R,
     RangeSummary,
+    ReadMemberId,
     ReadRevision,
     ReadVersion,
     RefreshRevision,
@@ -128,8 +129,12 @@ class Pump(Generic[Q, R]):
                     main.number, self._last_endpoint = 0, main.endpoint
                 case RefreshRevision(key):
                     callbacks += self._spawn(read_revision(self.caller, key), lambda *_: (), None)
-                case ReadRevision(key):
-                    flow = read_revision(self.caller, key)
+                case ReadMemberId(seconds):
+                    main = self._attempts[0]
+                    report = partial(self._on_member_id, main)
+                    callbacks.append(partial(main.read_member_id, seconds, report))
+                case ReadRevision(key, range_end):
+                    flow = read_revision(self.caller, key, range_end)
                     callbacks += self._spawn(flow, self.machine.revision_read, None)
                 case SummarizeRange():
                     reads = summarize_range(self.caller, action)
@@ -164,6 +169,15 @@ class Pump(Generic[Q, R]):
         except (RuntimeError, MemoryError):
             return [partial(report, failure)]
         return []
+
+    def _on_member_id(self, attempt: StreamAttempt, member_id: int) -> None:
+        """Pass the result of ReadMemberId to the machine, unless its stream has been replaced."""
+
+        def event(now: float) -> Actions[Q]:
+            is_current = self._attempts.get(0) is attempt
+            return self.machine.member_id_read(member_id, now) if is_current else ()
+
+        self.update(event)
 
     def _on_timer(self) -> None:
         """Tell the machine that its timer fired."""
@@ -261,10 +275,11 @@ class Pump(Generic[Q, R]):
             attempt.drop(how)
 
 
-def read_revision(caller: Caller, key: bytes) -> Flow[ResponseHeader | None]:
+def read_revision(caller: Caller, key: bytes, end: bytes = b"") -> Flow[ResponseHeader | None]:
     """Read the store's revision with a linearizable read. Return None if that fails."""
+    request = RangeRequest(key=key, range_end=end, count_only=True)
     try:
-        reply = yield from caller.invoke(KV_RANGE, RangeRequest(key=key, count_only=True))
+        reply = yield from caller.invoke(KV_RANGE, request)
     except Exception as error:
         events.unexpected_error(error)
         return None

@@ -100,9 +100,10 @@ class Replay:
 
     def skip_compacted(self, compact_revision: int, position: int) -> bool:
         """Shorten the replay after a compaction. Return False if the watch itself is affected."""
-        if not self.start < compact_revision <= position:
+        oldest = max(compact_revision, self.start + 1)  # kine rejects the compacted revision too
+        if not (0 < self.start <= compact_revision and oldest <= position):
             return False
-        self._oldest = compact_revision
+        self._oldest = oldest
         return True
 
     def matches_events(self, events: Sequence[Event], position: int, *, complete: bool) -> bool:

@@ -6,7 +6,7 @@ sync) reports one event at a time, and executes the returned actions in order::
     pump -> machine     opened, received, on_stream_end, on_timer, and the users' requests
     machine -> pump     OpenStream, SendMessage, CancelStream, SetTimer, Notify, ReadRevision,
                         CheckPermission, SummarizeRange, ReadVersion, OnExtraStream,
-                        PromoteStream, RefreshRevision
+                        PromoteStream, RefreshRevision, ReadMemberId
 
 Rule 2: OpenStream is followed by ``opened`` and later ``on_stream_end``, or by the latter alone.
 After CancelStream, the pump reports no further events for that stream.
@@ -45,6 +45,7 @@ from ...protos.etcdserverpb import ResponseHeader
 from ...protos.rpc import Rpc
 from ..error_handler.backoff import BackoffSequence
 from ..errors import NoLeader, TimedOut
+from ..server_profile import Profile
 
 Q = TypeVar("Q")
 R = TypeVar("R")
@@ -134,6 +135,7 @@ class ReadRevision:
 
     key: bytes
     """A key that the user may read."""
+    range_end: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,6 +143,13 @@ class RefreshRevision:
     """Read the store's revision linearizably, so that a later :class:`StreamView` has it."""
 
     key: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class ReadMemberId:
+    """Ask who responds on the main stream's connection, and report it to ``member_id_read``."""
+
+    timeout_seconds: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,6 +207,7 @@ Action: TypeAlias = (
     | SetTimer
     | Notify
     | ReadRevision
+    | ReadMemberId
     | CheckPermission
     | SummarizeRange
     | ReadVersion
@@ -206,7 +216,7 @@ Actions: TypeAlias = Sequence[Action[Q]]
 
 
 class StreamView(NamedTuple):
-    """The pump's knowledge of the main stream's surroundings, for heartbeat.py."""
+    """The pump's knowledge of the main stream's surroundings."""
 
     check_seconds: float = 0.0
     """The interval at which the balancer wants the stream checked, or 0 for never."""
@@ -216,6 +226,8 @@ class StreamView(NamedTuple):
     """The rest of a message that is arriving, if the transport reports that."""
     has_proxy: bool = False
     """Whether a proxy may send other requests to other members."""
+    profile: Profile = Profile.ETCD
+    """The kind of server that the connection's checks have found."""
 
 
 class StreamMachine(Generic[Q, R]):
@@ -287,6 +299,10 @@ class StreamMachine(Generic[Q, R]):
 
     def revision_read(self, header: ResponseHeader | None, now: float) -> Actions[Q]:
         """Handle the result of ReadRevision. ``header`` is None if the read failed."""
+        raise NotImplementedError
+
+    def member_id_read(self, member_id: int, now: float) -> Actions[Q]:
+        """Handle the result of ReadMemberId. ``member_id`` is 0 if the read failed."""
         raise NotImplementedError
 
     def permission_checked(

@@ -12,7 +12,8 @@ accept assigned IDs at all. Each stream therefore starts with one request at a t
 3. If the server uses it, further requests are pipelined. Otherwise the server is grpc-proxy.
 
 A stream with a single watch does not get that far by itself, so it sends *probes*: watches without
-events that are canceled at once.
+events that are canceled at once. A rejection with a cluster ID also rules out grpc-proxy, which
+makes its own. An emulation (server_profile.py) shows in its first response.
 
 A *ping* (heartbeat.py) is a create request too. It is always alone in flight.
 """
@@ -24,7 +25,8 @@ from enum import Enum, auto
 from itertools import count
 from typing import Final
 
-from ...protos.etcdserverpb import WatchResponse
+from ...protos.etcdserverpb import WatchCreateRequest, WatchResponse
+from ..server_profile import Profile, profile_of
 from .watcher import Watcher
 
 CREATE_TIMEOUT_SECONDS: Final = 5.0
@@ -58,9 +60,11 @@ class Creations:
         self._mode = _Mode.STARTING
         self.deadline: float | None = None
         """The time at which to abandon the stream, or None if no request is in flight."""
-        self.is_proxied: bool | None = None
-        """Whether the last server to get an assigned ID ignored it, or None if none has got one.
-        This outlasts the stream."""
+        self.profile: Profile | None = None
+        """The kind of server that serves this stream, or None until a response has revealed it."""
+        self.expected: Profile | None = None
+        """The latest profile that was found. This outlasts the stream."""
+        self._may_pipeline = True
         self._probes = 0
         self._is_pinging = False
 
@@ -73,9 +77,23 @@ class Creations:
         return [*self._in_flight.values(), *self._new, *self._resuming]
 
     @property
+    def is_proxied(self) -> bool:
+        """Whether the server is expected to be grpc-proxy."""
+        return self.expected is Profile.GRPC_PROXY
+
+    @property
     def is_undecided(self) -> bool:
         """Whether the server may be grpc-proxy, which the next create request will reveal."""
-        return not self.is_proxied and self._mode is _Mode.PROBING
+        return not (self.is_proxied or self.profile) and self._mode is _Mode.PROBING
+
+    @property
+    def awaiting_revision(self) -> list[Watcher]:
+        """The watches that cannot be created until the client has read the current revision."""
+        return [each for each in self._new if self.lacks_start(each)]
+
+    def lacks_start(self, watcher: Watcher) -> bool:
+        """Return whether a watch starts now, on a server that cannot say when that is."""
+        return self.expected is Profile.EMULATION and not watcher.next_revision
 
     def add(self, watcher: Watcher, *, is_new: bool = False) -> None:
         """Queue a watch."""
@@ -86,11 +104,18 @@ class Creations:
         self._new.pop(watcher, None)
         self._resuming.pop(watcher, None)
 
-    def stream_opened(self, *, may_pipeline: bool) -> None:
+    def stream_opened(self, hint: Profile, *, may_pipeline: bool) -> None:
         """Start over, because a new stream may lead to a different kind of server."""
         self._ids = count(FIRST_ASSIGNED_ID)
-        self._mode = _Mode.STARTING if may_pipeline else _Mode.SERIAL
-        self._probes, self._is_pinging = 0, False
+        self._mode, self._may_pipeline = _Mode.STARTING, may_pipeline
+        self._probes, self._is_pinging, self.profile = 0, False, None
+        if hint is Profile.EMULATION:  # the first watch would otherwise fetch its whole history
+            self.expected = hint
+
+    def postpone_deadline(self, until: float) -> None:
+        """Give the requests in flight until then, because the stream is busy with events."""
+        if self.deadline is not None:
+            self.deadline = max(self.deadline, until)
 
     def try_start_ping(self) -> bool:
         """Return whether to send a ping. A request in flight makes it unnecessary."""
@@ -101,7 +126,7 @@ class Creations:
 
     def try_start_probe(self) -> bool:
         """Return whether to send a create request just to find out the kind of server."""
-        if self or self._probes or self._mode is not _Mode.PROBING:
+        if self or self.profile or self._probes or self._mode is not _Mode.PROBING:
             return False
         self._probes += 1
         return True
@@ -112,9 +137,9 @@ class Creations:
         A replay is unsafe through grpc-proxy (replay.py), and the first stream may have ended
         before it revealed the kind of server.
         """
-        if self.is_proxied is not None or self._in_flight or self._new or not self._resuming:
+        if self.expected is not None or self._in_flight or self._new or not self._resuming:
             return None
-        if self._probes >= MAX_PROBES or self._mode is _Mode.SERIAL:
+        if self._probes >= MAX_PROBES:
             return None
         watcher = next(iter(self._resuming))
         if not watcher.needs_replay(stream):
@@ -130,8 +155,8 @@ class Creations:
     def start_next(self, now: float) -> tuple[Watcher, int] | None:
         """Return the next watch to create and the ID to request, or None if it has to wait."""
         queue = self._new or self._resuming
-        limit = MAX_IN_FLIGHT if self._mode is _Mode.PIPELINED else 1
-        if not queue or len(self._in_flight) >= limit:
+        limit = MAX_IN_FLIGHT if self._mode is _Mode.PIPELINED and self._may_pipeline else 1
+        if not queue or len(self._in_flight) >= limit or self.lacks_start(next(iter(queue))):
             return None
         if self.deadline is None:
             self.deadline = now + CREATE_TIMEOUT_SECONDS
@@ -145,6 +170,8 @@ class Creations:
 
     def finish(self, response: WatchResponse, now: float) -> Watcher | None:
         """Remove and return the watch that a created response is for, or None for a ping."""
+        if response.canceled and response.header.cluster_id:
+            self.profile = self.expected = Profile.ETCD
         if not self._in_flight:
             self._is_pinging, self.deadline = False, None
             return None
@@ -152,14 +179,29 @@ class Creations:
         watch_id = response.watch_id if has_requested_id else next(iter(self._in_flight))
         watcher = self._in_flight.pop(watch_id)
         self.deadline = now + CREATE_TIMEOUT_SECONDS if self._in_flight else None
-        if response.canceled:
-            return watcher
-        if self._mode is _Mode.PROBING:
-            self.is_proxied = not has_requested_id
-        if not has_requested_id:
-            self._mode = _Mode.SERIAL
-        elif self._mode is _Mode.STARTING:
-            self._mode = _Mode.PROBING
-        elif self._mode is _Mode.PROBING:
-            self._mode = _Mode.PIPELINED
+        if not response.canceled and self._mode in (_Mode.STARTING, _Mode.PROBING):
+            self._take_step(response, has_requested_id=has_requested_id)
         return watcher
+
+    def _take_step(self, created: WatchResponse, *, has_requested_id: bool) -> None:
+        """Choose the next mode, and record the profile if the response reveals it."""
+        found: Profile | None = None
+        if self._mode is _Mode.PROBING:
+            found = Profile.ETCD if has_requested_id else Profile.GRPC_PROXY
+            self._mode = _Mode.PIPELINED if has_requested_id else _Mode.SERIAL
+        elif has_requested_id and created.header.revision:
+            self._mode = _Mode.PROBING
+            if self.expected is Profile.EMULATION:
+                self.expected = None
+        else:
+            found, self._mode = profile_of(created.header), _Mode.SERIAL
+        if found is not None:
+            self.profile = self.expected = found
+
+
+def probe_for(watcher: Watcher) -> Watcher:
+    """Return a watch without events on the same keys, which the user may therefore read."""
+    keys = watcher.request
+    no_events = WatchCreateRequest.NOPUT, WatchCreateRequest.NODELETE
+    request = WatchCreateRequest(key=keys.key, range_end=keys.range_end, filters=no_events)
+    return Watcher(request, buffer_events=1)

@@ -1,8 +1,8 @@
 """The state machine that multiplexes watches on one stream and resumes them. No I/O.
 
 See watcher.py for the rules that prevent gaps, watch_creations.py for the pipelining of create
-requests, watch_buffers.py for slow consumers, heartbeat.py for hung members, private_range.py and
-silence.py for grpc-proxy, and stream.py for the stream's lifecycle.
+requests, watch_buffers.py for slow consumers, heartbeat.py and move_backoff.py for silent streams,
+private_range.py and silence.py for grpc-proxy, and stream.py for the stream's lifecycle.
 
 A stream keeps the token that it was opened with, but tokens expire. A watch that is rejected for an
 expired token is created on a new stream with a new token. etcd 3.5 reports an expired token as
@@ -19,18 +19,14 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
-from ...protos.etcdserverpb import (
-    ResponseHeader,
-    WatchCancelRequest,
-    WatchCreateRequest,
-    WatchRequest,
-    WatchResponse,
-)
+from ...protos.etcdserverpb import ResponseHeader, WatchCancelRequest, WatchRequest, WatchResponse
 from ...protos.rpcs import WATCH_WATCH
 from ..error_handler.classification import is_about_token, was_not_processed
 from ..errors import CallError, HistoryLost, PermissionDenied, Unauthenticated
+from ..server_profile import Profile
 from .heartbeat import PING, Heartbeat
 from .history import HistoryCheck
+from .move_backoff import MoveBackoff
 from .private_range import NONCE_BYTES
 from .progress import ProgressRequests
 from .silence import SilenceChecks, Step
@@ -48,7 +44,7 @@ from .stream import (
     SummarizeRange,
 )
 from .watch_buffers import Buffers
-from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations
+from .watch_creations import CREATE_TIMEOUT_SECONDS, Creations, probe_for
 from .watch_errors import (
     cancellation_error,
     history_diverged,
@@ -91,7 +87,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._cancelled: set[int] = set()
         """IDs that were canceled on the server, but whose events may still arrive."""
         self._progress = ProgressRequests(random)
-        self._heartbeat = Heartbeat(random, self._creations, self._progress, self._actions)
+        self._moves = MoveBackoff(self._live)
+        self._heartbeat = Heartbeat(
+            random, self._creations, self._progress, self._moves, self._actions
+        )
         self._history = HistoryCheck()
         self._silences = SilenceChecks()
         self._outage_check_at = _NEVER
@@ -143,6 +142,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             for watcher, known_revision in lost:
                 self._end(watcher, history_lost(watcher, known_revision, header))
             self._check_history()
+            if self.phase is Phase.OPEN and self._creations:
+                self._create_next(now)
         return self._settle(now)
 
     def on_rewind(self, revision: int, now: float) -> Actions[WatchRequest]:
@@ -189,7 +190,11 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._request_progress(now)
         return self._settle(now)
 
-    # Events of the heartbeat's rivals
+    # Events of the heartbeat
+
+    def member_id_read(self, member_id: int, now: float) -> Actions[WatchRequest]:
+        self._heartbeat.member_responded(member_id, now)
+        return self._settle(now)
 
     def extra_opened(self, number: int, now: float) -> Actions[WatchRequest]:
         return [OnExtraStream(number, SendMessage(PING))]
@@ -215,9 +220,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         self._opened += 1
         self._cancelled.clear()
         self._progress.reset()
+        self._moves.stream_opened(now)
         self._heartbeat.start(self.view.check_seconds, now)
         # A backlog of created responses makes etcd more likely to skip fragmentation
-        self._creations.stream_opened(may_pipeline=not self._failures.oversized)
+        self._creations.stream_opened(self.view.profile, may_pipeline=not self._failures.oversized)
         self._create_next(now)
 
     def _on_message(self, message: WatchResponse, now: float) -> None:
@@ -262,8 +268,9 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._outage_check_at <= now:
             self._end_outages(now)
         if self._creations.deadline is not None and self._creations.deadline <= now:
-            text = f"watch not created within {CREATE_TIMEOUT_SECONDS} s"
-            self._abandon_stream(self._unanswered(text, WATCH_WATCH), now)
+            self._on_create_deadline(now)
+        if not self._creations:
+            self._moves.reset_if_caught_up()
         if self._history.retry_at is not None and self._history.retry_at <= now:
             self._history.retry_at = None
             self._check_history()
@@ -280,6 +287,14 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         if self._heartbeat.due_at <= now:
             self._on_heartbeat(now)
 
+    def _on_create_deadline(self, now: float) -> None:
+        if (held_until := self._moves.held_until) > now:
+            self._creations.postpone_deadline(min(held_until, now + CREATE_TIMEOUT_SECONDS))
+            return
+        self._moves.record_move()
+        text = f"watch not created within {CREATE_TIMEOUT_SECONDS} s"
+        self._abandon_stream(self._unanswered(text, WATCH_WATCH), now)
+
     def _on_heartbeat(self, now: float) -> None:
         watcher = next(iter(self._live.values()), None)
         if watcher and self._creations.try_start_probe():  # it serves as the question
@@ -294,14 +309,10 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._heartbeat.rest(now)  # the rival has just passed
 
     def _on_progress_timers(self, now: float) -> None:
-        is_refreshing = self._progress.start_refresh_if_due(now, has_watches=bool(self._live))
-        if self._progress.expire_request(now) and not self._creations.is_proxied:
+        self._progress.start_refresh_if_due(now, has_watches=bool(self._live))
+        if self._progress.expire_request(now) and self._creations.profile is Profile.ETCD:
             self._unblock_progress(now)
-        if is_refreshing and self._creations.try_start_probe():
-            # Progress is requested after the probe's response
-            self._probe(next(iter(self._live.values())), now)
-        else:
-            self._request_progress(now)
+        self._request_progress(now)
 
     def _on_idle(self) -> None:
         self._heartbeat.stop()
@@ -327,6 +338,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         was_proxied = self._creations.is_proxied
         watcher = self._creations.finish(response, now)
         self._served(now)
+        if self._creations.profile is Profile.EMULATION:
+            self._progress.distrust()
         if self._creations.is_proxied and not was_proxied:
             for shared in [each for each in self._live.values() if each.private is None]:
                 self._recreate(shared, now)
@@ -354,10 +367,12 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._create_next(now)
 
     def _may_skip_events(self, watcher: Watcher, created: ResponseHeader) -> bool:
-        """Return whether a watch must be created again, in case it needs a private range."""
+        """Return whether a watch must be created again, with a start or a private range."""
+        if self._creations.lacks_start(watcher):
+            return True
         if self._creations.is_undecided:
             return watcher.is_far_behind(created) or watcher.is_made_up(created)
-        return bool(self._creations.is_proxied) and not (watcher.private or watcher.must_share)
+        return self._creations.is_proxied and not (watcher.private or watcher.must_share)
 
     def _on_accepted(self, watcher: Watcher, response: WatchResponse) -> None:
         self._failures.token_rejections.clear()
@@ -449,8 +464,11 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self._silences.heard(watcher, response.events[-1].kv.mod_revision, now)
         if complete and not response.events:
             watcher.header = header
-            is_subscribed = watcher.request.progress_notify
-            self._on_progress(watcher, header.revision, header, is_visible=is_subscribed)
+            proven: int | None = header.revision
+            if self._creations.profile is Profile.EMULATION:
+                watcher.progressed_early(header.revision, now)
+                proven = None
+            self._on_progress(watcher, proven, header, is_visible=watcher.request.progress_notify)
         elif watcher.replay.is_pending and not watcher.replay.matches_events(
             events, watcher.next_revision, complete=complete
         ):
@@ -473,7 +491,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
     def _may_be_merged(self, watcher: Watcher, header: ResponseHeader) -> bool:
         """Return whether grpc-proxy may drop the rest of a shared range's history."""
         may_be_proxied = self._creations.is_proxied or self._creations.is_undecided
-        is_shared = bool(may_be_proxied) and watcher.private is None
+        is_shared = may_be_proxied and watcher.private is None
         return is_shared and watcher.next_revision <= header.revision
 
     # Requests to the server
@@ -495,22 +513,24 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             nonce = self._random.randbytes(NONCE_BYTES) if self._creations.is_proxied else None
             request = watcher.creation(self._opened, watch_id, nonce)
             self._send(WatchRequest(create_request=request))
+        if self._creations.expected is Profile.EMULATION:
+            self._history.add_new(self._creations.awaiting_revision)
+            self._check_history()
         if not self._creations:
             self._failures.record_resumption(now)
             self._request_progress(now)
 
     def _probe(self, watcher: Watcher, now: float) -> None:
         """Create and cancel a watch on the same keys, whose ID reveals grpc-proxy."""
-        keys = watcher.request
-        no_events = WatchCreateRequest.NOPUT, WatchCreateRequest.NODELETE
-        request = WatchCreateRequest(key=keys.key, range_end=keys.range_end, filters=no_events)
-        probe = Watcher(request, buffer_events=1)
+        probe = probe_for(watcher)
         self._enqueue(probe, now, is_new=True)
         self._end(probe, None)
 
     def _request_progress(self, now: float) -> None:
-        if self._creations.is_proxied:
-            self._progress.skip_refresh()
+        if self._creations.profile in (None, Profile.GRPC_PROXY):
+            if self._live and self._progress.is_due and self._creations.try_start_probe():
+                self._probe(next(iter(self._live.values())), now)  # its response leads back here
+            return
         action = self._progress.next_action(self._opened, now)
         if isinstance(action, SendMessage):
             self._send(action.message)
@@ -564,7 +584,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
         return has_room
 
     def _check_history(self) -> None:
-        if read := self._history.try_start_read():
+        if read := self._history.try_start_read(self._creations.expected):
             self._do(read)
 
     # Internals

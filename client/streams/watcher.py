@@ -21,6 +21,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from math import inf
 from operator import attrgetter
 from typing import Final
 
@@ -35,6 +36,8 @@ NO_ID: Final = -1
 LARGE_EVENT_BYTES: Final = 4096
 """etcd catches up in responses of 1,000 revisions, whatever their size, so a watch with events of
 this size resumes with fragments. Fragmenting smaller events takes etcd 3.5 quadratic time."""
+SETTLE_SECONDS: Final = 10.0
+"""The time after which the events that an emulation's progress has overtaken must have arrived."""
 _revision_of: Final = attrgetter("kv.mod_revision")
 
 
@@ -74,12 +77,15 @@ class Watcher:
 
     __slots__ = (
         "_buffered",
+        "_early_at",
+        "_early_revision",
         "_incomplete",
         "_incomplete_bytes",
         "_is_hidden",
         "_may_fragment",
         "_prev_kv_retry_revision",
         "_queue",
+        "_settled_revision",
         "_stream",
         "_taken",
         "attempts",
@@ -155,7 +161,7 @@ class Watcher:
         self.created = False
         """Whether the server has created the watch at least once."""
         self.created_revision = 0
-        """The member's revision when it last created the watch."""
+        """The member's revision when it last created the watch. Without one, the position."""
         self.requests_before = 0
         """The number of progress requests sent on the stream before the last create request."""
         self.down_since = 0.0
@@ -175,6 +181,8 @@ class Watcher:
         """The sequence number of the stream of the last create request."""
         self._prev_kv_retry_revision = 0
         """The position at which events were last requested again for their ``prev_kv``."""
+        self._early_revision = self._settled_revision = 0
+        self._early_at = -inf
 
     # Creation
 
@@ -214,7 +222,7 @@ class Watcher:
         self.state = WatcherState.LIVE
         self.created = True
         self.is_unblocking = False
-        self.created_revision = header.revision
+        self.created_revision = header.revision or self.next_revision
         self.token_rejections.clear()
         self.cluster_id = self.cluster_id or header.cluster_id
         self.header = header
@@ -227,6 +235,11 @@ class Watcher:
         Such a header has only the start revision, which may be in the future.
         """
         return not header.cluster_id and header.revision == self.replay.start
+
+    @property
+    def is_catching_up(self) -> bool:
+        """Whether the server may still owe history from before the latest creation."""
+        return self.replay.is_pending or self.next_revision <= self.created_revision
 
     def is_far_behind(self, header: ResponseHeader) -> bool:
         """Return whether the history up to a header's revision may take several responses."""
@@ -298,6 +311,16 @@ class Watcher:
         self.next_revision = max(self.next_revision, revision + 1)
         self.known_revision = max(self.known_revision, revision)
 
+    def progressed_early(self, revision: int, now: float) -> None:
+        """Record progress whose events may still be on their way.
+
+        It never drops an event. Once it has settled, it only lets the watch resume further on, so
+        that a quiet watch stays ahead of compactions.
+        """
+        if now - self._early_at >= SETTLE_SECONDS:
+            self._settled_revision, self._early_revision = self._early_revision, revision
+            self._early_at = now
+
     def queue_progress(self) -> None:
         """Queue a progress notification at the position. Consecutive notifications merge."""
         if self._queue and not (self._queue[-1].events or self._queue[-1].is_resumption):
@@ -307,6 +330,9 @@ class Watcher:
 
     def interrupt(self) -> None:
         """Record that the server stopped serving the watch, and drop incomplete revisions."""
+        if self._settled_revision:
+            self.progressed(self._settled_revision)
+        self._early_revision = self._settled_revision = 0
         self.watch_id = NO_ID
         self._incomplete.clear()
         self._incomplete_bytes = 0

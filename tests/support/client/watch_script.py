@@ -5,6 +5,7 @@ from collections import deque
 from math import inf
 from random import Random
 
+from etcd_pinwheel.client.server_profile import Profile
 from etcd_pinwheel.client.streams.private_range import BATCH_REVISIONS
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
@@ -23,10 +24,11 @@ from etcd_pinwheel.client.streams.watcher import Watcher
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchCreateRequest, WatchResponse
 from etcd_pinwheel.protos.mvccpb import Event, KeyValue
 
+MEMBER_ID = 3
+
 
 class _OnEtcd(Creations):
-    is_proxied = property(lambda self: False, lambda self, verdict: None)
-    is_undecided = False
+    profile = expected = property(lambda self: Profile.ETCD, lambda self, found: None)
 
 
 def without_probes(machine):
@@ -139,7 +141,9 @@ class Member:
                 self._respond(watch_id, events=events[first : first + BATCH_REVISIONS])
 
     def _respond(self, watch_id, **fields):
-        header = ResponseHeader(revision=self.revision, cluster_id=7)
+        header = ResponseHeader(revision=self.revision, cluster_id=7, member_id=MEMBER_ID)
+        if "cancel_reason" in fields and not self.uses_requested_ids:
+            header.Clear()  # grpc-proxy makes its own rejections
         self.responses.append(WatchResponse(header=header, watch_id=watch_id, **fields))
 
 

@@ -3,16 +3,23 @@
 import pytest
 
 from etcd_pinwheel.client.errors import ClientClosed
-from etcd_pinwheel.client.streams.heartbeat import MAX_OPEN_RIVALS, PING, QUICK_RIVALS
+from etcd_pinwheel.client.streams.heartbeat import (
+    JITTER,
+    MAX_OPEN_RIVALS,
+    PING,
+    QUICK_RIVALS,
+    RESPONSE_SECONDS,
+)
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     OnExtraStream,
     OpenStream,
     PromoteStream,
+    ReadMemberId,
     StreamView,
 )
 from etcd_pinwheel.protos.etcdserverpb import ResponseHeader, WatchResponse
-from tests.support.client.watch_script import WatchScript
+from tests.support.client.watch_script import MEMBER_ID, WatchScript
 
 INTERVAL = 2.0
 
@@ -24,6 +31,7 @@ class RacingScript(WatchScript):
         super().__init__()
         self.machine.view = StreamView(INTERVAL)
         self.rivals, self.tries, self.moves = [], 0, 0
+        self.member_reads = 0
 
     def do(self, actions):
         for action in actions:
@@ -33,6 +41,8 @@ class RacingScript(WatchScript):
                     self.tries += 1
                 case OnExtraStream(number, CancelStream()):
                     self.rivals.remove(number)
+                case ReadMemberId():
+                    self.member_reads += 1
                 case PromoteStream(number):
                     self.rivals.remove(number)
                     self.moves += 1
@@ -71,7 +81,29 @@ def test_a_ping_replaces_an_ignored_progress_request(script):
     script.watch(start_revision=100)
     script.pass_time(20)
     assert PING in script.member.requests
-    assert script.tries == 0
+    assert (script.tries, script.member_reads) == (0, 1)
+
+
+@pytest.mark.parametrize(("member_id", "tries"), [(MEMBER_ID, 0), (MEMBER_ID + 1, 1), (0, 1)])
+def test_only_the_streams_own_member_excuses_its_silence(script, member_id, tries):
+    script.watch()
+    while not script.member_reads:
+        script.wake()
+    script.do(script.machine.member_id_read(member_id, script.now))
+    script.wake()
+    assert script.tries == tries
+
+
+def test_the_wait_for_an_ignored_progress_request_is_not_latency(script):
+    script.watch(start_revision=100)
+    for _ in range(1000):
+        script.wake()
+        if script.member.responses:
+            script.now = min(script.now + 0.06, script.alarm)
+            script.settle()
+    silent_from = script.now
+    script.stay_silent(1)
+    assert script.now - silent_from <= INTERVAL * (1 + JITTER) + RESPONSE_SECONDS
 
 
 def test_grpc_proxy_gets_only_pings(script):

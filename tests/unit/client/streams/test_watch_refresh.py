@@ -212,12 +212,14 @@ def test_the_server_is_identified_once_before_the_first_replay(script, is_proxie
     assert script.taken(watcher) == [2, 3]
 
 
-def test_rejected_probes_do_not_hide_the_error_of_a_watch(script):
+@pytest.mark.parametrize(("is_proxied", "probes"), [(True, MAX_PROBES), (False, 1)])
+def test_rejected_probes_do_not_hide_the_error_of_a_watch(script, is_proxied, probes):
+    script.member.uses_requested_ids = not is_proxied
     watcher = script.watch()
     script.sent("create")
     script.member.denied.add(b"k")
     compact_and_restart(script)
-    assert len(script.sent("create")) == MAX_PROBES + 1
+    assert len(script.sent("create")) == probes + 1
     assert isinstance(watcher.error, PermissionDenied)
 
 
