@@ -6,7 +6,10 @@ is reported and leaves the endpoints unchanged.
 Members may advertise addresses that this client cannot reach, such as a container's address, or
 that lead to another cluster, such as ``localhost``. Unless the client is already connected to one
 of the discovered endpoints, it therefore checks them on separate connections before switching.
+
 If all of them fail later, it returns to the configured endpoints as soon as one of those responds.
+Those may lead to a single member, so the client soon syncs again. Until that succeeds, the
+discovered endpoints are the fallback in turn.
 """
 
 from __future__ import annotations
@@ -35,12 +38,13 @@ from ..config_sources.srv import (
 from ..endpoints import Endpoint, isolated_endpoints
 from ..error_handler.backoff import Backoff
 from ..error_handler.classification import effective_code
+from ..error_handler.retry_modes import is_temporary
 from ..errors import ClientClosed, ConfigError, DiscoveryFailed, EtcdError
 from ..interceptors.caller import Caller
 from ..metadata import override
 from ..runtime import events
 from ..runtime.clock import monotonic
-from ..runtime.flow import AttemptFailed, AwaitChange, Flow, LookUp, Send, Sleep
+from ..runtime.flow import REQUIRE_LEADER, AttemptFailed, AwaitChange, Flow, LookUp, Send, Sleep
 from . import members
 from .members import Member
 
@@ -49,6 +53,10 @@ FIRST_BACKOFF_SECONDS: Final = 0.25
 
 ENDPOINT_SECONDS: Final = 1.0
 """The longest delay between two tries to return to the configured endpoints."""
+
+MAX_TRY_DELAY_SECONDS: Final = 10.0
+"""The longest delay between such tries while an endpoint is still connected. The whole cluster is
+then likely to be unhealthy, and each try costs it a connection."""
 
 _NEEDS_TOKEN: Final = frozenset(
     {Code.UNAUTHENTICATED, Code.PERMISSION_DENIED, Code.INVALID_ARGUMENT}
@@ -90,6 +98,25 @@ def _endpoint(url: str) -> Endpoint | None:
         return None
 
 
+class _Pace:
+    """A growing delay between the repetitions of an action, which starts over after a pause."""
+
+    def __init__(self, random: Random, clock: Callable[[], float]) -> None:
+        self._backoff = Backoff(
+            random, first_seconds=ENDPOINT_SECONDS, max_seconds=MAX_TRY_DELAY_SECONDS
+        )
+        self._clock = clock
+        self._round = 0
+        self.next_at = -math.inf
+
+    def advance(self) -> float:
+        """Count a repetition, and return the time at which its delay ends."""
+        now = self._clock()
+        self._round = self._round + 1 if now < self.next_at + MAX_TRY_DELAY_SECONDS else 1
+        self.next_at = now + self._backoff.seconds(self._round)
+        return self.next_at
+
+
 class Discovery:
     """Endpoint discovery for one client, either on demand or periodic."""
 
@@ -113,6 +140,13 @@ class Discovery:
         self._member_ids: Collection[int] = ()
         self._advertised: set[Endpoint] = set()
         """The configured endpoints that have been a member's own address."""
+        self._discovered: tuple[Endpoint, ...] = ()
+        self._discovered_from: tuple[Endpoint, ...] | None = None
+        """The configured endpoints at the last sync. ``set_endpoints`` outdates its result."""
+        self._tries = _Pace(random, clock)
+        """The tries to leave endpoints that are still connected."""
+        self._early_syncs = _Pace(random, clock)
+        """The syncs after a fallback, which may lead straight to the next fallback."""
         self._resolver: SrvResolver | None = None
         if config.discovery_srv is not None:
             self._resolver = config.srv_resolver or dns_resolver(config.connect_timeout)
@@ -137,9 +171,9 @@ class Discovery:
             self._endpoint_set.change(found, "srv")
         else:
             caller = self._caller
-            if not is_internal:
+            if not is_internal and (yield from self._needs_fallback(deadline)):
                 yield from self._fall_back(deadline)
-            elif self._fallbacks():  # the wait for an endpoint must not delay that
+            if is_internal and self._fallbacks():  # the wait for an endpoint must not delay that
                 options = caller.options._replace(endpoint_timeout=ENDPOINT_SECONDS)
                 caller = caller.with_options(options)
             caller = caller.internal() if is_internal else caller
@@ -154,16 +188,23 @@ class Discovery:
             self._advertised.update(set(found).intersection(self._endpoint_set.configured))
             yield from self._check_reachable(found, self._member_ids, deadline)
             self._endpoint_set.change(found, "sync")
+        self._discovered, self._discovered_from = found, self._endpoint_set.configured
         return self._endpoint_set.endpoints
 
-    def _fallbacks(self) -> list[Endpoint]:
-        """Return the configured endpoints that discovery has removed."""
-        in_use = self._endpoint_set.endpoints
-        return [each for each in self._endpoint_set.configured if each not in in_use]
+    def _unused_set(self) -> tuple[Endpoint, ...]:
+        """Return the configured endpoints, or the discovered ones after a return from those."""
+        configured = self._endpoint_set.configured
+        if set(self._endpoint_set.endpoints) != set(configured):
+            return configured
+        return self._discovered if self._discovered_from is configured else ()
 
-    def _fall_back(self, deadline: float, *, asks_members: bool = False) -> Flow[bool]:
-        """Return to the configured endpoints if only they work. Return whether it tried to."""
-        if not (fallbacks := self._fallbacks()):
+    def _fallbacks(self) -> list[Endpoint]:
+        """Return the endpoints that a fallback would add."""
+        return [each for each in self._unused_set() if each not in self._endpoint_set.endpoints]
+
+    def _needs_fallback(self, deadline: float, *, asks_members: bool = False) -> Flow[bool]:
+        """Return whether all endpoints have failed, and there are others to try."""
+        if not self._fallbacks():
             return False
         views = self._caller.channel.view()
         for each in self._endpoint_set.endpoints:
@@ -172,14 +213,25 @@ class Discovery:
                 continue
             if not (asks_members and (yield from self._find_problem(each, None, deadline))):
                 return False
-        for each in fallbacks:
-            # The address of a former member may belong to a wiped one by now
-            ids = self._member_ids if each in self._advertised else None
-            # After a restore, a request with the old token would hang
-            if not (yield from self._find_problem(each, ids, deadline, has_token=False)):
-                self._endpoint_set.change(self._endpoint_set.configured, "fallback")
-                break
         return True
+
+    def _fall_back(self, deadline: float) -> Flow[bool]:
+        """Switch to the unused endpoints if one of them works. Return whether it switched."""
+        unused = self._unused_set()
+        # Without a quorum, another address of the same members is no better
+        needs_leader = bool(self._connected())
+        for each in self._fallbacks():
+            # The address of a former member may belong to a wiped one by now
+            is_advertised = each in self._advertised or each in self._discovered
+            ids = self._member_ids if is_advertised else None
+            # After a restore, a request with the old token would hang
+            problem = yield from self._find_problem(
+                each, ids or None, deadline, has_token=False, needs_leader=needs_leader
+            )
+            if problem is None and unused == self._unused_set():
+                self._endpoint_set.change(unused, "fallback")
+                return True
+        return False
 
     def _connected(self) -> set[str]:
         """Return the URLs of the connected endpoints."""
@@ -208,6 +260,7 @@ class Discovery:
         deadline: float,
         *,
         has_token: bool = True,
+        needs_leader: bool = False,
     ) -> Flow[str | None]:
         """Return why an endpoint does not lead to one of the members, or None if it does.
 
@@ -218,13 +271,14 @@ class Discovery:
         login = self._caller.channel.login
         current = login.session.token if login else None
         token = current.metadata if current and has_token else ()
+        metadata = override(self._caller.options.metadata, token)
         try:
             response: StatusResponse = yield Send(
                 registration.subchannel,
                 MAINTENANCE_STATUS,
                 StatusRequest(),
                 None if seconds == math.inf else seconds,
-                override(self._caller.options.metadata, token) or None,
+                (override(metadata, REQUIRE_LEADER) if needs_leader else metadata) or None,
             )
         except AttemptFailed as failed:
             self._caller.channel.check_open()
@@ -241,44 +295,59 @@ class Discovery:
         """Run discovery until the client is closed, periodically if ``sync_interval`` is set."""
         failures = 0
         while self._caller.channel.closed is None:
+            is_outage = False
             try:
                 yield from self.once(is_internal=True)
                 failures = 0
             except ClientClosed:
                 return
             except Exception as error:  # whatever the error, the next attempt may succeed
-                failures += 1
+                failures, is_outage = failures + 1, is_temporary(error)
                 reason = events.describe(error)
                 self._caller.channel.set_missing(reason)
                 events.endpoints_sync_failed(reason, failures)
-            delay_seconds = self._next_delay(failures)
+            delay_seconds = self._next_delay(failures, is_outage=is_outage)
             if delay_seconds is None:
                 return
             yield from self._sleep(delay_seconds, has_failed=failures > 0)
 
-    def _next_delay(self, failures: int) -> float | None:
+    def _next_delay(self, failures: int, *, is_outage: bool) -> float | None:
         """Return the delay before the next attempt, with jitter, or None to stop."""
         if not self._endpoint_set.endpoints:
             return self._backoff.seconds(failures)
         interval = self._config.sync_interval
-        return None if interval is None else interval * self._random.uniform(0.9, 1.1)
+        if interval is None:
+            return None
+        if is_outage and set(self._endpoint_set.endpoints) != set(self._discovered):
+            return min(interval, self._backoff.seconds(failures))
+        return interval * self._random.uniform(0.9, 1.1)
 
     def _sleep(self, seconds: float, *, has_failed: bool) -> Flow[None]:
-        """Sleep for the given time, or until the client is closed. Fall back if necessary."""
+        """Sleep until the next sync, or until the client is closed. Fall back if necessary."""
         channel = self._caller.channel
         until = self._clock() + seconds
         while channel.closed is None and (left := until - self._clock()) > 0:
             seen = channel.dispatcher.version
             try:
                 # Only health_aware knows by itself that a connected member is silent
-                has_tried = yield from self._fall_back(math.inf, asks_members=has_failed)
+                is_needed = yield from self._needs_fallback(math.inf, asks_members=has_failed)
+                if is_needed and self._may_try() and (yield from self._fall_back(math.inf)):
+                    until = min(until, self._early_syncs.advance())
             except EtcdError:  # closed, or a certificate cannot be read at the moment
-                has_tried = True
+                is_needed = True
             has_failed = False
-            if has_tried:
+            if is_needed:
                 yield Sleep(ENDPOINT_SECONDS * self._random.uniform(0.5, 1.0))
             else:
                 yield AwaitChange(seen, left)
+
+    def _may_try(self) -> bool:
+        """Return whether a try to fall back is due, and if so, count it."""
+        if not self._connected():
+            return True
+        if is_due := self._clock() >= self._tries.next_at:
+            self._tries.advance()
+        return is_due
 
     def _resolve_srv(self, domain: str) -> Flow[tuple[Endpoint, ...]]:
         """Look up the SRV records for TLS and plaintext endpoints.

@@ -1,11 +1,12 @@
-"""The return from discovered endpoints to the configured ones."""
+"""The return from discovered endpoints to the configured ones, and back."""
 
 import asyncio
 
 import pytest
 
 from etcd_pinwheel import CallError, DiscoveryFailed
-from tests.support.faults.simulated import followers, simulated, until, warm
+from etcd_pinwheel.client.operations.endpoint_discovery import MAX_TRY_DELAY_SECONDS
+from tests.support.faults.simulated import followers, others, simulated, until, warm
 
 pytestmark = simulated
 
@@ -57,3 +58,80 @@ async def test_an_outage_keeps_the_discovered_endpoints(cluster, connect):
         if member is not seed:
             member.launch()
     assert (await client.get("k", timeout=10)).text == "v"
+
+
+async def test_a_lost_quorum_keeps_the_discovered_endpoints(cluster, connect, policy):
+    seed = followers(cluster)[0]
+    client = await warm(connect(cluster.dns_name(hosts=[seed]), balancer=policy, sync_interval=600))
+    async with (await discovered(cluster, client)).watch("k"):
+        for member in others(cluster, seed):
+            member.kill()
+        await asyncio.sleep(60)
+    assert sum(each.name == "endpoints_changed" for each in cluster.timeline) == 1
+
+
+@pytest.mark.parametrize("outage_seconds", [3, 200])
+async def test_a_client_syncs_again_after_an_outage(cluster, connect, policy, outage_seconds):
+    stable = cluster.load_balancer().endpoint
+    client = await warm(connect(stable, balancer=policy, sync_interval=600))
+    async with (await discovered(cluster, client)).watch("k"):
+        block_members(cluster, resets=True)
+        await until(lambda: len(client.endpoints) == 1, 3)
+        for member in cluster:
+            member.kill()
+        cluster.heal()
+        await asyncio.sleep(outage_seconds)
+        for member in cluster:
+            member.launch()
+        await cluster.wait_for_leader()
+        await until(lambda: len(client.endpoints) == 3, 10)
+
+
+async def test_a_failed_first_sync_is_repeated_after_the_outage(cluster, connect, policy):
+    seed = followers(cluster)[0]
+    heal = cluster.partition([cluster.app], list(cluster), resets=True)
+    client = connect(seed.endpoint, balancer=policy, sync_interval=600)
+    with pytest.raises(CallError):
+        await client.get("k", timeout=30)
+    heal()
+    await until(lambda: len(client.endpoints) == 3, 5)
+
+
+async def on_the_stable_address(cluster, connect, **settings):
+    """Return a client that has fallen back, and failed to sync, and its load balancer."""
+    stable = cluster.load_balancer()
+    client = await warm(connect(stable.endpoint, sync_interval=600, **settings))
+    async with (await discovered(cluster, client)).watch("k"):
+        block_members(cluster, resets=True)
+        await asyncio.sleep(10)
+    assert len(client.endpoints) == 1
+    cluster.heal()
+    return client, stable
+
+
+@pytest.mark.parametrize("fault", ["resets", "silent"])
+async def test_the_discovered_endpoints_are_the_fallback_in_turn(cluster, connect, policy, fault):
+    client, stable = await on_the_stable_address(cluster, connect, balancer=policy)
+    async with client.watch("k") as watch, connect(cluster.endpoints) as writer:
+        cluster.partition([cluster.app, *cluster], [stable], resets=fault == "resets")
+        await writer.put("k", "after")
+        assert (await watch.next_event(3 if fault == "resets" else 45)).text == "after"
+
+
+async def test_set_endpoints_discards_the_discovered_endpoints(cluster, connect):
+    client, stable = await on_the_stable_address(cluster, connect)
+    client.set_endpoints(stable.endpoint)
+    cluster.partition([cluster.app, *cluster], [stable], resets=True)
+    with pytest.raises(CallError):
+        await client.get("k")
+
+
+async def test_failing_endpoints_cost_the_seed_few_connections(cluster, connect):
+    stable = cluster.load_balancer()
+    client = await discovered(cluster, await warm(connect(stable.endpoint, sync_interval=600)))
+    async with client.watch("k"):
+        for member in followers(cluster):
+            member.kill()
+        await asyncio.sleep(20 * MAX_TRY_DELAY_SECONDS)
+    assert 20 <= sum(each.name == "forwarded" for each in cluster.timeline) <= 30
+    assert len(client.endpoints) == 3
