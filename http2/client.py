@@ -1,7 +1,8 @@
 """The client side of an HTTP/2 connection, which opens streams and tracks their delivery.
 
 A stream without a response is safe to retry in two cases (RFC 9113, 6.8 and 8.7): it was never
-written, or the server reported it as unprocessed, with REFUSED_STREAM or a GOAWAY below its ID.
+written, or the server reported it as unprocessed, with a GOAWAY below its ID. The RFC promises the
+same for REFUSED_STREAM, but HAProxy also sends it after losing a forwarded request's server.
 """
 
 from __future__ import annotations
@@ -319,10 +320,9 @@ class ClientSide(Http2[Head, ClientStream[Head]]):
             self._open_waiting()
 
     def _on_peer_reset(self, stream: ClientStream[Head], code: int) -> None:
-        refused = code == ErrorCode.REFUSED_STREAM
-        delivery = Delivery.NOT_PROCESSED if refused else Delivery.UNKNOWN
         name = ErrorCode(code).name if code in _KNOWN_CODES else str(code)
-        stream.on_failure(StreamFailure(f"the server reset the stream: {name}", delivery, code))
+        text = f"the server reset the stream: {name}"
+        stream.on_failure(StreamFailure(text, Delivery.UNKNOWN, code))
         self._open_waiting()
 
     def _reset(self, stream: ClientStream[Head], code: ErrorCode) -> None:

@@ -2,6 +2,9 @@
 
 The :class:`Cause` follows from the status code, the message, and whether the client, gRPC or the
 server produced it. It is the same for every balancing policy.
+
+A proxy chooses its own response when etcd's is lost, so that response does not prove that a write
+was not forwarded. The exceptions are deliberate rejections: of credentials, a size or an argument.
 """
 
 from __future__ import annotations
@@ -30,9 +33,9 @@ class Cause(Enum):
     """Why an attempt failed, as far as it matters for the retry decision."""
 
     NOT_SENT = auto()
-    """Nothing was sent: there was no connection, or the server rejected the stream unread."""
+    """Nothing was sent, the server closed the connection unread, or a read found no route."""
     BROKEN = auto()
-    """The connection was lost during the call."""
+    """The connection was lost during the call, or a proxy may have lost its own."""
     DEADLINE_EXCEEDED = auto()
     """The call's own deadline passed."""
     SERVER_CANCELLED = auto()
@@ -74,6 +77,8 @@ class AttemptError:
     text: str
     oversized: Oversized | None = None
     """The message that exceeded a size limit, if any. :meta private:"""
+    lacks_route: bool = False
+    """Whether a proxy sent a 404 or the like in place of etcd. :meta private:"""
 
     @property
     def may_have_been_applied(self) -> bool:
@@ -103,8 +108,7 @@ it: that the store is full (protos/refusal_effects.py)."""
 
 # The built-in transport knows whether a request was sent. With grpcio, only the messages of gRPC
 # core tell, under code Unavailable. They are not an API, so test_sent_or_unsent.py provokes each
-# one
-# with the installed grpcio. A proxy built on gRPC core sends them about its own upstream, where
+# one with the installed grpcio. A proxy built on gRPC core sends them about its own upstream, where
 # they also mean that the request went no further.
 _NEVER_LEFT: Final = (
     "failed to connect to all addresses",
@@ -118,12 +122,16 @@ _GONE_AWAY: Final = "GOAWAY received; "
 """The server had not read the call's stream when it closed the connection. If it had,
 the message begins with the reason for closing, and mentions the GOAWAY later."""
 _RESET: Final = "Received RST_STREAM with error code "
-_REFUSED_STREAM: Final = f"{_RESET}7"
-"""The server closed the stream before processing it (RFC 9113, 8.7)."""
 
 _HTTP_STATUS: Final = re.compile(r"http2 header with status: (\d{3})")
-_NO_SUCH_PAGE: Final = (401, 403, 404, 405, 415)
-"""The responses of web servers to a request for an unknown page."""
+_DENIED: Final = (401, 403)
+_NO_SUCH_PAGE: Final = (404, 405, 415)
+"""The responses of web servers to a request for an unknown page. nginx also sends them in place of
+a 502, if it cannot serve its error page."""
+_NAMES_MISSING_FEATURE: Final = re.compile(
+    r"unknown (service|method)|Method not found|not (implemented|installed|support)"
+)
+"""The messages with which grpc-go, gRPC core and kine themselves send code Unimplemented."""
 _TOO_LARGE: Final = 413
 _DATA_SERVICES: Final = ("/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/")
 
@@ -225,6 +233,7 @@ def classify(
     rpc: Rpc[Any, Any] | None = None,
     request: Message | None = None,
     has_served: bool = False,
+    is_write: bool = False,
 ) -> AttemptError:
     """Classify a failed attempt.
 
@@ -234,6 +243,7 @@ def classify(
         rpc: The RPC, or None if no rejection has a special meaning for it.
         request: The request, whose size shows which message a size limit has stopped.
         has_served: Whether etcd has responded at this endpoint before.
+        is_write: Whether the request can change the cluster.
     """
     if not time_left and _reports_deadline(failed):
         return AttemptError(
@@ -243,7 +253,10 @@ def classify(
         return _classify_by_delivery(failed.code, failed.text, failed.delivery)
     if has_served and rpc is not None and has_lost_route(failed, rpc):
         text = f"the proxy has no route to etcd: {failed.text or failed.code.name}"
-        return AttemptError(Cause.NOT_SENT, Failure.NOT_SENT, Code.UNAVAILABLE, text)
+        cause = Cause.BROKEN if is_write else Cause.NOT_SENT  # every table retries the latter
+        return AttemptError(
+            cause, _FAILURE_OF_CAUSE[cause], Code.UNAVAILABLE, text, lacks_route=True
+        )
     row = table.BY_TEXT.get(failed.text)
     code = failed.code if row is None else row.code
     if row is not None:
@@ -257,7 +270,9 @@ def classify(
     elif code is Code.UNAVAILABLE:
         was_unread = failed.delivery is None and _was_not_read(failed.text)
         cause = Cause.NOT_SENT if was_unread else Cause.BROKEN
-    elif http_status(failed.text) in _NO_SUCH_PAGE:
+    elif is_missing_page(failed):
+        cause = Cause.UNKNOWN_ERROR if has_served and is_write else Cause.REFUSED
+    elif http_status(failed.text) in _DENIED:
         cause = Cause.REFUSED
     elif _unwrapped(failed.text).startswith(_RESET):  # grpc derives the code from a reset stream
         cause = _CAUSE_OF_CODE.get(code, Cause.UNKNOWN_ERROR)
@@ -273,14 +288,21 @@ def http_status(text: str) -> int:
     return int(found[1]) if found else 0
 
 
+def is_missing_page(failed: AttemptFailed) -> bool:
+    """Check for a 404 or the like, which a proxy may have translated to Unimplemented."""
+    if failed.code is Code.UNIMPLEMENTED:
+        return not _NAMES_MISSING_FEATURE.search(failed.text)
+    return http_status(failed.text) in _NO_SUCH_PAGE
+
+
 def has_lost_route(failed: AttemptFailed, rpc: Rpc[Any, Any]) -> bool:
-    """Check for a proxy's 404, which Envoy sends as Unimplemented without a message.
+    """Check for a proxy's 404 or the like. Envoy sends it as Unimplemented without a message.
 
     A proxy may deliberately lack routes for administration, or for RPCs that are new.
     """
-    is_missing = failed.code is Code.UNIMPLEMENTED and not failed.text
+    is_missing = failed.code is Code.UNIMPLEMENTED and failed.text in ("", "unimplemented")
     is_basic = rpc.path.startswith(_DATA_SERVICES) and rpc is not KV_RANGE_STREAM
-    return (is_missing or http_status(failed.text) == 404) and (
+    return (is_missing or http_status(failed.text) in _NO_SUCH_PAGE) and (
         is_basic or rpc is AUTH_AUTHENTICATE
     )
 
@@ -311,10 +333,7 @@ def _classify_by_delivery(code: Code, text: str, delivery: Delivery) -> AttemptE
 
 
 def _was_not_read(text: str) -> bool:
-    if text.startswith(_NEVER_LEFT):
-        return True
-    inner = _unwrapped(text)
-    return inner == _REFUSED_STREAM or inner.startswith(_GONE_AWAY)
+    return text.startswith(_NEVER_LEFT) or _unwrapped(text).startswith(_GONE_AWAY)
 
 
 def _unwrapped(text: str) -> str:

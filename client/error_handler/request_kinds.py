@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from ...balancers.api import Consistency, PickInfo, RequestKind
 from ...protos import rpcs
-from ...protos.etcdserverpb import TxnRequest
+from ...protos.etcdserverpb import AlarmRequest, TxnRequest
 from ...protos.rpc import Rpc
 from .decision import READ_ONLY, Idempotency
 
@@ -82,6 +82,8 @@ def consistency_of(rpc: Rpc[Any, Any], request: Any) -> Consistency:
 
 def is_write(rpc: Rpc[Any, Any], request: Any) -> bool:
     """Return whether a request can change the cluster."""
+    if rpc is rpcs.MAINTENANCE_ALARM:
+        return bool(request.action != AlarmRequest.GET)
     return not reads_only(request) if rpc is rpcs.KV_TXN else rpc not in READ_ONLY
 
 

@@ -59,10 +59,7 @@ class AttemptTracker:
         """Classify a failed attempt, and record it with the error handler's decision."""
         state = self._described_state(call)
         has_time = call.deadline - now > MIN_ATTEMPT_SECONDS
-        has_served = call.subchannel.record.has_served
-        failure = classify(
-            failed, time_left=has_time, rpc=call.rpc, request=call.request, has_served=has_served
-        )
+        failure = classify_attempt(call, failed, has_time=has_time)
         state.add(call.subchannel, failure)
         state.decision = self.table.judge(
             failure, call.rpc, state.kind, has_password=self.channel.login is not None
@@ -136,6 +133,18 @@ class AttemptTracker:
             elapsed_seconds=now - state.started,
             reasons=self.channel.reasons(),
         )
+
+
+def classify_attempt(call: Call, failed: AttemptFailed, *, has_time: bool = True) -> AttemptError:
+    """Classify the failure of an attempt that has an endpoint."""
+    return classify(
+        failed,
+        time_left=has_time,
+        rpc=call.rpc,
+        request=call.request,
+        has_served=call.subchannel.record.has_served,
+        is_write=is_write(call.rpc, call.request),
+    )
 
 
 def raise_for_write(error: Exception, call: Call) -> NoReturn:

@@ -24,7 +24,7 @@ from ..runtime.flow import AttemptFailed, Flow
 from .api import Interceptor, Proceed, chain
 from .attempts import CallState, admits_write
 from .call import Call
-from .tracker import raise_for_write
+from .tracker import classify_attempt, raise_for_write
 
 _filters_of = attrgetter(
     "min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"
@@ -204,8 +204,7 @@ class _AttemptBoundary(_Boundary):
         try:
             response = yield from self._proceed(inner)
         except AttemptFailed as failed:
-            failure = classify(failed, time_left=True, rpc=call.rpc, request=inner.request)
-            if writes and failure.may_have_been_applied:
+            if writes and classify_attempt(inner, failed).may_have_been_applied:
                 self._may_have_written, self._ambiguous = True, copy(failed)
             raise
         except BaseException as error:

@@ -43,6 +43,11 @@ class SimulatedGrpcBalancer(SimulatedLoadBalancer):
         """Whether the members take turns, as they seem to if the proxy has a single client."""
         self.error_status: int | None = None
         """The HTTP status of every response, such as 404 while a proxy has no routes, or None."""
+        self.error_status_after_forwarding: int | None = None
+        """The HTTP status that replaces each response of a member, or None. The member has
+        executed the request, as when nginx loses its connection and sends an error page."""
+        self.refuses_after_forwarding = False
+        """Whether REFUSED_STREAM replaces each response, as when HAProxy loses its connection."""
         self.max_requests: int | None = None
         """The number of requests after which a connection gets GOAWAY. Its streams continue."""
         self.stream_timeout_seconds: float | None = None
@@ -234,6 +239,19 @@ class _Request(Stream):
             self._forwarded.upstream.http2.credit(self._forwarded)
             self._forwarded.upstream.flush_soon()
 
+    def drop_response(self) -> bool:
+        """Send an error in place of the member's response if so configured. Return whether so."""
+        proxy = self.front.proxy
+        if proxy.refuses_after_forwarding:
+            self.front.http2.outbox.reset(self, ErrorCode.REFUSED_STREAM)
+            self.front.flush_soon()
+            self.on_reset()
+        elif proxy.error_status_after_forwarding is not None:
+            self.fail(proxy.error_status_after_forwarding)
+        else:
+            return False
+        return True
+
     def fail(self, status: int) -> None:
         """Send an error page, or reset the stream if its response has begun."""
         outbox = self.front.http2.outbox
@@ -285,7 +303,10 @@ class _Forwarded(ClientStream[_Head]):
             self._request.front.flush_soon()
 
     def on_head(self, head: _Head, ended: bool) -> None:
-        request, self.has_head = self._request, True
+        request = self._request
+        if not self.has_head and request.drop_response():
+            return
+        self.has_head = True
         if ended:
             request.front.http2.outbox.send_trailers(request, encode(head))
             request.on_reset()
@@ -300,4 +321,5 @@ class _Forwarded(ClientStream[_Head]):
         request.on_drained()
 
     def on_failure(self, failure: StreamFailure) -> None:
-        self._request.fail(502)
+        if self.has_head or not self._request.drop_response():
+            self._request.fail(502)

@@ -359,13 +359,12 @@ def test_goaway_zero_means_that_nothing_was_processed() -> None:
 
 
 @pytest.mark.parametrize("code", list(ErrorCodes))
-def test_only_a_refused_stream_was_not_processed(code: ErrorCodes) -> None:
+def test_a_reset_stream_may_have_been_processed(code: ErrorCodes) -> None:
     pair = Pair().exchange()
     (request,) = pair.start()
     pair.server.reset_stream(request.id, code)
     pair.exchange()
-    refused = code is ErrorCodes.REFUSED_STREAM
-    assert request.failure.delivery is (Delivery.NOT_PROCESSED if refused else Delivery.UNKNOWN)
+    assert request.failure.delivery is Delivery.UNKNOWN
     assert request.failure.code == code
 
 

@@ -33,7 +33,6 @@ from tests.support.client.harness import reach_now
 from tests.support.faults.scripted_server import (
     MAX_STREAM_ID,
     OK,
-    REFUSED_STREAM,
     Script,
     ScriptedServer,
     an_empty_message,
@@ -79,7 +78,6 @@ NOT_PROCESSED: dict[str, Script] = {
     "the same, and the end": Script((goaway(0),), hang_up),
     "the same, for too many pings": Script((goaway(0, 0xB, b"too_many_pings"),)),
     "GOAWAY twice, first for none": Script((goaway(MAX_STREAM_ID), goaway(0)), hang_up),
-    "REFUSED_STREAM": Script((reset(REFUSED_STREAM),)),
 }
 """The server reports that it did not process the request."""
 
@@ -101,10 +99,7 @@ RECEIVED: dict[str, tuple[Script, Causes]] = {
     "a web server's 400": (Script((headers((":status", "400"), ended=True),)), UNKNOWN),
     "a text of tomorrow's": (Script((refusal(14, "a text of tomorrow's"),)), BROKEN),
     "an unknown code": (Script((refusal(99, "?"),)), UNKNOWN),
-    **{
-        f"RST_STREAM {code}": (Script((reset(code),)), UNKNOWN)
-        for code in (*range(REFUSED_STREAM), *range(REFUSED_STREAM + 1, 15), 70, 77)
-    },
+    **{f"RST_STREAM {code}": (Script((reset(code),)), UNKNOWN) for code in (*range(15), 70, 77)},
 }
 """The server received the request and may have applied it."""
 

@@ -10,13 +10,17 @@ from tenacity import stop_after_attempt, wait_fixed
 from etcd_pinwheel import (
     CallError,
     Client,
+    Interceptor,
     NotEtcd,
     NotSent,
+    OutcomeUnknown,
     RequestTooLarge,
     RetryPolicy,
     TimedOut,
 )
+from etcd_pinwheel.client.runtime.flow import AttemptFailed
 from etcd_pinwheel.client.streams.watch_machine import WatchMachine
+from etcd_pinwheel.protos.errors import NO_LEADER
 from tests.support.faults.simulated import (
     PROMPT,
     RECONNECT,
@@ -129,7 +133,7 @@ async def test_a_lost_route_ends_no_watch_lease_or_claim(connect, direct, proxy,
         proxy.error_status = 404
         proxy.kill()
         await direct.put("k", "during")
-        put = asyncio.create_task(client.put("k", "after", timeout=10))
+        put = asyncio.create_task(client.put("k", "after", timeout=10, retry="exactly_once"))
         await asyncio.sleep(3)
         proxy.error_status = None
         assert [(await watch.next_event(5)).text for _ in range(2)] == ["during", "after"]
@@ -142,7 +146,7 @@ async def test_a_lost_route_ends_no_watch_lease_or_claim(connect, direct, proxy,
 async def test_a_route_that_stays_lost_is_named(cluster, connect, proxy, policy):
     client = await warm(connect(proxy.endpoint, balancer=policy))
     proxy.error_status = 404
-    with pytest.raises(NotSent, match="status: 404"):
+    with pytest.raises(OutcomeUnknown, match=r"no route to etcd.*status: 404"):
         await client.put("k", "v")
     assert not any(each.name == "connection_replaced" for each in cluster.timeline)
 
@@ -166,7 +170,7 @@ async def test_an_explicit_wait_applies_to_error_pages(connect, proxy):
     client = await warm(connect(proxy.endpoint, balancer="round_robin", retry_policy=retries))
     proxy.error_status = 404
     with pytest.raises(NotSent):
-        await client.put("k", "v")
+        await client.get("k")
     assert delays == [0, 0, 0]
 
 
@@ -178,7 +182,7 @@ async def test_a_first_connection_to_an_error_page_fails_at_once(connect, proxy,
 
 
 @pytest.mark.parametrize("has_served", [False, True])
-async def test_an_endpoint_without_etcd_fails_no_call_and_can_return(
+async def test_an_endpoint_without_etcd_is_avoided_and_can_return(
     cluster, connect, proxy, has_served
 ):
     client = connect([proxy.endpoint, *cluster.endpoints[:2]])
@@ -187,7 +191,7 @@ async def test_an_endpoint_without_etcd_fails_no_call_and_can_return(
     proxy.error_status = 404
     async with Load(client) as load:
         await load.progress(100)
-    assert not load.errors
+    assert len(load.errors) <= has_served  # the write that reveals it
     assert not client.endpoints[f"http://{proxy.endpoint}"].status.eligible
     proxy.error_status = None
     await asyncio.sleep(25)
@@ -200,6 +204,105 @@ async def test_status_413_names_the_size_limit(connect, proxy):
     with pytest.raises(RequestTooLarge, match="proxy's size limit"):
         await client.put("k", bytes(20_000))
     assert await client.get("k") is None
+
+
+# Errors after forwarding
+
+LOSSES = [200, 302, 400, 404, 405, 415, 429, 500, 502, "refused"]
+
+
+def lose_responses(proxy, how):
+    proxy.refuses_after_forwarding = how == "refused"
+    proxy.error_status_after_forwarding = None if how == "refused" else how
+
+
+@pytest.mark.parametrize("how", LOSSES)
+async def test_a_forwarded_write_is_not_repeated(connect, direct, proxy, policy, how):
+    client = await warm(connect(proxy.endpoint, balancer=policy))
+    lose_responses(proxy, how)
+    with pytest.raises(OutcomeUnknown, match="may have been applied"):
+        await client.put("once", "v")
+    assert (await direct.get("once")).version == 1
+
+
+@pytest.mark.parametrize("how", [404, "refused"])
+def test_a_blocking_client_repeats_no_forwarded_write(proxy, policy, how):
+    with Client(proxy.endpoint, balancer=policy) as client:
+        client.get("once")
+        lose_responses(proxy, how)
+        with pytest.raises(OutcomeUnknown):
+            client.put("once", "v")
+        lose_responses(proxy, None)
+        assert client.get("once").version == 1
+
+
+@pytest.mark.parametrize("how", [404, 405, 415, 502, "refused"])
+async def test_safe_calls_outlast_lost_responses(connect, proxy, policy, how):
+    client = await warm(connect(proxy.endpoint, balancer=policy))
+    await client.put("once", "first", retry="exactly_once")
+    async with client.watch("once") as watch:
+        lose_responses(proxy, how)
+        asyncio.get_running_loop().call_later(2, lose_responses, proxy, None)
+        put = client.put("once", "second", retry="exactly_once")
+        _, _, lock = await asyncio.gather(put, client.get("k"), client.lock("door").open())
+        await lock.release()
+        assert (await watch.next_event(RECONNECT)).text == "second"
+    assert (await client.get("once")).version == 2
+
+
+@pytest.mark.parametrize(
+    ("status", "error"), [(401, NotEtcd), (403, NotEtcd), (413, RequestTooLarge)]
+)
+async def test_a_deliberate_rejection_keeps_its_error(connect, proxy, status, error):
+    client = await warm(connect(proxy.endpoint))
+    proxy.error_status = status
+    with pytest.raises(error, match=str(status)):
+        await client.put("k", "v")
+
+
+async def test_only_administrative_reads_raise_not_etcd(connect, direct, proxy):
+    client = await warm(connect(proxy.endpoint))
+    lose_responses(proxy, 404)
+    with pytest.raises(OutcomeUnknown):
+        await client.auth.add_role("added")
+    assert "added" in await direct.auth.roles()
+    for read in (client.auth.roles, client.maintenance.alarms):
+        with pytest.raises(NotEtcd):
+            await read()
+
+
+async def test_a_first_write_checks_whether_the_address_serves_etcd(connect, proxy, policy):
+    proxy._on_choice = lambda _, path, __: lose_responses(proxy, 404 if "Put" in path else None)
+    with pytest.raises(OutcomeUnknown):
+        await connect(proxy.endpoint, balancer=policy).put("k", "v")
+    proxy.error_status = 404
+    with pytest.raises(NotEtcd):
+        await connect(proxy.endpoint, balancer=policy).put("k", "v")
+
+
+async def test_an_open_watch_shows_that_the_address_serves_etcd(connect, proxy, policy):
+    client = connect(proxy.endpoint, balancer=policy)
+    async with client.watch("k"):
+        lose_responses(proxy, 404)
+        with pytest.raises(OutcomeUnknown):
+            await client.put("k", "v")
+
+
+async def test_an_interceptor_cannot_hide_a_forwarded_write(connect, direct, proxy):
+    class Relabel(Interceptor):
+        per_attempt = True
+
+        def intercept(self, call, proceed):
+            try:
+                return (yield from proceed(call))
+            except AttemptFailed as failed:
+                raise AttemptFailed(failed.code, NO_LEADER.text) from failed
+
+    client = await warm(connect(proxy.endpoint, interceptors=[Relabel()]))
+    lose_responses(proxy, 404)
+    with pytest.raises(OutcomeUnknown):
+        await client.put("once", "v")
+    assert (await direct.get("once")).version == 1
 
 
 # Connection and stream limits

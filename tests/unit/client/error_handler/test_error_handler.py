@@ -58,8 +58,8 @@ DIAGNOSES = [
     (Code.UNAVAILABLE, f"{GOAWAY}too_many_pings", Cause.NOT_SENT, NotSent),
     (Code.UNAVAILABLE, f"Stream removed ({GOAWAY})", Cause.NOT_SENT, NotSent),
     (Code.UNAVAILABLE, f"Stream removed (Socket closed ({GOAWAY}))", Cause.BROKEN, ConnectionLost),
-    (Code.UNAVAILABLE, f"{RESET}7", Cause.NOT_SENT, NotSent),
-    (Code.UNAVAILABLE, f"Stream removed (RST_STREAM ({RESET}7))", Cause.NOT_SENT, NotSent),
+    (Code.UNAVAILABLE, f"{RESET}7", Cause.BROKEN, ConnectionLost),
+    (Code.UNAVAILABLE, f"Stream removed (RST_STREAM ({RESET}7))", Cause.BROKEN, ConnectionLost),
     (Code.UNAVAILABLE, f"{RESET}77", Cause.BROKEN, ConnectionLost),
     (Code.INTERNAL, f"{RESET}2", Cause.UNKNOWN_ERROR, OutcomeUnknown),
     (Code.CANCELLED, f"{RESET}8", Cause.SERVER_CANCELLED, OutcomeUnknown),
@@ -115,6 +115,23 @@ def test_failures_are_classified(
     classified = classify(AttemptFailed(code, text), time_left=True)
     assert classified.cause is cause
     assert error_class(classified) is error
+
+
+@pytest.mark.parametrize("rpc", [rpcs.KV_PUT, rpcs.CLUSTER_MEMBER_ADD], ids=["put", "member"])
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("", OutcomeUnknown),
+        ("unimplemented", OutcomeUnknown),
+        ("unexpected HTTP status code received from server: 404 (Not Found)", OutcomeUnknown),
+        ("unknown method Put for service etcdserverpb.KV", NotEtcd),
+        ("ignoreLease is not implemented by kine", NotEtcd),
+    ],
+)
+def test_only_the_servers_own_unimplemented_rejects_a_write(rpc, text, error):
+    failed = AttemptFailed(Code.UNIMPLEMENTED, text)
+    classified = classify(failed, time_left=True, rpc=rpc, has_served=True, is_write=True)
+    assert issubclass(error_class(classified), error)
 
 
 # What an unknown text means, by its code; an unknown code arrives as UNKNOWN

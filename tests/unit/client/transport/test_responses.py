@@ -30,7 +30,7 @@ from tests.support.faults.scripted_server import (
 )
 
 MAX_BYTES = 100_000
-ANSWERED, UNKNOWN, NOT_PROCESSED = Delivery.ANSWERED, Delivery.UNKNOWN, Delivery.NOT_PROCESSED
+ANSWERED, UNKNOWN = Delivery.ANSWERED, Delivery.UNKNOWN
 
 
 class Unary(UnaryCall):
@@ -175,7 +175,7 @@ BAD: dict[str, tuple[tuple[Frames, ...], Code, Delivery]] = {
             ErrorCode.INADEQUATE_SECURITY: Code.PERMISSION_DENIED,
         }.items()
     },
-    "reset as refused": ((reset(ErrorCode.REFUSED_STREAM),), Code.UNAVAILABLE, NOT_PROCESSED),
+    "reset as refused": ((reset(ErrorCode.REFUSED_STREAM),), Code.UNAVAILABLE, UNKNOWN),
 }
 
 
