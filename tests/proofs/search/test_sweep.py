@@ -5,14 +5,24 @@ from dataclasses import replace
 import pytest
 
 from tests.support.search.__main__ import main
-from tests.support.search.plan import FIRST_FEATURE_SEED, FIRST_INGRESS_SEED, App, Plan, draw
+from tests.support.search.plan import (
+    FIRST_FEATURE_SEED,
+    FIRST_INGRESS_SEED,
+    FIRST_MISLEADING_SEED,
+    App,
+    Plan,
+    draw,
+)
 from tests.support.search.properties import check
 from tests.support.search.recipes import RECIPES
 from tests.support.search.runner import run
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("first", [FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 30, FIRST_INGRESS_SEED])
+@pytest.mark.parametrize(
+    "first",
+    [FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 30, FIRST_INGRESS_SEED, FIRST_MISLEADING_SEED],
+)
 def test_search_passes(first):
     assert main([f"--first={first}", "--seeds=30", "--twins=0"]) == 0
 

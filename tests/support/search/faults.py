@@ -60,6 +60,12 @@ async def kill(world, fault, members):
         await asyncio.sleep(fault.seconds)
 
 
+@kind(weight=0)
+async def lose_quorum(world, fault, _):
+    """Kill all members but the first, which is the seed of clients with discovery."""
+    await kill(world, fault, world.members[1:])
+
+
 @kind()
 async def stop(world, fault, members):
     """Stop the members in turn. A twin keeps the original's pace, although its stops are slower."""
@@ -289,6 +295,20 @@ async def restart_proxy(world, fault, _):
         await asyncio.sleep(fault.seconds)
         world.load_balancer.error_status, world.lacks_routes = None, False
         world.unblocked_at = world.now
+
+
+@kind(weight=0, variants=("404", "404", "405", "200", "302", "400", "500", "502", "refused"))
+async def lose_responses(world, fault, _):
+    """Make a gRPC balancer replace the members' responses with an HTTP status or REFUSED_STREAM."""
+    if world.plan.has_grpc_balancer:
+        proxy, world.lacks_routes = world.load_balancer, True
+        if fault.variant == "refused":
+            proxy.refuses_after_forwarding = True
+        else:
+            proxy.error_status_after_forwarding = int(fault.variant)
+        await asyncio.sleep(fault.seconds)
+        proxy.error_status_after_forwarding, proxy.refuses_after_forwarding = None, False
+        world.lacks_routes, world.unblocked_at = False, world.now
 
 
 @kind(weight=0, amounts=(0.01, 15))

@@ -22,7 +22,12 @@ FIRST_FEATURE_SEED = 1_000_000
 """Likewise, earlier seeds draw none of the ingredients of ``_add_features``."""
 FIRST_INGRESS_SEED = 3_000_000
 """Likewise, earlier seeds draw no proxy that balances each request."""
+FIRST_MISLEADING_SEED = 4_000_000
+"""Likewise, earlier seeds draw none of the ingredients of ``_add_misleading_faults``."""
 INGRESS_SHARE = 0.4
+RARE_SYNC_SECONDS = 600.0
+"""A sync interval that outlasts the run."""
+_MEMBERSHIP_FAULTS = ("add_member", "remove_member", "wipe", "restore")
 FEATURE_SHARE = 0.17
 """The share of those plans that has a given workload of the features package."""
 _COMPANIONS = {
@@ -67,6 +72,8 @@ class App:
     """The client's setting. Each get then comes with concurrent gets of the other keys."""
     has_strict_reads: bool = False
     sync_interval_seconds: float | None = None
+    has_seed_alias: bool = False
+    """Whether its only configured endpoint is a name that the first member does not advertise."""
 
     @property
     def timeout_seconds(self):
@@ -106,6 +113,8 @@ class Plan:
     """The age at which a gRPC balancer cuts a stream."""
     apps: tuple[App, ...] = ()
     faults: tuple[PlannedFault, ...] = ()
+    last_victim: int | None = None
+    """The index of the member that is killed after the recovery, or None."""
 
     def has_fault(self, kind):
         return any(fault.kind == kind for fault in self.faults)
@@ -177,7 +186,8 @@ def draw(seed):
     )
     plan = _combine(plan) if seed >= FIRST_COMBINED_SEED else plan
     plan = _add_ingress(plan) if seed >= FIRST_INGRESS_SEED else plan
-    return _add_features(plan) if seed >= FIRST_FEATURE_SEED else plan
+    plan = _add_features(plan) if seed >= FIRST_FEATURE_SEED else plan
+    return _add_misleading_faults(plan) if seed >= FIRST_MISLEADING_SEED else plan
 
 
 def blocking_seeds(first=FIRST_FEATURE_SEED):
@@ -258,6 +268,45 @@ def _add_features(plan):
     if fault := _draw_targeted_fault(Dice(plan.seed, "features", "fault"), plan.size):
         faults[dice.random("replaced").randrange(len(faults))] = fault
     return replace(plan, apps=tuple(apps), faults=_in_order(faults))
+
+
+def _add_misleading_faults(plan):
+    """Add faults that look like something else, and one more after the recovery."""
+    return _add_second_fault(_add_lost_responses(plan))
+
+
+def _with_fault(plan, dice, kind):
+    """Replace one of the plan's faults with a new one."""
+    faults = list(plan.faults)
+    faults[dice.random("replaced").randrange(len(faults))] = _draw_fault(dice, plan.size, kind)
+    return replace(plan, faults=_in_order(faults))
+
+
+def _add_lost_responses(plan):
+    dice = Dice(plan.seed, "lost responses")
+    is_chosen = plan.has_grpc_balancer and dice.chance("fault", 0.5)
+    return _with_fault(plan, dice, "lose_responses") if is_chosen else plan
+
+
+def _add_second_fault(plan):
+    """Kill a member after the recovery, often the one through which clients found the others."""
+    dice = Dice(plan.seed, "second fault")
+    if plan.size == 1:
+        return plan
+    plan = replace(plan, last_victim=dice.pick("victim", {0: 2, 1: 1, 2: 1}))
+    if plan.access != "direct":
+        return plan
+    if dice.chance("quorum", 0.4):
+        plan = _with_fault(plan, dice, "lose_quorum")
+    if any(map(plan.has_fault, _MEMBERSHIP_FAULTS)):  # only a frequent sync keeps up with those
+        return plan
+    apps = [
+        replace(app, has_seed_alias=True, sync_interval_seconds=RARE_SYNC_SECONDS)
+        if not (app.is_new or app.closes_early or app.start_seconds) and dice.chance(app.name, 0.6)
+        else app
+        for app in plan.apps
+    ]
+    return replace(plan, apps=tuple(apps))
 
 
 def _configure(dice, app, plan):

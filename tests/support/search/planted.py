@@ -7,6 +7,7 @@ import asyncio
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from functools import cache
+from math import inf
 from pkgutil import resolve_name
 from unittest import mock
 
@@ -24,20 +25,23 @@ from etcd_pinwheel.client.runtime import reentrancy
 
 from .features.discovery import CANARY_LABELS
 from .ledger import KEYS
-from .plan import FIRST_FEATURE_SEED, draw
+from .plan import FIRST_FEATURE_SEED, FIRST_MISLEADING_SEED, draw
 from .properties import violations_of
 from .runner import run
 from .world import SearchCluster
 
 SEEDS = range(FIRST_FEATURE_SEED, FIRST_FEATURE_SEED + 200)
+MISLEADING_SEEDS = range(FIRST_MISLEADING_SEED, FIRST_MISLEADING_SEED + 200)
+_DISCOVERY = "client.operations.endpoint_discovery.Discovery"
 _draw = cache(draw)
 
 
 class Bug:
     """The rule that a bug must break, the plans that can expose it, and its patches."""
 
-    def __init__(self, rule, needs, *patches, is_blocking=False):
+    def __init__(self, rule, needs, *patches, is_blocking=False, seeds=SEEDS):
         self.rule, self.needs, self.patches, self.is_blocking = rule, needs, patches, is_blocking
+        self.seeds = seeds
 
     @contextmanager
     def planted(self):
@@ -53,7 +57,7 @@ class Bug:
 def suitable_plans(bug):
     return [
         plan if bug.is_blocking else _without_threads(plan)
-        for plan in map(_draw, SEEDS)
+        for plan in map(_draw, bug.seeds)
         if any(bug.needs(plan, app) for app in plan.apps if app.is_blocking == bug.is_blocking)
     ]
 
@@ -145,6 +149,10 @@ def reads(_, app):
 
 def writes_often(_, app):
     return app.mix != "reads" and app.interval_seconds < 0.7 and not app.closes_early
+
+
+def writes_unguarded(_, app):
+    return app.mix != "reads" and app.retry == "safe" and not (app.is_new or app.closes_early)
 
 
 def has_busy_keys(plan, _):
@@ -321,6 +329,12 @@ BUGS = {
         all_of(writes_often, suffers("slow_disk", "pause", seconds=8)),
         wrapping("AsyncNamespace.put", retrying),
     ),
+    "a_404_means_not_forwarded": Bug(
+        "safety.once",
+        all_of(writes_unguarded, suffers("lose_responses", variant="404")),
+        forcing("client.interceptors.tracker.classify", is_write=False),
+        seeds=MISLEADING_SEEDS,
+    ),
     "timeout_is_too_long": Bug(
         "safety.timeout", all_of(balances, is_isolated), configuring(timeout=6)
     ),
@@ -436,6 +450,15 @@ BUGS = {
             "client.operations.endpoint_discovery.choose_endpoints",
             lambda choose, *args, **kwargs: choose(*args, **kwargs)[:2],
         ),
+    ),
+    "an_outage_leaves_only_the_seed": Bug(
+        "recovery.second_fault",
+        lambda plan, app: app.has_seed_alias and plan.last_victim == 0,
+        forcing(f"{_DISCOVERY}._find_problem", needs_leader=False),
+        wrapping(f"{_DISCOVERY}._unused_set", lambda _, self: self._endpoint_set.configured),
+        returning(f"{_DISCOVERY}._may_try", value=True),
+        returning("client.operations.endpoint_discovery._Pace.advance", value=inf),
+        seeds=MISLEADING_SEEDS,
     ),
     "namespace_setting_is_ignored": Bug(
         "safety.namespace",

@@ -131,6 +131,8 @@ class AppRecord:
     """The endpoints that were out of the rotation at the end."""
     failover_seconds: float | None = None
     """The time that the watch needed to leave a silent member at the end."""
+    second_fault_error: Exception | None = None
+    """The error of a read after one more member was killed, if a new client's read succeeded."""
     choices: list = field(default_factory=list)
     """The time, path and member of each request that a gRPC balancer has forwarded."""
     leaks: list = field(default_factory=list)

@@ -2,7 +2,8 @@
 
 Under ``health_aware``, calls recover after the detection time. After the recovery time, busy
 clients use every endpoint and write to the leader, and a watch leaves a newly silent member within
-its limit. That failover is not timed behind a load balancer.
+its limit. That failover is not timed behind a load balancer. If one more member is then killed,
+a client can read whenever a new one can.
 
 A violation is permanent if it still holds at the end of the run. Mere slowness is not.
 """
@@ -66,6 +67,9 @@ def _check_recipes(record, app, last_revision):
     for name in filter(FEATURES.get, app.recipes):
         if not any(note.end > record.repaired_at for note in seen.notes.get(name, ())):
             yield _permanent("recovery.recipe", app, end, f"{name} never worked again")
+    if error := seen.second_fault_error:
+        text = f"only a new client survived the loss of one more member: {type(error).__name__}"
+        yield _permanent("recovery.second_fault", app, end, text)
     if seen.unsynced:
         yield _permanent("recovery.endpoints", app, end, f"is wrong about {seen.unsynced}")
 

@@ -73,6 +73,7 @@ RULES = {
     "liveness.stop": "Streams do not delay a member's graceful stop.",
     "recovery.call": "Calls are fast again after the repair.",
     "recovery.detection": "Failure detection is fast again after the repair.",
+    "recovery.second_fault": "After the repair, a client survives a fault as a new one does.",
     "recovery.rotation": "Ejected members return to the rotation.",
     "recovery.leader": "Writes return to the leader.",
     "regret.calls": "health_aware does not fail materially more calls than round_robin.",

@@ -1,4 +1,4 @@
-"""The phases of a run: setup, faults, recovery, a failover drill, and closing."""
+"""The phases of a run: setup, faults, recovery, a failover drill, a second fault, and closing."""
 
 import asyncio
 import logging
@@ -6,7 +6,7 @@ import warnings
 from contextlib import ExitStack
 from unittest import mock
 
-from etcd_pinwheel import InsecurePasswordWarning, environment
+from etcd_pinwheel import CallError, InsecurePasswordWarning, environment
 from etcd_pinwheel.client.interceptors.attempts import CallState
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
 from etcd_pinwheel.testing import simulate
@@ -16,7 +16,7 @@ from tests.support.preemption import preempting_at_functions
 from .etcd_behavior import awaiting_token_indexes, dropping_proposals
 from .faults import inject
 from .features.reads import streaming_small_scans
-from .ledger import LARGE, SMALL
+from .ledger import KEYS, LARGE, SMALL
 from .limits import (
     DETECTION_SECONDS,
     HEALTHY_CALL_SECONDS,
@@ -129,6 +129,8 @@ async def _run_phases(world, faults_only):
             await _recover(world)
             oracle.cancel()
             await _drill(world)
+            if plan.last_victim is not None:
+                await _kill_one_more(world, world.members[plan.last_victim % plan.size])
         world.closing.set()
         await asyncio.gather(*apps)
     await world.settle(plan.apps)
@@ -188,3 +190,32 @@ async def _drill(world):
         waiting = [seen for seen in waiting if seen.watches[-1].position < revision]
     world.cluster.heal()
     await asyncio.sleep(HEALTHY_CALL_SECONDS)  # the caches get the event too
+
+
+async def _kill_one_more(world, victim):
+    """Kill a member, and compare each long-lived client with one that was opened just before."""
+    has_leader = asyncio.Event()
+
+    async def read(app, client):
+        try:
+            await world.scope(app, world.view(app, client)).get(KEYS[0])
+        except CallError as error:
+            return error
+        return None
+
+    async def compare(app, client):
+        async with world.client(app) as new:
+            await read(app, new)
+            await has_leader.wait()
+            if (error := await read(app, client)) and not await read(app, new):
+                world.record.apps[app].second_fault_error = error
+
+    async with asyncio.TaskGroup() as group:
+        for app, client in world.clients.items():
+            world.hosts[app.name].call(group.create_task, compare(app, client))
+        await asyncio.sleep(HEALTHY_CALL_SECONDS)
+        victim.kill()
+        await world.cluster.wait_for_leader()
+        has_leader.set()
+    await world.ensure_serving(victim)
+    await asyncio.sleep(DETECTION_SECONDS)  # the recipes settle before their last checks

@@ -221,6 +221,8 @@ class SearchCluster:
         if self.plan.access == "zones":
             zoned = [Endpoint(each.endpoint, zone=f"z{n}") for n, each in enumerate(self.members)]
             return {"endpoints": zoned, "zone": f"z{app.zone % len(zoned)}"}
+        if app.has_seed_alias:
+            return {"endpoints": self.cluster.dns_name("seed.test", self.members[:1])}
         if app.sync_interval_seconds and not (app.is_new or app.closes_early or app.start_seconds):
             return {"endpoints": self.members[0].endpoint}  # it finds the rest before any fault
         return {"endpoints": [member.endpoint for member in self.members]}
