@@ -7,11 +7,12 @@ it has started, and must start on the other thread.
 
 from __future__ import annotations
 
+import gc
 import math
 from collections.abc import Callable
-from contextvars import copy_context
+from contextvars import Context, ContextVar, copy_context
 from functools import partial
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from .clock import real_monotonic
 from .flow import AwaitChange, AwaitLatch, Receive, Send, Sleep, Step, T
@@ -21,6 +22,8 @@ from .shared_work import Latch
 from .signal_shield import SignalShield
 from .waiting import await_latch
 from .workers import Workers
+
+_PROBE: Final = ContextVar[None]("etcd-pinwheel probe")
 
 
 class Resume(NamedTuple):
@@ -46,14 +49,46 @@ def run_with_handover(
         shield: The shield of the main thread.
         move: Runs the rest of the flow on a worker.
     """
-    # Unlike the thread's own context, a copy can move along, so that hooks can reset their tokens
-    original, context = copy_context(), copy_context()
-    try:
+
+    def run(context: Context) -> T:
         try:
             return context.run(drive, partial(_execute_until_signal, execute, shield), None)
         except Handover as handover:
             step = Resume(handover.resume)
-        return move(lambda: context.run(drive, execute, step))
+        return move(partial(context.run, drive, execute, step))
+
+    return with_movable_context(run)
+
+
+def with_movable_context(work: Callable[[Context], T]) -> T:
+    """Pass ``work`` a context with this thread's variables, which any thread can enter.
+
+    A token resets its variable only in the context that issued it, so the thread's own context is
+    the best one. If that is not available, a copy stands in.
+    """
+    own = _own_context()
+    return _with_copy(work) if own is None else work(own)
+
+
+def _own_context() -> Context | None:
+    """Return this thread's context, unless it is inside ``Context.run``, as in an asyncio task."""
+    token = _PROBE.set(None)  # no function returns the context itself, but a token refers to it
+    _PROBE.reset(token)
+    for each in gc.get_referents(token):
+        if type(each) is Context:
+            try:
+                each.run(int)
+            except RuntimeError:  # it cannot be entered twice
+                return None
+            return each
+    return None
+
+
+def _with_copy(work: Callable[[Context], T]) -> T:
+    """Pass ``work`` a copy of this thread's context, and then adopt the values that it has set."""
+    original, context = copy_context(), copy_context()
+    try:
+        return work(context)
     finally:
         for variable, value in context.items():
             if variable not in original or original[variable] is not value:
@@ -84,6 +119,11 @@ def run_on_worker(
 
     A handler that raises interrupts the work. If it has succeeded by then, ``undo`` is called.
     """
+    # The work may be using this thread's own context, which a handler must not change under it
+    return _with_copy(lambda context: context.run(_await_worker, workers, work, undo))
+
+
+def _await_worker(workers: Workers, work: Callable[[], T], undo: Callable[[], object] | None) -> T:
     job, ended = Job(work), Latch()
     try:
         workers.start(job.run, ended.set)

@@ -2,7 +2,7 @@
 
 import signal
 import threading
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 
 import grpc._channel
 import pytest
@@ -95,6 +95,63 @@ def test_hooks_stay_on_the_main_thread_without_a_signal(open_client, on_alarm):
     with open_client(interceptors=[interceptor(after=after)]) as etcd, etcd.lock("door"):
         etcd.get("k")
     assert threads == {threading.main_thread()}
+
+
+class Counting(Interceptor):
+    """Counts the application's calls in a context variable, and keeps the tokens."""
+
+    def __init__(self):
+        self.calls, self.tokens = ContextVar("calls", default=0), []
+
+    def before(self, call):
+        if not call.is_internal:
+            self.tokens.append(self.calls.set(self.calls.get() + 1))
+
+
+OPERATIONS = {
+    "get": lambda etcd: etcd.get("k"),
+    "lock": lambda etcd: etcd.lock("door", timeout=WAIT_SECONDS).open(),
+    "campaign": lambda etcd: etcd.election("boss").campaign(timeout=WAIT_SECONDS).open(),
+}
+
+
+@pytest.mark.parametrize("operation", OPERATIONS)
+def test_hooks_run_in_the_callers_context_despite_a_handler(open_client, on_alarm, operation):
+    on_alarm(reach_limit)
+    hook = Counting()
+    with open_client(interceptors=[hook]) as etcd:
+        OPERATIONS[operation](etcd)
+        assert hook.calls.get() == len(hook.tokens) > 0
+        hook.calls.reset(hook.tokens[0])
+        assert hook.calls.get() == 0
+
+
+@pytest.mark.parametrize("operation", OPERATIONS)
+def test_hooks_set_the_variables_of_an_entered_context(open_client, on_alarm, operation):
+    on_alarm(reach_limit)
+    hook, context = Counting(), copy_context()
+    with open_client(interceptors=[hook]) as etcd:
+        context.run(OPERATIONS[operation], etcd)
+        assert (context[hook.calls], hook.calls.get()) == (len(hook.tokens), 0)
+
+
+@pytest.mark.parametrize("is_entered", [False, True], ids=["own context", "entered context"])
+def test_a_handler_and_the_call_that_has_moved_keep_their_variables(
+    open_client, on_alarm, is_entered
+):
+    hook, counting, signaled = Traced(0.05), Counting(), ContextVar("signaled")
+
+    def handler():
+        signaled.set(True)
+        hook.ended.wait(WAIT_SECONDS)
+
+    def call():
+        etcd.put("k", "v")
+        return signaled.get(), counting.calls.get(), span.get()
+
+    on_alarm(handler)
+    with open_client(interceptors=[hook, counting]) as etcd:
+        assert (copy_context().run(call) if is_entered else call()) == (True, 1, None)
 
 
 def test_a_streamed_scan_loses_no_key_to_signals(open_client, on_alarm, monkeypatch):
