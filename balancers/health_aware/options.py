@@ -97,8 +97,14 @@ BUSY_GAP_SECONDS: Final = 1.0
 SPILL_SECONDS: Final = 300.0
 """The time in which it regains its whole share anyway. A fleet must not return all at once."""
 
-_PROBE_SECONDS: Final = Omitted(20.0)
-_STREAM_CHECK_SECONDS: Final = Omitted(2.25)
+DEFAULT_PROBE_SECONDS: Final = float("20")
+DEFAULT_STREAM_CHECK_SECONDS: Final = float("2.25")
+"""Defaults whose identity shows that the option was omitted. A subclass of float would not be
+serializable, and Python may share the object of a literal with an application's."""
+_DEFAULTS_BY_IDENTITY: Final = {
+    "probe_interval": DEFAULT_PROBE_SECONDS,
+    "stream_check_interval": DEFAULT_STREAM_CHECK_SECONDS,
+}
 _MAY_BE_ZERO: Final = ("hedge_ratio", "stream_check_interval")
 _FRACTIONS: Final = ("hedge_ratio", "max_ejected_share")
 _NOT_DURATIONS: Final = (*_FRACTIONS, "eject_after", "leader_aware", "monotonic_reads")
@@ -149,7 +155,7 @@ class HealthAwareOptions:
         ValueError: An option has the wrong type or is out of range.
     """
 
-    probe_interval: float = _PROBE_SECONDS
+    probe_interval: float = DEFAULT_PROBE_SECONDS
     probe_timeout: float = 1.0
     reprobe_first: float = 0.25
     reprobe_max: float = 2.0
@@ -167,13 +173,27 @@ class HealthAwareOptions:
     latency_window: float = 0.001
     hedge_ratio: float = 0.05
     monotonic_reads: MonotonicReads = "best_effort"
-    stream_check_interval: float = _STREAM_CHECK_SECONDS
+    stream_check_interval: float = DEFAULT_STREAM_CHECK_SECONDS
 
     def __post_init__(self) -> None:
         for option in fields(self):
             value = getattr(self, option.name)
             if requirement := _unmet_requirement(option.name, value):
                 raise ValueError(f"{option.name} must be {requirement}; got {value!r}")
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out the omitted options, because a pickle does not preserve identity."""
+        defaults = _DEFAULTS_BY_IDENTITY
+        return {
+            name: each
+            for name, each in vars(self).items()
+            if name not in defaults or each is not defaults[name]
+        }
+
+    def __setstate__(self, state: Mapping[str, Any]) -> None:
+        """Restore the omitted options, which version 1.0 pickled as :class:`.Omitted`."""
+        given = {name: each for name, each in state.items() if not isinstance(each, Omitted)}
+        vars(self).update(_DEFAULTS_BY_IDENTITY, **given)
 
     @classmethod
     def of(cls, options: Mapping[str, Any]) -> HealthAwareOptions:

@@ -15,10 +15,16 @@ from dataclasses import dataclass
 from math import inf
 from random import Random
 
-from ..api import Action, Connect, Disconnect, Drain, Health, Omitted, Probe
+from ..api import Action, Connect, Disconnect, Drain, Health, Probe
 from ..budget import Budget
 from .members import Member, Members
-from .options import MAX_SKIPPED_INTERVALS, PROBE_JITTER, REPROBE_TIMEOUT_FACTOR, HealthAwareOptions
+from .options import (
+    DEFAULT_PROBE_SECONDS,
+    MAX_SKIPPED_INTERVALS,
+    PROBE_JITTER,
+    REPROBE_TIMEOUT_FACTOR,
+    HealthAwareOptions,
+)
 
 
 @dataclass(slots=True)
@@ -133,7 +139,7 @@ class Prober:
         actions: list[Action] = []
         interval, members = self._options.probe_interval, self._members
         is_overloaded = members.latency.is_overloaded(now)
-        is_idle = isinstance(interval, Omitted) and all(
+        is_idle = interval is DEFAULT_PROBE_SECONDS and all(
             e.picked_at + interval < now for e in members
         )
         for member, schedule in self.schedules.items():

@@ -25,11 +25,12 @@ from enum import Enum, auto
 from math import inf
 from random import Random
 
-from ..api import Drain, Omitted, RequestAwareAction
+from ..api import Drain, RequestAwareAction
 from ..timing import LATENCY_MULTIPLE, MEMORY_SECONDS, Estimate, overdue_after
 from .detector import FailureDetector
 from .members import Member, Members
 from .options import (
+    DEFAULT_STREAM_CHECK_SECONDS,
     GRACE_SECONDS,
     JITTER,
     MAX_MILD_BACKOFF,
@@ -74,7 +75,8 @@ class StreamChecks:
         """When :meth:`advance` must run next, unless an event comes first."""
         self._check_at = -inf
         seconds = options.stream_check_interval
-        self._base_seconds = QUORUM_CHECK_SECONDS if isinstance(seconds, Omitted) else seconds
+        is_omitted = seconds is DEFAULT_STREAM_CHECK_SECONDS
+        self._base_seconds = QUORUM_CHECK_SECONDS if is_omitted else seconds
         self._consolidated: set[Member] = set()
         """The hosts that the client has tried to consolidate since it last had only one."""
         self._consolidated_streams = 0
