@@ -9,15 +9,22 @@ from collections import deque
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from functools import partial
-from typing import Any, Protocol
+from typing import Any, Final, Protocol
 
+from .... import environment
 from ....http2.client import DEFERRED_FLUSH_SECONDS, GoAway
+from ....http2.delivery import Delivery
 from ...channel.failure_reason import NO_RESPONSE, SERVER_CLOSED
 from ...runtime.clock import monotonic, request_clock
 from .calls import GrpcCall
 from .keep_alive import EARLY_PING_SECONDS
 from .session import Http2Session
 from .setup import ConnectionSetup
+
+QUIET_SECONDS: Final = 0.01
+"""The time without a flush after which the event loop may have missed the connection's end."""
+MAX_DELAYED_FLUSHES: Final = 32
+"""The number of times that requests wait for pending input, which may never run out."""
 
 
 class Resumable(Protocol):
@@ -45,6 +52,12 @@ class Wire(asyncio.Protocol):
         self._opening: Generator[bytes, bytes, None] | None = self.session.opening()
         self._transport: asyncio.Transport | None = None
         self._flush_scheduled = False
+        self._clock = request_clock(counts_sleep=True)
+        self._caught_up_at = self._clock()
+        """When the event loop was last known to keep up with the input."""
+        self._quiet_seconds = math.inf if environment.current().is_simulated else QUIET_SECONDS
+        """A simulated loop reads all input as it arrives."""
+        self._delayed_flushes = 0
         self._is_reading = False
         """Whether ``_resume`` is already going to run, so that it need not be scheduled."""
         self._settled: deque[Resumable] = deque()
@@ -156,14 +169,39 @@ class Wire(asyncio.Protocol):
         self.flush()
 
     def flush(self) -> None:
-        """Write the pending output."""
-        if self._transport is None:
+        """Write the pending output.
+
+        The connection may have ended while the event loop was stopped or blocked, as between two
+        serverless invocations. After a quiet period, a request therefore waits until the loop has
+        read the pending input. It is safe to retry as long as it has not been written.
+        """
+        # A closing transport drops the data, and the requests would wrongly count as sent
+        if self._transport is None or self._transport.is_closing():
+            return
+        now = self._clock()
+        if now - self._caught_up_at <= self._quiet_seconds or not self._has_unread_input():
+            self._caught_up_at, self._delayed_flushes = now, 0
+        elif self._has_unsent_request() and self._delayed_flushes < MAX_DELAYED_FLUSHES:
+            self._delayed_flushes += 1
+            self.flush_soon()
             return
         data = self.session.take()
         if data:
             self._transport.write(data)
         if self.http2.outbox.has_more:
             self.flush_soon()
+
+    def _has_unread_input(self) -> bool:
+        """Return whether data, an error or the end of the connection awaits the event loop."""
+        try:
+            self._socket.recv(1, socket.MSG_PEEK)
+        except OSError as error:
+            return not isinstance(error, BlockingIOError)
+        return True
+
+    def _has_unsent_request(self) -> bool:
+        newest = next(reversed(self.http2.streams.values()), None)
+        return newest is not None and self.http2.delivery(newest) is Delivery.NOT_SENT
 
     # Deadlines and shutdown
 
