@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from ..recipes.lock_queue import prefix_of as prefix_of
     from ..recipes.mirroring.decoding import As as As
     from ..recipes.mirroring.progress import MirrorProgress as MirrorProgress
+    from ..recipes.mirroring.progress import progress_key as progress_key
     from ..recipes.periods import Every as Every
     from ..streams.watch import WatchFilter as WatchFilter
     from .auth import AsyncAuth as AsyncAuth
@@ -62,6 +63,7 @@ else:
             "prefix_of": "..recipes.lock_queue",
             "As": "..recipes.mirroring.decoding",
             "MirrorProgress": "..recipes.mirroring.progress",
+            "progress_key": "..recipes.mirroring.progress",
             "Every": "..recipes.periods",
             "WatchFilter": "..streams.watch",
             "AsyncAuth": ".auth",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import sys
 from collections.abc import Callable
 from typing import Any, Final, TypeAlias
 
@@ -112,9 +113,11 @@ def password_file_reader(path: PathLike) -> Callable[[], str]:
     def invalid(problem: str) -> ConfigError:
         return ConfigError("password_file", f"{os.fspath(path)} {problem}")
 
+    saved_open = open  # the built-in name is gone when finalizers run at interpreter shutdown
+
     def read() -> str:
         try:
-            with open(path, "rb") as file:
+            with (saved_open if sys.is_finalizing() else open)(path, "rb") as file:
                 data = file.read(MAX_FILE_BYTES + 1)
             if len(data) > MAX_FILE_BYTES:
                 raise invalid(f"is larger than {MAX_FILE_BYTES} bytes")

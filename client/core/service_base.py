@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from sys import is_finalizing
 from typing import Any, Generic, Self, TypeVar, Unpack
 
 from ..interceptors.caller import Caller
 from ..interceptors.options import OptionArguments, updated
-from ..runtime import forks
+from ..runtime import forks, shutdown
 from .core import ClientCore
 
 AnyCore = TypeVar("AnyCore", bound=ClientCore[Any])
@@ -30,12 +31,13 @@ class ServiceBase(Generic[AnyCore]):
     @property
     def _core(self) -> AnyCore:
         forks.check_fork()
+        if is_finalizing():
+            shutdown.restore_modules()
         return self._bound_core
 
     @property
     def _caller(self) -> Caller:
-        forks.check_fork()
-        return self._bound_core.caller
+        return self._core.caller
 
     @property
     def _run(self) -> Any:

@@ -5,7 +5,7 @@
   ``signal_shield``, ``handover`` and ``shared_work``.
   ``signals`` closes a client on a signal such as SIGTERM.
 - Re-entrancy: ``reentrancy`` handles calls from finalizers and log handlers. ``log_queue`` holds
-  the log reports that it defers.
+  the log reports that it defers, and ``shutdown`` the modules that the last finalizers need.
 - Threads: ``threads`` is the base for ``background`` work, ``workers`` and ``timers``. ``jobs``
   makes such work interruptible, and ``contexts`` gives it context variables. ``waiting`` has the
   synchronization primitives. ``green_threads`` and ``uwsgi`` check that threads can run.

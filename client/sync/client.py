@@ -376,11 +376,9 @@ class Client(Namespace):
         Returns:
             How far the mirror got, or None if there is no such mirror.
         """
-        from ..recipes.mirroring.progress import MirrorProgress, progress_key
-
-        key = progress_key(to_bytes(dest_prefix, "dest_prefix"))
+        key = lazy.progress_key(to_bytes(dest_prefix, "dest_prefix"))
         deleted = self.delete(key, prev_kv=True, retry="exactly_once", timeout=timeout)
-        return MirrorProgress.of(deleted.prev_kvs[0].value) if deleted else None
+        return lazy.MirrorProgress.of(deleted.prev_kvs[0].value) if deleted else None
 
     @closes
     @cleanup

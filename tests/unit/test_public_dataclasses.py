@@ -3,13 +3,15 @@
 import dataclasses
 import inspect
 import io
+import subprocess
+import sys
 from importlib import import_module
 from unittest import mock
 
 import pytest
 from ruamel.yaml import YAML
 
-from etcd_pinwheel import Config, Endpoint
+from etcd_pinwheel import Config
 from etcd_pinwheel.balancers import HealthAwareOptions
 from tests.support.promises.surface import MODULES
 
@@ -30,11 +32,16 @@ def test_autospec_enforces_the_constructors_signature(cls):
         mocked(**dict.fromkeys(parameters), no_such_field=1)
 
 
-def test_autospec_patches_a_generated_method():
-    with mock.patch.object(Endpoint, "__eq__", autospec=True, return_value=True) as equals:
-        assert Endpoint("a:1") == Endpoint("b:1")
-    equals.assert_called_once()
-    assert Endpoint("a:1") != Endpoint("b:1")
+def test_autospec_patches_a_constructor_that_has_never_run():
+    program = """
+from unittest import mock
+from etcd_pinwheel import Endpoint
+
+with mock.patch.object(Endpoint, "__init__", autospec=True, return_value=None) as init:
+    endpoint = Endpoint("a:1")
+assert init.call_args.args[0] is endpoint
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ from _thread import get_ident
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from contextvars import copy_context
+from dataclasses import replace
 from functools import partial
 from math import inf
 from sys import is_finalizing
@@ -20,13 +21,14 @@ from ...core.core import ClientCore
 from ...errors import EtcdError, InvalidArgument, raise_as_misuse
 from ...interceptors.caller import Caller
 from ...operations.lease import revoke
-from ...runtime import forks, reentrancy
+from ...runtime import forks, reentrancy, shutdown
 from ...runtime.background import Background, Work, stop_all
 from ...runtime.flow import Flow, Metadata, Series
 from ...runtime.handover import with_movable_context
 from ...runtime.interrupts import current_shield, finalize, shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
+from .. import lazy
 from ..release import drain
 from .runtime import SyncRuntime
 
@@ -37,6 +39,12 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+_UNARY_SERVICES: Final = (
+    *("Auth", "Leases", "Maintenance", "Members", "MirrorProgress", "progress_key"),
+    *("SharedCounter", "transact", "update"),
+)
+"""The names in ``lazy`` that unary calls need."""
 
 
 class SyncCore(ClientCore["SyncPump[Any, Any]"]):
@@ -115,21 +123,37 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         ``depth`` selects the connection set; see :func:`.reentrancy.call_reentrantly`.
         """
         self.caller.channel.check_open()
-        config = self.runtime.endpoint_set.current_config()
         others = self._reentrant_cores.get(depth)
-        if others is None:
-            if is_finalizing():
+        if is_finalizing():  # validating a configuration may import modules
+            if others is None:
                 raise InvalidArgument(reentrancy.SHUTTING_DOWN)
+            shutdown.restore_modules()
+            return others.like(self)
+        config = self.runtime.endpoint_set.current_config()
+        if others is None:
             others = self._reentrant_cores.setdefault(depth, self.duplicate(config))
         elif not config.discovery_srv and others.runtime.endpoint_set.endpoints != config.endpoints:
             others.runtime.set_endpoints(config.endpoints)
         return others.like(self)
 
     def prepare_for_shutdown(self) -> None:
-        """Create the core for calls during interpreter shutdown, when it would be too late."""
-        if self.caller.channel.in_use:
-            config = self.runtime.endpoint_set.current_config()
+        """Create and import what calls need during interpreter shutdown, when it is too late."""
+        endpoint_set = self.runtime.endpoint_set
+        if self.caller.channel.closed or not endpoint_set.endpoints:
+            return
+        # Few applications make such calls, so a deleted certificate or a chroot is not reported
+        with suppress(EtcdError, ImportError, OSError):
+            config = replace(  # discovery needs a thread of its own
+                endpoint_set.current_config(),
+                endpoints=endpoint_set.endpoints,
+                discovery_srv=None,
+                discovery_srv_name=None,
+                sync_interval=None,
+            )
             self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.duplicate(config)
+            shutdown.save_modules()
+            for name in _UNARY_SERVICES:
+                getattr(lazy, name)
 
     def revoke_held(self) -> None:
         """Revoke the client's leases during interpreter shutdown, when no other thread runs."""

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import sys
 import weakref
 from collections.abc import Callable
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol, TypeAlias, TypeVar
 
 from ...channel.endpoint_set import EndpointSet
 from ...channel.subchannel import Subchannel, SubchannelChanged
 from ...config import Config
+from ...endpoints import Endpoint
 from ...runtime.green_threads import check_threads
 from ...runtime.workers import Workers
+
+T = TypeVar("T")
 
 InBackground: TypeAlias = Callable[[Callable[[], None]], None]
 
@@ -70,5 +74,22 @@ def make_transport(
     from ...transport.http2.setup import connection_setup
     from ...transport.http2.thread_driver import Http2Transport
 
-    endpoint_set = EndpointSet(config, connection_setup)
+    endpoint_set = EndpointSet(config, _reused_at_shutdown(connection_setup))
     return Http2Transport(endpoint_set, in_background, look_up), endpoint_set
+
+
+def _reused_at_shutdown(
+    prepare: Callable[[Config, Endpoint], T],
+) -> Callable[[Config, Endpoint], T]:
+    """Keep the setups for interpreter shutdown, when certificates cannot be loaded again."""
+    latest: dict[Endpoint, T] = {}
+
+    def prepare_or_reuse(config: Config, endpoint: Endpoint) -> T:
+        if sys.is_finalizing() and endpoint in latest:
+            return latest[endpoint]
+        setup = prepare(config, endpoint)
+        if endpoint in config.endpoints:  # discovery may find any number of others
+            latest[endpoint] = setup
+        return setup
+
+    return prepare_or_reuse

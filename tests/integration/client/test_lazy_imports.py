@@ -53,7 +53,7 @@ api, settings = sys.argv[1], ast.literal_eval(sys.argv[2])
 client = (AsyncClient if api == "async" else Client)(timeout=30, **settings)
 sys.meta_path.insert(0, NoImports())
 if os.fork():
-    sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
+    os._exit(os.waitstatus_to_exitcode(os.wait()[1]))  # its open client would import at exit
 loop = asyncio.new_event_loop()
 use()
 if settings.get("balancer") != "pinned_single":  # the others need no new connection
