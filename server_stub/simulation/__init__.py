@@ -12,6 +12,7 @@ The modules, from the highest layer to the lowest:
     host, process           a machine, and the environment of the process on it
     network_loop            asyncio's networking API on simulated sockets
     blocking, real_threads  futures and blocking methods; the clock while real threads work
+    waits                   what a task or a thread waits for
     locks, polling          locks, queues and non-blocking sockets for simulated threads
     threads, watchdog       threads that take turns; the detection of a stuck one
     transport, sockets      TCP connections

@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-import gc
-import inspect
 import os
 import re
 import shlex
 import sys
 import textwrap
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from types import FrameType
-from typing import Any, Final
+from typing import Final
 
 from .host import name_of
 from .loop import Process, Task
 from .network_loop import NetworkLoop
 from .scenario import call_on_thread
 from .threads import SimulatedThread
+from .waits import await_chain
 from .watchdog import frames_of, module_of
 
 SEED_VARIABLE: Final = "PINWHEEL_SEED"
@@ -77,7 +76,7 @@ def describe_waits(tasks: Iterable[Task], threads: Iterable[SimulatedThread]) ->
 
 def _is_stand_in(task: Task) -> bool:
     """Return whether a task only waits for the thread of a plain scenario."""
-    return any(frame.f_code is call_on_thread.__code__ for frame in _await_chain(task.get_coro()))
+    return any(frame.f_code is call_on_thread.__code__ for frame in await_chain(task.get_coro()))
 
 
 def _describe_thread(thread: SimulatedThread) -> str:
@@ -88,7 +87,7 @@ def _describe_task(task: Task) -> str:
     name = task.get_name()
     if name.startswith("Task-"):
         name = name_of(task.get_coro()).rpartition("<locals>.")[2]
-    return _describe(name, task.process, _await_chain(task.get_coro()))
+    return _describe(name, task.process, await_chain(task.get_coro()))
 
 
 def _describe(name: str, process: Process, frames: Iterable[FrameType]) -> str:
@@ -108,16 +107,3 @@ def _describe(name: str, process: Process, frames: Iterable[FrameType]) -> str:
         awaited = awaited[-1:]
     named = [each for each in awaited if "<locals>" not in each]  # skips decorators
     return "\n".join([*lines, f"  waits for {f'{named[0]}()' if named else 'a task or future'}"])
-
-
-def _await_chain(awaitable: Any) -> Iterator[FrameType]:
-    while awaitable is not None:
-        if inspect.iscoroutine(awaitable):
-            frame, awaitable = awaitable.cr_frame, awaitable.cr_await
-        elif inspect.isasyncgen(awaitable):
-            frame, awaitable = awaitable.ag_frame, awaitable.ag_await
-        else:  # the result of anext() has no attribute for its generator
-            frame = None
-            awaitable = next(filter(inspect.isasyncgen, gc.get_referents(awaitable)), None)
-        if frame is not None:
-            yield frame

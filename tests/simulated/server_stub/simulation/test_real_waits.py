@@ -3,11 +3,15 @@
 import asyncio
 import io
 import pdb  # noqa: T100
+import queue
 import threading
 import time
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from functools import partial
 
+import aiosqlite
 import anyio
 import pytest
 
@@ -17,6 +21,7 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.usefixtures("default_transport")
 run = partial(simulate, seed=0, size=1)
+current_cluster = ContextVar("current_cluster")
 
 
 def share_a_real_lock(cluster):
@@ -113,9 +118,61 @@ async def in_new_thread(pool, work):
     await ended.wait()
 
 
-@pytest.mark.parametrize("in_thread", [in_anyio, in_older_pool, in_new_thread])
+async def in_new_thread_behind_a_task(pool, work):
+    loop, ended = asyncio.get_running_loop(), asyncio.Event()
+    threading.Thread(target=lambda: (work(), loop.call_soon_threadsafe(ended.set))).start()
+    await asyncio.gather(ended.wait(), asyncio.sleep(0))
+
+
+async def in_anyio_behind_a_wait(pool, work):
+    await anyio.to_thread.run_sync(lambda: pool.submit(work).result())
+
+
+async def in_aiosqlite(pool, work):
+    async with aiosqlite.connect(":memory:") as database:
+        await database.create_function("work", 0, work)
+        async with database.execute("select work()"):
+            pass
+
+
+async def in_queue_worker(pool, work):
+    loop, ended, jobs = asyncio.get_running_loop(), asyncio.Future(), queue.SimpleQueue()
+
+    def serve():
+        jobs.get()()
+        loop.call_soon_threadsafe(ended.set_result, None)
+
+    threading.Thread(target=serve).start()
+    jobs.put(work)
+    await asyncio.wait_for(ended, 60)
+
+
+async def in_new_thread_for_a_simulated_thread(pool, work):
+    def wait():
+        threading.Thread(target=lambda: (work(), ended.set())).start()
+        ended.wait()
+
+    cluster = current_cluster.get()
+    ended = cluster.new_event()
+    await cluster.submit(wait)
+
+
+@pytest.mark.parametrize(
+    "in_thread",
+    [
+        in_anyio,
+        in_anyio_behind_a_wait,
+        in_aiosqlite,
+        in_older_pool,
+        in_new_thread,
+        in_new_thread_behind_a_task,
+        in_new_thread_for_a_simulated_thread,
+        in_queue_worker,
+    ],
+)
 def test_the_clock_does_not_outrun_a_real_thread(in_thread):
     async def scenario(cluster):
+        current_cluster.set(cluster)
         for _ in range(2):  # the second time, the worker exists and is idle
             virtual, real = cluster.timeline.seconds, time.perf_counter()
             await in_thread(pool, partial(time.sleep, 0.15))
@@ -126,6 +183,96 @@ def test_the_clock_does_not_outrun_a_real_thread(in_thread):
         pool.submit(int).result()
         with pytest.warns(RuntimeWarning, match="cannot replay"):
             run(scenario, stuck_seconds=1000)
+
+
+@pytest.mark.filterwarnings("ignore:a real thread called")
+def test_a_worker_that_is_left_from_an_earlier_simulation_holds_the_clock():
+    async def scenario(cluster):
+        virtual, real = cluster.timeline.seconds, time.perf_counter()
+        await anyio.to_thread.run_sync(time.sleep, 0.15)
+        assert cluster.timeline.seconds - virtual < time.perf_counter() - real + 0.05
+
+    for _ in range(2):
+        run(scenario, stuck_seconds=1000)
+
+
+async def sleep_in_tasks():
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(asyncio.sleep(5))
+    await asyncio.create_task(asyncio.sleep(5))
+    await asyncio.gather(asyncio.sleep(5), asyncio.sleep(6))
+    await asyncio.wait([asyncio.create_task(asyncio.sleep(5))])
+    await asyncio.wait_for(asyncio.sleep(5), 6)
+
+
+async def wait_for_etcd():
+    async with AsyncClient() as etcd:
+        await etcd.put("key", ttl=10)
+        async with etcd.watch("key") as watch:
+            await anext(watch)
+
+
+async def wait_for_an_event():
+    with suppress(TimeoutError):
+        await asyncio.wait_for(asyncio.Event().wait(), 30)
+
+
+@contextmanager
+def real_thread(wait):
+    """Run a thread that waits on a queue until the block ends."""
+    jobs = queue.SimpleQueue()
+    thread = threading.Thread(target=wait, args=[jobs])
+    thread.start()
+    try:
+        yield
+    finally:
+        jobs.put(None)
+        thread.join()
+
+
+def stay_busy(jobs):
+    while jobs.empty():
+        time.sleep(0.01)
+
+
+# A thread that held the clock in the next tests would cause a warning after stuck_seconds.
+
+
+@pytest.mark.parametrize("wait", [partial(asyncio.sleep, 30), sleep_in_tasks, wait_for_etcd])
+def test_a_busy_thread_that_nothing_waits_for_does_not_hold_the_clock(wait):
+    async def scenario(cluster):
+        with real_thread(stay_busy):
+            await wait()
+
+    run(scenario, size=3, stuck_seconds=1)
+
+
+def test_a_busy_thread_does_not_hold_the_clock_of_a_blocking_scenario():
+    def scenario(cluster):
+        with real_thread(stay_busy), Client() as etcd:
+            etcd.put("key", ttl=30)
+            with etcd.watch("key") as watch:
+                next(watch)
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("idle", [lambda jobs: jobs.get(), lambda jobs: jobs.get(timeout=int(1e3))])
+def test_an_idle_thread_does_not_hold_the_clock(idle):
+    async def scenario(cluster):
+        with real_thread(idle):
+            await wait_for_an_event()
+
+    run(scenario, stuck_seconds=5)
+
+
+@pytest.mark.filterwarnings("ignore:a real thread called")
+def test_an_idle_aiosqlite_connection_does_not_hold_the_clock():
+    async def scenario(cluster):
+        async with aiosqlite.connect(":memory:"):
+            await wait_for_an_event()
+
+    run(scenario)
 
 
 def test_a_real_thread_can_wait_for_the_simulation():
