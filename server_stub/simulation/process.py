@@ -78,7 +78,7 @@ class HostProcess(Process):
         return self.loop.is_closed()
 
     def check_can_block(self) -> None:
-        self._scheduler.require("the blocking Client")
+        self._scheduler.require("the blocking Client").has_used_client = True
 
     def before_call(self) -> None:
         self.check_can_block()

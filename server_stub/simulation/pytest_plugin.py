@@ -218,13 +218,13 @@ class SimulatedTest:
 
         def plain_test(cluster: SimulatedCluster) -> object:
             __tracebackhide__ = True
-            cluster._loop.scheduler.require("a plain test")  # hides the event loop from it
             with ExitStack() as cleanup:
                 return call(cluster, cleanup)
 
         scenario = async_test if inspect.iscoroutinefunction(self._function) else plain_test
         flags, options = _marked(item)
         options.pop("seeds", None)
+        options["blocking"] = scenario is plain_test
         if "etcd_member" in item.fixturenames:
             options["size"] = 1
         seed: Any = item.callspec.params["etcd_seed"]

@@ -16,7 +16,7 @@ from typing import Final
 from .host import name_of
 from .loop import Process, Task
 from .network_loop import NetworkLoop
-from .scenario import call_on_thread
+from .scenario import Scenario
 from .threads import SimulatedThread
 from .waits import await_chain
 from .watchdog import frames_of, module_of
@@ -76,7 +76,8 @@ def describe_waits(tasks: Iterable[Task], threads: Iterable[SimulatedThread]) ->
 
 def _is_stand_in(task: Task) -> bool:
     """Return whether a task only waits for the thread of a plain scenario."""
-    return any(frame.f_code is call_on_thread.__code__ for frame in await_chain(task.get_coro()))
+    code = Scenario.call_on_thread.__code__
+    return any(frame.f_code is code for frame in await_chain(task.get_coro()))
 
 
 def _describe_thread(thread: SimulatedThread) -> str:

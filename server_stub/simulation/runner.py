@@ -17,7 +17,7 @@ from .host import SimulatedHost
 from .loop import Task, reject_running_loop
 from .network_loop import NetworkLoop
 from .report import SEED_VARIABLE, describe_failure, describe_waits, replay_command
-from .scenario import run_scenario
+from .scenario import Scenario
 from .threads import SimulatedThread
 from .topology import check_positive
 from .watchdog import STUCK_SECONDS
@@ -36,6 +36,7 @@ _CLEANUP_ROUNDS: Final = 5
 def simulate(
     scenario: Callable[[SimulatedCluster], Awaitable[T]],
     *,
+    blocking: bool | None = ...,
     seed: int | None = ...,
     size: int = ...,
     flags: Sequence[str] = ...,
@@ -50,6 +51,7 @@ def simulate(
 def simulate(
     scenario: Callable[[SimulatedCluster], T],
     *,
+    blocking: bool | None = ...,
     seed: int | None = ...,
     size: int = ...,
     flags: Sequence[str] = ...,
@@ -63,6 +65,7 @@ def simulate(
 def simulate(
     scenario: Callable[[SimulatedCluster], Awaitable[T] | T],
     *,
+    blocking: bool | None = None,
     seed: int | None = None,
     size: int = 3,
     flags: Sequence[str] = (),
@@ -88,6 +91,8 @@ def simulate(
     Args:
         scenario: A function that takes the running cluster. A plain function runs on a simulated
             thread, where it can use ``Client``, and where the cluster's methods block.
+        blocking: How to call a plain function. True runs it on a simulated thread. False calls it
+            on the event loop, and awaits its result. None guesses from the function's code.
         seed: The seed. None uses the variable ``PINWHEEL_SEED``, or else a random seed.
         size: The number of initial members, up to 15.
         flags: etcd flags for every member.
@@ -108,7 +113,8 @@ def simulate(
     """
     __tracebackhide__ = True
     seed = _default_seed() if seed is None else seed
-    _check_arguments(scenario, seed, size, flags)
+    call = Scenario(scenario, blocking)
+    _check_arguments(seed, size, flags)
     check_positive("deadline_seconds", deadline_seconds)
     check_positive("stuck_seconds", stuck_seconds)
     reject_running_loop()
@@ -116,10 +122,11 @@ def simulate(
     with TemporaryDirectory(prefix="etcd-pinwheel-") as directory, closing(loop):
         cluster = SimulatedCluster(loop, Path(directory), size, tuple(flags))
         try:
-            result = _run(loop, cluster, scenario, faults, deadline_seconds)
+            result: T = _run(loop, cluster, call, faults, deadline_seconds)
             _shut_down(loop, cluster)
         except BaseException as error:
-            error.add_note(describe_failure(loop, replay or replay_command(seed)))
+            failure = describe_failure(loop, replay or replay_command(seed))
+            error.add_note(failure + call.describe_guess())
             loop.ignores_failures = True
             with suppress(Exception):  # the first error is the one to report
                 _shut_down(loop, cluster)
@@ -135,9 +142,7 @@ def _default_seed() -> int:
         raise ValueError(f"{SEED_VARIABLE} must be an integer; got {text!r}") from None
 
 
-def _check_arguments(scenario: object, seed: int, size: int, flags: Sequence[str]) -> None:
-    if not callable(scenario):
-        raise TypeError(f"scenario must be a plain or async function; got {scenario!r}")
+def _check_arguments(seed: int, size: int, flags: Sequence[str]) -> None:
     if not isinstance(seed, int):
         raise TypeError(f"seed must be an integer; got {seed!r}")
     if not isinstance(size, int) or not 1 <= size <= MAX_SIZE:
@@ -149,10 +154,10 @@ def _check_arguments(scenario: object, seed: int, size: int, flags: Sequence[str
 def _run(
     loop: NetworkLoop,
     cluster: SimulatedCluster,
-    scenario: Callable[[SimulatedCluster], Awaitable[T] | T],
+    scenario: Scenario,
     faults: bool,
     deadline_seconds: float,
-) -> T:
+) -> Any:
     __tracebackhide__ = True
 
     async def run_faults() -> None:
@@ -164,7 +169,7 @@ def _run(
     loop.run_until_complete(cluster.start())
     if faults:
         loop.create_task(run_faults())
-    main: asyncio.Task[T] = cluster.app.create_task(run_scenario(scenario, cluster))
+    main = cluster.app.create_task(scenario.run(cluster))
     main.set_name("scenario")
     main.add_done_callback(_ignore_error)  # Ctrl-C propagates through the loop instead
     deadline = loop.now + deadline_seconds

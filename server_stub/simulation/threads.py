@@ -166,6 +166,7 @@ class SimulatedThread:
         self.is_preemptible = True
         self.is_application = False
         """Whether the scenario started the thread, as opposed to a client."""
+        self.has_used_client = False
         self.is_interrupted = False
         """Whether the next interruptible wait raises ``ThreadExit``."""
         self.is_killed: bool = False
