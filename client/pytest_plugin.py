@@ -101,15 +101,11 @@ def etcd_async_client(request: pytest.FixtureRequest) -> Iterator[AsyncClient]:
 
 def _settings(request: pytest.FixtureRequest) -> dict[str, Any]:
     """Start the test's cluster or member, and return the arguments for a client of it."""
-    from .config import Config, resolve_config
+    from .config import resolve_config
     from .endpoints import active_isolation
     from .redirection import DIRECT_CONNECTION, NO_CREDENTIALS
 
-    if request.node.get_closest_marker("etcd_simulation"):
-        cluster = request.getfixturevalue("_etcd_simulation").cluster
-        # No variable applies, so that a seed replays in any shell.
-        return {"endpoints": cluster.endpoints, "config": Config()}
-    # Variables still select behavior, such as the transport, but nothing about the connection.
+    # Variables still select behavior, such as the namespace, but nothing about the connection.
     settings = {
         **DIRECT_CONNECTION,
         **NO_CREDENTIALS,
@@ -117,7 +113,11 @@ def _settings(request: pytest.FixtureRequest) -> dict[str, Any]:
         "metadata": None,
         "sync_interval": None,
     }
-    if "etcd_cluster" in request.fixturenames:
+    if request.node.get_closest_marker("etcd_simulation"):
+        server = request.getfixturevalue("_etcd_simulation").cluster
+        endpoints = server.endpoints
+        settings["transport"] = "auto"  # grpcio cannot be simulated
+    elif "etcd_cluster" in request.fixturenames:
         server = request.getfixturevalue("etcd_cluster")
         endpoints = server.endpoints
     elif _uses_test_server(request) and (isolation := active_isolation()):

@@ -266,3 +266,46 @@ def test_the_printed_command_replays_only_the_failure(pytester, run_pytest, opti
     assert "= 1 failed in" in replayed
     assert re.search(r"lease \d+ at \S+", output)[0] in replayed
     assert command in replayed
+
+
+def test_real_and_simulated_clients_treat_variables_alike(pytester, run_pytest, monkeypatch):
+    variables = {
+        "NAMESPACE": "shop/",
+        "TIMEOUT": "7s",
+        "BALANCER": "round_robin",
+        "TRANSPORT": "grpcio",
+        "ENDPOINTS": "127.0.0.1:1",
+        "USERNAME": "root",
+        "PASSWORD": "secret",
+        "CLUSTER_ID": "1",
+    }
+    for name, value in variables.items():
+        monkeypatch.setenv(f"ETCD_PINWHEEL_{name}", value)
+    pytester.makepyfile(
+        """
+        from dataclasses import replace
+
+        import pytest
+
+        configs = []
+
+        def check(client):
+            configs.append(replace(client.config, endpoints="localhost", transport="auto"))
+            assert configs[-1] == configs[0]
+            assert (client.config.timeout, client.config.username) == (7, None)
+
+        def test_real(etcd_client):
+            check(etcd_client)
+
+        @pytest.mark.etcd_simulation(size=1)
+        def test_plain(etcd_client):
+            check(etcd_client)
+            etcd_client.put("color", "blue")
+
+        @pytest.mark.etcd_simulation(size=1)
+        async def test_async(etcd_async_client):
+            check(etcd_async_client)
+            await etcd_async_client.put("color", "blue")
+        """
+    )
+    run_pytest().assert_outcomes(passed=3)
