@@ -16,12 +16,17 @@ from ruamel.yaml import YAML
 from ruamel.yaml.constructor import SafeConstructor
 from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.nodes import Node, ScalarNode
+from ruamel.yaml.reader import Reader
 from ruamel.yaml.representer import RoundTripRepresenter
 
+from ...internals import require
 from ...yaml_tabs import TabScanner
 from ..timestamps import with_text
 from .yaml_limits import BoundedComposer
 from .yaml_problems import explain_error
+
+require("ruamel.yaml", SafeConstructor, "construct_document")
+require("ruamel.yaml", Reader("text").get_mark(), "buffer", "pointer")
 
 _BOOLEANS_1_1: Final = {
     spelled: word in ("true", "yes", "on")

@@ -7,8 +7,11 @@ from typing import Any, Final
 from ruamel.yaml.composer import Composer
 from ruamel.yaml.events import AliasEvent, ScalarEvent
 
+from ...internals import require
 from ...nesting import MAX_DEPTH, TooDeep
 from .limits import Expansion
+
+require("ruamel.yaml", Composer, "compose_node", "parser")
 
 MAX_NODES: Final = 200_000
 """The maximum number of keys and values in a file. Parsing takes about 1 KB of memory for each."""

@@ -27,7 +27,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from dynaconf.base import UPPER_DEFAULT_SETTINGS
+from dynaconf import base
 from dynaconf.loaders import env_loader
 
 from ..error_handler.retry_modes import is_temporary
@@ -58,8 +58,8 @@ _MAX_NAMES_IN_WARNING: Final = 10
 _warned: Final[set[tuple[str, str]]] = set()
 """The application and path of each setting that a warning has covered."""
 
-if OPTIONS not in UPPER_DEFAULT_SETTINGS:  # from_env() copies only the settings in this list.
-    UPPER_DEFAULT_SETTINGS.append(OPTIONS)
+if OPTIONS not in base.UPPER_DEFAULT_SETTINGS:  # from_env() copies only the settings in this list.
+    base.UPPER_DEFAULT_SETTINGS.append(OPTIONS)
 
 
 def load(

@@ -19,7 +19,11 @@ from typing import Any, Final
 from dynaconf import base, validator
 from dynaconf.utils import parse_conf
 
+from ...internals import require
 from ..errors import SettingsError
+
+require("dynaconf", parse_conf, "Lazy", "converters", "parse_with_toml")
+require("dynaconf", base, "UPPER_DEFAULT_SETTINGS")
 
 IDENTIFIER: Final = "etcd_pinwheel"
 """The loader's name in dynaconf's source metadata."""
@@ -50,10 +54,12 @@ def literal(value: Any) -> Any:
         return type(value)(map(literal, value))
     if not isinstance(value, str) or not _would_change(value):
         return value
-    if not hasattr(parse_conf, "_parse_conf_data"):
-        raise SettingsError(
-            "this version of dynaconf cannot keep values from etcd literal; install dynaconf 3.3"
-        )
+    for owner, name, _ in _WRAPPERS:
+        if not hasattr(owner, name):
+            raise SettingsError(
+                "this version of dynaconf cannot keep values from etcd literal, because it has no"
+                f" {name!r}; install dynaconf 3.3"
+            )
     private = _copy(value)
     if private is _copy(value):  # The interpreter may share all strings of one character.
         return value
@@ -216,10 +222,14 @@ def _wrap(owner: Any, name: str, around: Callable[..., Any]) -> None:
         setattr(owner, name, wrapper)
 
 
-_wrap(parse_conf, "_parse_conf_data", _skip_literals)
-_wrap(parse_conf.Lazy, "__call__", _keep_result)
-_wrap(validator.Validator, "validate", _keep_cast)
-_wrap(base, "object_merge", _mask_markers)
-_wrap(base.Settings, "_merge_before_set", _mask_markers)
-_wrap(base.LazySettings, "__init__", _construct)
-_wrap(base.Settings, "__init__", _construct)
+_WRAPPERS: Final[tuple[tuple[Any, str, Callable[..., Any]], ...]] = (
+    (parse_conf, "_parse_conf_data", _skip_literals),
+    (parse_conf.Lazy, "__call__", _keep_result),
+    (validator.Validator, "validate", _keep_cast),
+    (base, "object_merge", _mask_markers),
+    (base.Settings, "_merge_before_set", _mask_markers),
+    (base.LazySettings, "__init__", _construct),
+    (base.Settings, "__init__", _construct),
+)
+for _wrapper in _WRAPPERS:
+    _wrap(*_wrapper)

@@ -12,10 +12,10 @@ from ...client.errors import CallError, EtcdError, SnapshotCorrupt
 if TYPE_CHECKING:
     _GrpcError = grpc.RpcError
 else:
-    from grpc import _channel
-
-    # Some applications catch this private class, because tracebacks show its name.
-    _GrpcError = getattr(_channel, "_InactiveRpcError", grpc.RpcError)
+    try:  # Some applications catch this private class, because tracebacks show its name.
+        from grpc._channel import _InactiveRpcError as _GrpcError
+    except ImportError:  # then no application can name it
+        _GrpcError = grpc.RpcError
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 

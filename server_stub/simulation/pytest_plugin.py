@@ -246,6 +246,13 @@ class SimulatedTest:
 
 def _validate(item: pytest.Function) -> None:
     """Fail a test that cannot run in a simulation."""
+    from ...internals import require
+
+    # pytest has no public way to list a test's fixture definitions, or to tear one down early.
+    require("pytest", item, "_fixtureinfo", "_request")
+    require("pytest", item._fixtureinfo, "name2fixturedefs")
+    require("pytest", item._request, "_fixture_defs")
+    require("pytest", pytest.FixtureDef, "finish")
     if inspect.iscoroutinefunction(item.obj):
         if "etcd_client" in item.fixturenames:
             _reject(item, "cannot use etcd_client in an `async def` test; use etcd_async_client")
@@ -276,7 +283,8 @@ def _relies_on_django_rollback(item: pytest.Function) -> bool:
     marker, fixtures = item.get_closest_marker("django_db"), set(item.fixturenames)
     if marker is not None and (any(marker.args[:1]) or marker.kwargs.get("transaction")):
         return False
-    uses_database = marker is not None or "_django_db_helper" in fixtures
+    modules = (each.func.__module__ for each in _definitions(item, "db"))
+    uses_database = marker is not None or any(name.startswith("pytest_django") for name in modules)
     return uses_database and fixtures.isdisjoint(("transactional_db", "live_server"))
 
 

@@ -8,9 +8,16 @@ from __future__ import annotations
 
 from typing import Any
 
+from ruamel.yaml.reader import Reader
 from ruamel.yaml.scanner import Scanner, ScannerError
 
+from .internals import require
 from .nesting import MAX_DEPTH, TooDeep
+
+# An override of a renamed method would silently stop applying, and its limit with it
+require("ruamel.yaml", Scanner, "fetch_flow_collection_start")
+require("ruamel.yaml", Scanner, "scan_plain_spaces", "scan_to_next_token")
+require("ruamel.yaml", Reader("text"), "buffer", "column", "forward", "get_mark", "peek", "pointer")
 
 
 class TabScanner(Scanner):

@@ -18,6 +18,7 @@ from tooz.coordination import (
     LeaderElected,
 )
 
+from ....internals import require
 from ...errors import EtcdError
 from ...results import KeyValue
 from ...streams.release import RELEASE_SECONDS
@@ -59,6 +60,7 @@ class PinwheelDriver(CoordinationDriverCachedRunWatchers, CoordinationDriverWith
 
     def __init__(self, member_id: bytes, parsed_url: SplitResult, options: dict[str, Any]) -> None:
         super().__init__(member_id, parsed_url, options)
+        require("tooz", self, "_executor", "_hooks_elected_leader", "_joined_groups", "_options")
         with tooz_errors():
             self._settings = Options.of(parsed_url, self._options)
         self._session: CoordinatorSession | None = None

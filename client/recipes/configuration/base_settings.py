@@ -20,6 +20,7 @@ from pydantic import AliasPath
 from pydantic.fields import FieldInfo
 from pydantic_settings import BaseSettings, DotEnvSettingsSource, EnvSettingsSource
 
+from ....internals import require
 from ...errors import SettingsError
 from ...runtime import events
 from ..mirroring.decoding import adapter
@@ -31,8 +32,10 @@ _NOT_TEXT: Final = (bool, float, int)
 _CONSTRUCTOR_OPTIONS: Final = frozenset(
     name for name in inspect.signature(BaseSettings.__init__).parameters if name.startswith("_")
 )
-# The module that defines this function depends on the version of pydantic-settings.
-_parse_env_vars: Final = vars(inspect.getmodule(EnvSettingsSource))["parse_env_vars"]
+# The module that defines parse_env_vars depends on the version of pydantic-settings.
+_SOURCES: Final[Any] = inspect.getmodule(EnvSettingsSource)
+require("pydantic-settings", _SOURCES, "parse_env_vars")
+require("pydantic-settings", DotEnvSettingsSource, "_extract_field_info", "_field_is_complex")
 
 
 def model_input(model: type[BaseSettings], values: Mapping[str, Any]) -> dict[str, Any]:
@@ -102,7 +105,7 @@ class _Variables(DotEnvSettingsSource):
                 variables[spelled if self.case_sensitive else variable] = leaf
                 if name in self._direct and variable != name and annotation not in _NOT_TEXT:
                     self._maybe_native.add(leaf)
-        self.env_vars = _parse_env_vars(
+        self.env_vars = _SOURCES.parse_env_vars(
             variables, self.case_sensitive, self.env_ignore_empty, self.env_parse_none_str
         )
         converted = merged([before, self(), typed, after])

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import sys
-from importlib import import_module
-from typing import Any, Final
+import warnings
+from typing import Any
 
 from ...errors import InvalidArgument
-
-_CYGRPC: Final = import_module("grpc._cython.cygrpc")
 
 
 def check_grpc_yields() -> None:
@@ -16,7 +14,11 @@ def check_grpc_yields() -> None:
     monkey: Any = sys.modules.get("gevent.monkey")
     if monkey is None or not monkey.is_module_patched("threading"):
         return
-    if not getattr(_CYGRPC, "g_gevent_activated", True):  # a release without the flag may work
+    is_activated = getattr(sys.modules.get("grpc._cython.cygrpc"), "g_gevent_activated", None)
+    if is_activated is None:  # a release without the flag may work
+        text = "cannot check in this version of grpcio that init_gevent() was called, as it must be"
+        warnings.warn(text, RuntimeWarning, stacklevel=1)
+    elif not is_activated:
         raise InvalidArgument(
             "gevent has patched threading, but not grpc: call "
             "grpc.experimental.gevent.init_gevent() after monkey.patch_all(), "

@@ -8,6 +8,7 @@ blocking call. That call cannot be canceled, and ends at its deadline or with th
 from __future__ import annotations
 
 import math
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from contextvars import copy_context
@@ -61,6 +62,12 @@ class GrpcioConnection:
         self._read_state: Callable[[bool], int] | None = getattr(
             core, "check_connectivity_state", None
         )
+        if self._read_state is None and type(core).__module__.startswith("grpc."):
+            text = (
+                "this version of grpcio hides a channel's state, so a call may use a new connection"
+                " before its cluster ID is checked; use transport='http2', or an earlier grpcio"
+            )
+            warnings.warn(text, RuntimeWarning, stacklevel=1)
 
     def _check_connected(self) -> None:
         """Raise if the verified connection has ended, which the watcher may not have reported."""

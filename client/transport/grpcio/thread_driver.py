@@ -227,7 +227,8 @@ def _diagnose_failure(subchannel: Subchannel, server_name: str) -> str:
     return ""
 
 
-import_module("grpc._channel")  # grpcio would otherwise import it with the first channel
+with suppress(ImportError):
+    import_module("grpc._channel")  # grpcio would otherwise import it with the first channel
 _instances: weakref.WeakSet[GrpcioTransport] = weakref.WeakSet()
 _forking: list[GrpcioTransport] = []
 

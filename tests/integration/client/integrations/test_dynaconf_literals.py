@@ -269,7 +269,11 @@ def test_one_warning_names_the_settings_and_the_option(load, monkeypatch, logged
     ]
 
 
-def test_an_unknown_dynaconf_parser_is_an_error(monkeypatch):
-    monkeypatch.delattr(parse_conf, "_parse_conf_data")
+@pytest.mark.parametrize(
+    "name",
+    ["utils.parse_conf._parse_conf_data", "base.Settings._merge_before_set", "base.object_merge"],
+)
+def test_an_unknown_dynaconf_parser_is_an_error(monkeypatch, name):
+    monkeypatch.delattr(f"dynaconf.{name}")
     with pytest.raises(SettingsError, match="cannot keep values from etcd literal"):
         loader.literal("@int 1")

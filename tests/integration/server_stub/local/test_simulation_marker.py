@@ -148,11 +148,13 @@ def test_a_test_that_cannot_be_simulated_fails_in_setup_with_the_fix(pytester, r
 
         def test_unmarked(etcd_seed): ...
 
-        @pytest.fixture
-        def _django_db_helper(): ...
+        def db(): ...
+
+        db.__module__ = "pytest_django.fixtures"
+        db = pytest.fixture(db)
 
         @simulated
-        def test_django(_django_db_helper): ...
+        def test_django(db): ...
         """
     )
     result = run_pytest(*ASYNCIO, *ANYIO)
