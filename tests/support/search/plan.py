@@ -284,8 +284,11 @@ def _with_fault(plan, dice, kind):
 
 def _add_lost_responses(plan):
     dice = Dice(plan.seed, "lost responses")
-    is_chosen = plan.has_grpc_balancer and dice.chance("fault", 0.5)
-    return _with_fault(plan, dice, "lose_responses") if is_chosen else plan
+    if not (plan.has_grpc_balancer and dice.chance("fault", 0.5)):
+        return plan
+    # Each retry would be applied, which is more duplicates than the history checker can order
+    apps = [replace(a, retry="safe") if a.retry == "at_least_once" else a for a in plan.apps]
+    return _with_fault(replace(plan, apps=tuple(apps)), dice, "lose_responses")
 
 
 def _add_second_fault(plan):
