@@ -15,8 +15,8 @@ endef
 STAGES = gate-integration gate-oldest gate-smoke gate-windows
 AREAS = prove-client prove-releases prove-compat prove-frameworks prove-cli prove-console \
 	prove-server prove-mixed prove-kubernetes prove-consistency prove-simulation prove-properties \
-	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-versions prove-pythons \
-	prove-windows prove-macos
+	prove-search prove-benchmarks prove-docs prove-packaging prove-types prove-versions prove-latest \
+	prove-pythons prove-windows prove-macos
 
 .PHONY: test-all integration prove combinations soak proofs releases versions $(STAGES) $(AREAS)
 $(STAGES) $(AREAS) soak: $(STAMP)
@@ -47,7 +47,8 @@ gate-windows:
 
 prove: $(AREAS)  ## all of the following prove-* targets
 
-$(filter-out prove-versions prove-pythons prove-windows prove-macos,$(AREAS)): export THOROUGH = 1
+SHALLOW_AREAS = prove-versions prove-latest prove-pythons prove-windows prove-macos
+$(filter-out $(SHALLOW_AREAS),$(AREAS)): export THOROUGH = 1
 
 prove-client: etcds  ## the client with every server, API and transport
 	$(PYTEST) --variant=etcd,grpcio tests/contract
@@ -120,6 +121,25 @@ prove-versions: etcds $(OLDEST)/.installed  ## the oldest allowed dependencies, 
 	$(BIN)/uv --quiet pip install --python $(OLDEST) --upgrade --target $(OLDEST)/newest 'protobuf<8'
 	PYTHONPATH=$(abspath $(OLDEST))/newest $(OLDEST_BUNDLED) tests/contract/test_kv.py \
 		tests/contract/test_watch.py tests/unit/client/transport tests/unit/protos
+
+# The tests of the code that is closest to other libraries. The environment is new each time, because
+# new releases appear without any change here.
+LATEST ?= .venvs/latest
+LATEST_PYTEST = $(LATEST)/bin/python -m pytest $(PYTEST_OPTIONS)
+LIBRARY_TESTS = tests/project/test_private_names.py tests/simulated/server_stub/simulation \
+	tests/integration/server_stub/local/test_simulation_marker.py \
+	tests/integration/server_stub/local/test_isolation.py tests/integration/client/integrations \
+	tests/integration/client/transport/test_gevent.py \
+	tests/integration/client/transport/test_eventlet.py \
+	tests/integration/client/transport/test_tracing.py \
+	tests/interop/frameworks/test_web_framework_pages.py
+prove-latest: etcds  ## the newest dependencies, without constraints.txt
+	$(PYTHON) -m venv --clear --without-pip $(LATEST)
+	$(BIN)/uv --quiet pip install --python $(LATEST) --upgrade --editable '.[test,interop]'
+	$(LATEST_PYTEST) tests/contract tests/unit
+	ETCD_PINWHEEL_TRANSPORT=grpcio $(LATEST_PYTEST) --variant=bundled,grpcio \
+		tests/contract/test_kv.py tests/contract/test_watch.py
+	$(LATEST_PYTEST) --one-variant $(LIBRARY_TESTS) -m "not slow"
 
 PYTHONS ?= 3.11 3.12 3.13 3.14 3.15
 prove-pythons:  ## make test on each of PYTHONS, from conda-forge

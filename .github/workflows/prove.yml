@@ -40,6 +40,7 @@ jobs:
           - prove-packaging
           - prove-types
           - prove-versions
+          - prove-latest
           - prove-pythons
           - prove-windows
           - prove-macos
