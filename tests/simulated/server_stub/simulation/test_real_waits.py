@@ -14,6 +14,7 @@ from functools import partial
 import aiosqlite
 import anyio
 import pytest
+from fastapi import FastAPI
 
 from etcd_pinwheel import AsyncClient, Client
 from etcd_pinwheel.testing import SimulationError, simulate
@@ -128,6 +129,14 @@ async def in_anyio_behind_a_wait(pool, work):
     await anyio.to_thread.run_sync(lambda: pool.submit(work).result())
 
 
+async def in_fastapi(pool, work):
+    app, sent = FastAPI(), asyncio.Queue()
+    app.get("/")(lambda: work())
+    request = {"type": "http", "method": "GET", "path": "/", "query_string": b"", "headers": []}
+    await app(request, asyncio.Queue().get, sent.put)
+    assert sent.get_nowait()["status"] == 200
+
+
 async def in_aiosqlite(pool, work):
     async with aiosqlite.connect(":memory:") as database:
         await database.create_function("work", 0, work)
@@ -163,6 +172,7 @@ async def in_new_thread_for_a_simulated_thread(pool, work):
         in_anyio,
         in_anyio_behind_a_wait,
         in_aiosqlite,
+        in_fastapi,
         in_older_pool,
         in_new_thread,
         in_new_thread_behind_a_task,
