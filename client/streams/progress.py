@@ -152,7 +152,9 @@ class ProgressRequests:
         return self._request(now, is_background=not self.is_wanted)
 
     def heartbeat(self, now: float) -> SendMessage[WatchRequest] | None:
-        """Return a background request for any version, unless a request is outstanding."""
+        """Return a background request for any version, unless it is unlikely to get a response."""
+        if self.is_ignored and self.refresh_at is not None:
+            return None  # the next background request will show whether that has changed
         if self._in_order:  # it takes the place of the next one
             self.refresh_at = None
             self.schedule_refresh(now)

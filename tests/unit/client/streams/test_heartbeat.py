@@ -10,6 +10,7 @@ from etcd_pinwheel.client.streams.heartbeat import (
     QUICK_RIVALS,
     RESPONSE_SECONDS,
 )
+from etcd_pinwheel.client.streams.progress import REFRESH_SECONDS
 from etcd_pinwheel.client.streams.stream import (
     CancelStream,
     OnExtraStream,
@@ -82,6 +83,7 @@ def test_a_ping_replaces_an_ignored_progress_request(script):
     script.pass_time(20)
     assert PING in script.member.requests
     assert (script.tries, script.member_reads) == (0, 1)
+    assert len(script.sent("progress")) <= 1 + 20 / REFRESH_SECONDS[0]
 
 
 @pytest.mark.parametrize(("member_id", "tries"), [(MEMBER_ID, 0), (MEMBER_ID + 1, 1), (0, 1)])
