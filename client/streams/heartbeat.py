@@ -117,6 +117,8 @@ class Heartbeat:
         self._rivals: list[int] = []
         self._tries = 0
         self._winner = 0
+        self.is_winner_etcd = False
+        """Whether the rival that passed leads to a member rather than to grpc-proxy."""
 
     def __repr__(self) -> str:
         return f"<Heartbeat {self._step.name}, {self._tries} rivals>"
@@ -147,6 +149,10 @@ class Heartbeat:
             self._member_id = message.header.member_id
         elif message.fragment:
             self._creations.postpone_deadline(now + CREATE_TIMEOUT_SECONDS)
+        # etcd reports progress once all watches are current, and grpc-proxy prepares nothing
+        is_idle = message.watch_id == NO_ID and (not message.created or self._creations.is_proxied)
+        if is_idle and not self._creations:
+            self._moves.reset()
         if self._is_behind or message.created or message.watch_id == NO_ID:
             self._is_behind = self._lags(message.header)
         if self._step is _Step.ASK:
@@ -239,6 +245,7 @@ class Heartbeat:
     def rival_responded(self, number: int, header: ResponseHeader, now: float) -> None:
         """Record a rival's response to its ping. Even a lagging member beats a silent one."""
         if self._step is _Step.RACE and not (self._is_behind and self._lags(header)):
+            self.is_winner_etcd = bool(header.cluster_id)
             self._step, self._winner, self.due_at = _Step.MOVE, number, now + GRACE_SECONDS
 
     def rival_ended(self, number: int) -> None:

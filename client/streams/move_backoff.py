@@ -48,10 +48,14 @@ class MoveBackoff:
         if not self._moves or self._is_catching_up():
             self._moves += 1
 
+    def reset(self) -> None:
+        """Return to the first time limits, because the server has nothing left to prepare."""
+        self._moves = 0
+
     def reset_if_caught_up(self) -> None:
-        """Return to the first time limits. Call this only while no watch awaits its creation."""
+        """Reset if the watches' positions allow it. No watch may be awaiting its creation."""
         if self._moves and not self._is_catching_up():
-            self._moves = 0
+            self.reset()
 
     def _is_catching_up(self) -> bool:
         return any(each.is_catching_up for each in self._live.values())

@@ -33,11 +33,11 @@ class Replay:
     """The recent history of one watch, and its comparison with what the server sends again."""
 
     __slots__ = (
-        "_awaits_last",
         "_last_fingerprint",
         "_last_from",
         "_oldest",
         "_quiet_from",
+        "awaits_last",
         "is_pending",
         "start",
     )
@@ -52,7 +52,8 @@ class Replay:
         self._last_from = 0
         """The start revision that replays the last event, or 0 if there is none to replay."""
         self._last_fingerprint = 0
-        self._awaits_last = False
+        self.awaits_last = False
+        """Whether the server has yet to send the last event again."""
         self._oldest = 1
         """The oldest revision that is not known to be compacted."""
 
@@ -86,9 +87,9 @@ class Replay:
         ``starts_early`` asks for a start before the position even if there is nothing to verify.
         """
         oldest = max(self._oldest, position - MAX_REPLAY_REVISIONS)
-        self._awaits_last = self.is_pending and self._last_from >= oldest
+        self.awaits_last = self.is_pending and self._last_from >= oldest
         start = position
-        if self._awaits_last:
+        if self.awaits_last:
             start = self._last_from
         elif self.is_pending:
             start = self._quiet_from
@@ -112,9 +113,9 @@ class Replay:
             revision = event.kv.mod_revision
             if revision >= self._quiet_from:
                 self.is_pending = False
-                return revision >= position and not self._awaits_last
+                return revision >= position and not self.awaits_last
             if revision == self._quiet_from - 1 and _fingerprint(event) == self._last_fingerprint:
-                self._awaits_last = False
+                self.awaits_last = False
         if not (complete and events):
             return True
         return self.matches_progress(events[-1].kv.mod_revision, position)
@@ -123,7 +124,7 @@ class Replay:
         """Return whether the server may have sent every event up to ``revision`` by now."""
         if revision >= position - 1:
             self.is_pending = False
-        return not (self._awaits_last and revision >= self._quiet_from - 1)
+        return not (self.awaits_last and revision >= self._quiet_from - 1)
 
 
 def _fingerprint(event: Event) -> int:

@@ -112,6 +112,10 @@ class Creations:
         if hint is Profile.EMULATION:  # the first watch would otherwise fetch its whole history
             self.expected = hint
 
+    def record_profile(self, profile: Profile) -> None:
+        """Record the kind of server that serves this stream."""
+        self.profile = self.expected = profile
+
     def postpone_deadline(self, until: float) -> None:
         """Give the requests in flight until then, because the stream is busy with events."""
         if self.deadline is not None:
@@ -171,7 +175,7 @@ class Creations:
     def finish(self, response: WatchResponse, now: float) -> Watcher | None:
         """Remove and return the watch that a created response is for, or None for a ping."""
         if response.canceled and response.header.cluster_id:
-            self.profile = self.expected = Profile.ETCD
+            self.record_profile(Profile.ETCD)
         if not self._in_flight:
             self._is_pinging, self.deadline = False, None
             return None
@@ -185,18 +189,16 @@ class Creations:
 
     def _take_step(self, created: WatchResponse, *, has_requested_id: bool) -> None:
         """Choose the next mode, and record the profile if the response reveals it."""
-        found: Profile | None = None
         if self._mode is _Mode.PROBING:
-            found = Profile.ETCD if has_requested_id else Profile.GRPC_PROXY
             self._mode = _Mode.PIPELINED if has_requested_id else _Mode.SERIAL
+            self.record_profile(Profile.ETCD if has_requested_id else Profile.GRPC_PROXY)
         elif has_requested_id and created.header.revision:
             self._mode = _Mode.PROBING
             if self.expected is Profile.EMULATION:
                 self.expected = None
         else:
-            found, self._mode = profile_of(created.header), _Mode.SERIAL
-        if found is not None:
-            self.profile = self.expected = found
+            self._mode = _Mode.SERIAL
+            self.record_profile(profile_of(created.header))
 
 
 def probe_for(watcher: Watcher) -> Watcher:

@@ -306,6 +306,8 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
             self.last_error = self._unanswered("no response on the stream", WATCH_WATCH)
             self._on_loss(self.last_error, now)
             self._on_open(now)
+            if self._heartbeat.is_winner_etcd:  # so the first check can ask for progress
+                self._creations.record_profile(Profile.ETCD)
             self._heartbeat.rest(now)  # the rival has just passed
 
     def _on_progress_timers(self, now: float) -> None:

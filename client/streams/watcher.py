@@ -239,7 +239,7 @@ class Watcher:
     @property
     def is_catching_up(self) -> bool:
         """Whether the server may still owe history from before the latest creation."""
-        return self.replay.is_pending or self.next_revision <= self.created_revision
+        return self.replay.awaits_last or self.next_revision <= self.created_revision
 
     def is_far_behind(self, header: ResponseHeader) -> bool:
         """Return whether the history up to a header's revision may take several responses."""

@@ -55,8 +55,8 @@ class RacingScript(WatchScript):
         while self.tries < tries:
             self.wake()
 
-    def respond_on_rival(self, revision=1):
-        header = ResponseHeader(cluster_id=7, revision=revision)
+    def respond_on_rival(self, revision=1, cluster_id=7):
+        header = ResponseHeader(cluster_id=cluster_id, revision=revision)
         response = WatchResponse(header=header, watch_id=-1, created=True, canceled=True)
         self.do(self.machine.extra_received(self.rivals[-1], response, self.now))
 
@@ -135,6 +135,24 @@ def test_the_watches_resume_on_a_rival_that_responds_first(script):
     script.wake()
     script.settle()
     assert (script.moves, script.rivals, script.taken(watcher)) == (1, [], [2])
+
+
+@pytest.mark.parametrize("version", ["3.4.0", "3.7.0"])
+@pytest.mark.parametrize("is_proxy", [False, True], ids=["member", "grpc_proxy"])
+def test_a_quiet_watch_leaves_each_hung_member_as_fast_as_the_first(script, version, is_proxy):
+    script.member.version, script.member.uses_requested_ids = version, not is_proxy
+    script.watch()
+    script.watch(b"busy")
+    for move in range(1, 6):
+        script.write(b"busy", times=2)
+        script.pass_time(INTERVAL * (1 + JITTER))
+        hung_at = script.now
+        script.stay_silent(move)
+        assert script.now - hung_at <= INTERVAL * (1 + JITTER) + RESPONSE_SECONDS
+        script.respond_on_rival(script.member.revision, cluster_id=0 if is_proxy else 7)
+        script.wake()
+        script.settle()
+        assert script.moves == move
 
 
 def test_the_stream_stays_if_it_responds_just_after_a_rival(script):
