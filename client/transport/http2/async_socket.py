@@ -21,8 +21,9 @@ from .keep_alive import EARLY_PING_SECONDS
 from .session import Http2Session
 from .setup import ConnectionSetup
 
-QUIET_SECONDS: Final = 0.01
-"""The time without a flush after which the event loop may have missed the connection's end."""
+QUIET_SECONDS: Final = 0.1
+"""The time without a flush after which the event loop may have missed the connection's end. A loop
+that is merely busy stays below it, because waiting for its input would double the latency."""
 MAX_DELAYED_FLUSHES: Final = 32
 """The number of times that requests wait for pending input, which may never run out."""
 
