@@ -97,6 +97,11 @@ class EndpointSet(Generic[Setup]):
             self._setups[endpoint] = setup
         return setup
 
+    @property
+    def last_setups(self) -> dict[Endpoint, Setup]:
+        """The settings of each endpoint, with the certificates that were loaded last."""
+        return dict(self._setups)
+
     def _check_password(self, endpoints: Iterable[Endpoint]) -> None:
         """Warn once if the password or token would be sent in plaintext."""
         config = self._config

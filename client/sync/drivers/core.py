@@ -31,6 +31,7 @@ from ...streams.release import RELEASE_SECONDS, Backlog
 from .. import lazy
 from ..release import drain
 from .runtime import SyncRuntime
+from .transports import reusing_setups
 
 if TYPE_CHECKING:
     from ...core.claim_checks import ClaimChecks
@@ -141,7 +142,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         endpoint_set = self.runtime.endpoint_set
         if self.caller.channel.closed or not endpoint_set.endpoints:
             return
-        # Few applications make such calls, so a deleted certificate or a chroot is not reported
+        # Few applications make such calls, so a failure, as after a chroot, is not reported
         with suppress(EtcdError, ImportError, OSError):
             config = replace(  # discovery needs a thread of its own
                 endpoint_set.current_config(),
@@ -150,7 +151,8 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
                 discovery_srv_name=None,
                 sync_interval=None,
             )
-            self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.duplicate(config)
+            with reusing_setups(endpoint_set):
+                self._reentrant_cores[reentrancy.SHUTDOWN_DEPTH + 1] = self.duplicate(config)
             shutdown.save_modules()
             for name in _UNARY_SERVICES:
                 getattr(lazy, name)

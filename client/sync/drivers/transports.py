@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 import weakref
-from collections.abc import Callable
-from typing import Any, Protocol, TypeAlias, TypeVar
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Any, Final, Protocol, TypeAlias
 
 from ...channel.endpoint_set import EndpointSet
 from ...channel.subchannel import Subchannel, SubchannelChanged
@@ -14,9 +15,9 @@ from ...endpoints import Endpoint
 from ...runtime.green_threads import check_threads
 from ...runtime.workers import Workers
 
-T = TypeVar("T")
-
 InBackground: TypeAlias = Callable[[Callable[[], None]], None]
+
+_reused: Final = ContextVar[dict[Endpoint, Any] | None]("etcd-pinwheel setups", default=None)
 
 
 class Transport(Protocol):
@@ -69,27 +70,29 @@ def make_transport(
         from ...transport.grpcio.channels import channel_setup
         from ...transport.grpcio.thread_driver import GrpcioTransport
 
-        endpoint_set = EndpointSet(config, channel_setup)
+        endpoint_set = EndpointSet(config, _unless_reused(channel_setup))
         return GrpcioTransport(endpoint_set, in_background, workers), endpoint_set
     from ...transport.http2.setup import connection_setup
     from ...transport.http2.thread_driver import Http2Transport
 
-    endpoint_set = EndpointSet(config, _reused_at_shutdown(connection_setup))
+    endpoint_set = EndpointSet(config, _unless_reused(connection_setup))
     return Http2Transport(endpoint_set, in_background, look_up), endpoint_set
 
 
-def _reused_at_shutdown(
-    prepare: Callable[[Config, Endpoint], T],
-) -> Callable[[Config, Endpoint], T]:
-    """Keep the setups for interpreter shutdown, when certificates cannot be loaded again."""
-    latest: dict[Endpoint, T] = {}
+@contextmanager
+def reusing_setups(source: EndpointSet[Any]) -> Iterator[None]:
+    """Give the transports that are created in this block another's settings, for good.
 
-    def prepare_or_reuse(config: Config, endpoint: Endpoint) -> T:
-        if sys.is_finalizing() and endpoint in latest:
-            return latest[endpoint]
-        setup = prepare(config, endpoint)
-        if endpoint in config.endpoints:  # discovery may find any number of others
-            latest[endpoint] = setup
-        return setup
+    Loading certificates again would slow down the exit, and fails during interpreter shutdown.
+    """
+    token = _reused.set(source.last_setups)
+    try:
+        yield
+    finally:
+        _reused.reset(token)
 
-    return prepare_or_reuse
+
+def _unless_reused(prepare: Callable[[Config, Endpoint], Any]) -> Callable[[Config, Endpoint], Any]:
+    if (reused := _reused.get()) is None:
+        return prepare
+    return lambda config, endpoint: reused.get(endpoint) or prepare(config, endpoint)

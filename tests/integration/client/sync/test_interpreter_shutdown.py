@@ -205,8 +205,7 @@ def test_a_call_to_a_cluster_that_is_down_raises_the_usual_error(own_server):
     assert [each.partition(":")[0] for each in failures.values()] == ["NotSent"]
 
 
-def test_a_client_that_cannot_be_prepared_exits_quietly(settings, tmp_path):
+def test_certificates_are_not_loaded_again_at_exit(settings, tmp_path):
     shutil.copy(settings["ca"], ca := tmp_path / "ca.pem")
     remove = f"__import__('os').remove({str(ca)!r})"
-    failures = at_shutdown(settings | {"ca": str(ca)}, LEAVE, [remove])
-    assert "during interpreter shutdown" in failures["delete"]
+    assert at_shutdown(settings | {"ca": str(ca)}, LEAVE, [remove]) == {}
