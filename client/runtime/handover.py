@@ -15,7 +15,7 @@ from functools import partial
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from .clock import real_monotonic
-from .flow import AwaitChange, AwaitLatch, Receive, Send, Sleep, Step, T
+from .flow import AwaitChange, AwaitLatch, CallBlocking, Receive, Send, Sleep, Step, T
 from .interrupts import Handover
 from .jobs import Job
 from .shared_work import Latch
@@ -39,7 +39,7 @@ def run_with_handover(
     drive: Callable[[Execute, Resume | None], T],
     execute: Execute,
     shield: SignalShield,
-    move: Callable[[Callable[[], T]], T],
+    move: Callable[[Callable[[], Any]], Any],
 ) -> T:
     """Run a flow on the main thread, and move it to a worker when a handler is due.
 
@@ -50,24 +50,27 @@ def run_with_handover(
         move: Runs the rest of the flow on a worker.
     """
 
+    def execute_moved(step: Step | Resume) -> Any:
+        # A blocking function cannot be interrupted. If the caller left without the flow, its hooks
+        # would later reset variables in the caller's context.
+        return move(partial(execute, step)) if type(step) is CallBlocking else execute(step)
+
     def run(context: Context) -> T:
         try:
             return context.run(drive, partial(_execute_until_signal, execute, shield), None)
         except Handover as handover:
             step = Resume(handover.resume)
-        return move(partial(context.run, drive, execute, step))
+        result: T = move(partial(context.run, drive, execute_moved, step))
+        return result
 
-    return with_movable_context(run)
-
-
-def with_movable_context(work: Callable[[Context], T]) -> T:
-    """Pass ``work`` a context with this thread's variables, which any thread can enter.
-
-    A token resets its variable only in the context that issued it, so the thread's own context is
-    the best one. If that is not available, a copy stands in.
-    """
-    own = _own_context()
-    return _with_copy(work) if own is None else work(own)
+    # A token resets its variable only in the context that issued it, so that context moves along
+    if (own := _own_context()) is not None:
+        return run(own)
+    original, context = copy_context(), copy_context()
+    try:
+        return run(context)
+    finally:
+        _adopt(context, original)
 
 
 def _own_context() -> Context | None:
@@ -84,15 +87,11 @@ def _own_context() -> Context | None:
     return None
 
 
-def _with_copy(work: Callable[[Context], T]) -> T:
-    """Pass ``work`` a copy of this thread's context, and then adopt the values that it has set."""
-    original, context = copy_context(), copy_context()
-    try:
-        return work(context)
-    finally:
-        for variable, value in context.items():
-            if variable not in original or original[variable] is not value:
-                variable.set(value)
+def _adopt(context: Context, original: Context) -> None:
+    """Set the variables that have changed in a copy of this thread's context."""
+    for variable, value in context.items():
+        if variable not in original or original[variable] is not value:
+            variable.set(value)
 
 
 def _execute_until_signal(execute: Execute, shield: SignalShield, step: Step | Resume) -> Any:
@@ -118,13 +117,9 @@ def run_on_worker(
     """Run work on another thread if there is one, while this thread runs the signal handlers.
 
     A handler that raises interrupts the work. If it has succeeded by then, ``undo`` is called.
+    The context variables that the work has set are adopted once it has ended.
     """
-    # The work may be using this thread's own context, which a handler must not change under it
-    return _with_copy(lambda context: context.run(_await_worker, workers, work, undo))
-
-
-def _await_worker(workers: Workers, work: Callable[[], T], undo: Callable[[], object] | None) -> T:
-    job, ended = Job(work), Latch()
+    job, ended, original = Job(work), Latch(), copy_context()
     try:
         workers.start(job.run, ended.set)
     except RuntimeError:
@@ -134,9 +129,11 @@ def _await_worker(workers: Workers, work: Callable[[], T], undo: Callable[[], ob
     except BaseException:
         if job.interrupt():
             await_latch(ended, math.inf)
+            _adopt(job.context, original)
             if job.error is None and undo is not None:
                 undo()
         raise
+    _adopt(job.context, original)
     if job.error is not None:
         try:
             raise job.error

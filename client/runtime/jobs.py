@@ -44,7 +44,7 @@ class Job:
         self.abandoned = False
         """Whether the result is no longer needed, so that the job must abort at its next wait."""
         self._work = work
-        self._context = copy_context()
+        self.context: Final = copy_context()
         self._was_interrupted = False
         self._end_wait: Callable[[], object] | None = _nothing
 
@@ -52,7 +52,7 @@ class Job:
         """Run the job on the current thread."""
         here.job = self
         try:
-            self.result = reentrancy.work(partial(self._context.run, self._work))
+            self.result = reentrancy.work(partial(self.context.run, self._work))
         except BaseException as error:
             self.error = error
         finally:

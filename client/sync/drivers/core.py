@@ -24,7 +24,6 @@ from ...operations.lease import revoke
 from ...runtime import forks, reentrancy, shutdown
 from ...runtime.background import Background, Work, stop_all
 from ...runtime.flow import Flow, Metadata, Series
-from ...runtime.handover import with_movable_context
 from ...runtime.interrupts import current_shield, finalize, shielded, wait
 from ...runtime.timers import Timers
 from ...streams.release import RELEASE_SECONDS, Backlog
@@ -112,9 +111,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
         """
         shield = current_shield()
         if shield is not None and shield.has_application_handlers and seconds < inf:
-            with_movable_context(
-                lambda context: self.runtime.run_on_worker(partial(context.run, work), undo)
-            )
+            self.runtime.run_on_worker(work, undo)
         else:
             work()
 

@@ -122,8 +122,59 @@ def test_hooks_run_in_the_callers_context_despite_a_handler(open_client, on_alar
     with open_client(interceptors=[hook]) as etcd:
         OPERATIONS[operation](etcd)
         assert hook.calls.get() == len(hook.tokens) > 0
-        hook.calls.reset(hook.tokens[0])
-        assert hook.calls.get() == 0
+        if operation == "get":  # a wait with a timeout runs on a worker, in a copy
+            hook.calls.reset(hook.tokens[0])
+            assert hook.calls.get() == 0
+
+
+@pytest.mark.parametrize("operation", OPERATIONS)
+def test_a_handler_can_reset_the_applications_token(open_client, own_server, on_alarm, operation):
+    token = span.set("job")
+
+    def handler():
+        span.reset(token)
+        own_server.resume()
+
+    on_alarm(handler)
+    with open_client() as etcd:
+        own_server.pause()
+        threading.Timer(0.05, alarm_main_thread).start()
+        OPERATIONS[operation](etcd)
+        assert span.get() is None
+
+
+@pytest.mark.parametrize("operation", ["get", "lock"])
+def test_an_abandoned_hook_leaves_the_callers_variables_alone(open_client, on_alarm, operation):
+    has_moved, is_blocked, may_return, ended = (threading.Event() for _ in range(4))
+
+    class Blocking(Interceptor):
+        def intercept(self, call, proceed):
+            if not has_moved.is_set():
+                token = span.set("hook")
+                try:
+                    alarm_main_thread()
+                    while not has_moved.is_set():
+                        yield from call.sleep(0.01)
+                    yield from call.run_blocking(lambda: is_blocked.set() or may_return.wait())
+                finally:
+                    span.reset(token)
+                    ended.set()
+            return (yield from proceed(call))
+
+    def handler():
+        has_moved.set()
+        is_blocked.wait(WAIT_SECONDS)
+        raise TimeLimit
+
+    on_alarm(handler)
+    with open_client(interceptors=[Blocking()]) as etcd:
+        with pytest.raises(TimeLimit):
+            OPERATIONS[operation](etcd)
+        seen, token = span.get(), span.set("later")
+        may_return.set()
+        assert ended.wait(WAIT_SECONDS)
+        assert (seen, span.get()) == (None, "later")
+        span.reset(token)
 
 
 @pytest.mark.parametrize("operation", OPERATIONS)
