@@ -174,7 +174,7 @@ class Creations:
 
     def finish(self, response: WatchResponse, now: float) -> Watcher | None:
         """Remove and return the watch that a created response is for, or None for a ping."""
-        if response.canceled and response.header.cluster_id:
+        if self.profile is None and response.canceled and response.header.cluster_id:
             self.record_profile(Profile.ETCD)
         if not self._in_flight:
             self._is_pinging, self.deadline = False, None
