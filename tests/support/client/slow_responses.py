@@ -6,6 +6,7 @@ into fragments, that stream gets no other response, but the member serves every 
 
 import asyncio
 from contextlib import contextmanager
+from typing import NamedTuple
 from unittest import mock
 
 from etcd_pinwheel.server_stub.api.watch import _Stream
@@ -14,12 +15,17 @@ SLOW_VALUE = b"slow to send"
 """The value that makes a response count as large."""
 
 
+class Attempt(NamedTuple):
+    started: float
+    first_key: bytes
+
+
 @contextmanager
 def slow_responses(seconds, parts=1):
     """Delay each response with ``SLOW_VALUE``, in fragments that share the time.
 
-    Yields a list of the times at which a member began to prepare one. Each is a whole attempt's
-    work, because etcd finishes a response even if its stream is canceled.
+    Yields a list that gets an ``Attempt`` whenever a member begins to prepare one. Each costs the
+    whole work, because etcd finishes a response even if its stream is canceled.
     """
     event_responses, attempts = _Stream.event_responses, []
     batches = _Stream.batches
@@ -30,15 +36,15 @@ def slow_responses(seconds, parts=1):
     def split(stream):
         found = []
         for batch in batches(stream):
-            found += [(batch, part) for part in range(parts)] if is_large(batch) else [(batch, -1)]
+            found += [(batch, part) for part in range(parts)] if is_large(batch) else [batch]
         return found
 
     async def prepare(stream, item):
+        if type(item) is not tuple:
+            return await event_responses(stream, item)
         batch, part = item
-        if part < 0:
-            return await event_responses(stream, batch)
         if part == 0:
-            attempts.append(asyncio.get_running_loop().time())
+            attempts.append(Attempt(asyncio.get_running_loop().time(), batch.events[0].kv.key))
         await asyncio.sleep(seconds / parts)
         (response,) = await event_responses(stream, batch)
         size = len(response.events)

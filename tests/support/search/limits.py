@@ -34,3 +34,5 @@ MIN_REGRET_SHARE = 0.2
 """Regret is material from this many more failed calls, and this share of those during faults."""
 REGRET_SEEDS = 3
 """The number of timings that must all show that share. One policy can be lucky in one run."""
+SLOW_RESPONSE_ATTEMPTS = 3
+"""The number of times that the members may have to prepare one slow watch response."""

@@ -115,6 +115,8 @@ class Plan:
     faults: tuple[PlannedFault, ...] = ()
     last_victim: int | None = None
     """The index of the member that is killed after the recovery, or None."""
+    slow_response_seconds: float = 0
+    """The time that the members need for each client's last event, or 0 for no such event."""
 
     def has_fault(self, kind):
         return any(fault.kind == kind for fault in self.faults)
@@ -272,7 +274,14 @@ def _add_features(plan):
 
 def _add_misleading_faults(plan):
     """Add faults that look like something else, and one more after the recovery."""
-    return _add_second_fault(_add_lost_responses(plan))
+    return _add_slow_response(_add_second_fault(_add_lost_responses(plan)))
+
+
+def _add_slow_response(plan):
+    dice = Dice(plan.seed, "slow response")
+    if plan.proxy == "grpc_proxy" or not dice.chance("event", 0.3):  # its own streams never wait
+        return plan
+    return replace(plan, slow_response_seconds=dice.uniform("seconds", 4, 15))
 
 
 def _with_fault(plan, dice, kind):

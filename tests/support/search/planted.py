@@ -460,6 +460,13 @@ BUGS = {
         returning("client.operations.endpoint_discovery._Pace.advance", value=inf),
         seeds=MISLEADING_SEEDS,
     ),
+    "a_busy_stream_counts_as_hung": Bug(
+        "recovery.slow_response",
+        lambda plan, _: plan.slow_response_seconds and plan.policy == "health_aware",
+        returning("client.streams.heartbeat.Heartbeat.member_responded"),
+        returning("client.streams.move_backoff.MoveBackoff.record_move"),
+        seeds=MISLEADING_SEEDS,
+    ),
     "namespace_setting_is_ignored": Bug(
         "safety.namespace",
         lambda plan, app: plan.namespace and app.scope == "setting" and plan.user != "tenant",

@@ -40,6 +40,10 @@ def grpc_proxy():
                 self._merged[created.watch_id] = created.header.revision, set()
             ranges.add(keys)
 
+        def _reject_create(self, reason):
+            super()._reject_create(reason)
+            self._responses[-1].ClearField("header")
+
         def batches(self):
             return [each for each in map(self._merge, super().batches()) if each is not None]
 

@@ -133,6 +133,8 @@ class AppRecord:
     """The time that the watch needed to leave a silent member at the end."""
     second_fault_error: Exception | None = None
     """The error of a read after one more member was killed, if a new client's read succeeded."""
+    slow_response: tuple[bool, int] | None = None
+    """Whether an event that the members were slow to send arrived, and after how many attempts."""
     choices: list = field(default_factory=list)
     """The time, path and member of each request that a gRPC balancer has forwarded."""
     leaks: list = field(default_factory=list)

@@ -3,7 +3,7 @@
 Under ``health_aware``, calls recover after the detection time. After the recovery time, busy
 clients use every endpoint and write to the leader, and a watch leaves a newly silent member within
 its limit. That failover is not timed behind a load balancer. If one more member is then killed,
-a client can read whenever a new one can.
+a client can read whenever a new one can. A watch gets an event that is slow to prepare.
 
 A violation is permanent if it still holds at the end of the run. Mere slowness is not.
 """
@@ -18,6 +18,7 @@ from .limits import (
     HUNG_WATCH_SECONDS,
     MAX_DRILL_SECONDS,
     RECOVERY_SECONDS,
+    SLOW_RESPONSE_ATTEMPTS,
 )
 from .proxies import is_oversized
 from .record import Violation
@@ -70,6 +71,10 @@ def _check_recipes(record, app, last_revision):
     if error := seen.second_fault_error:
         text = f"only a new client survived the loss of one more member: {type(error).__name__}"
         yield _permanent("recovery.second_fault", app, end, text)
+    has_arrived, attempts = seen.slow_response or (True, 0)
+    if not has_arrived or attempts > SLOW_RESPONSE_ATTEMPTS:
+        text = f"a slow event {'took' if has_arrived else 'was missing after'} {attempts} attempts"
+        yield _permanent("recovery.slow_response", app, end, text)
     if seen.unsynced:
         yield _permanent("recovery.endpoints", app, end, f"is wrong about {seen.unsynced}")
 

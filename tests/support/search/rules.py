@@ -74,6 +74,7 @@ RULES = {
     "recovery.call": "Calls are fast again after the repair.",
     "recovery.detection": "Failure detection is fast again after the repair.",
     "recovery.second_fault": "After the repair, a client survives a fault as a new one does.",
+    "recovery.slow_response": "A watch gets an event that is slow to prepare, in three attempts.",
     "recovery.rotation": "Ejected members return to the rotation.",
     "recovery.leader": "Writes return to the leader.",
     "regret.calls": "health_aware does not fail materially more calls than round_robin.",

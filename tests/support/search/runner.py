@@ -1,4 +1,4 @@
-"""The phases of a run: setup, faults, recovery, a failover drill, a second fault, and closing."""
+"""The phases of a run: setup, faults, recovery, the drills that follow it, and closing."""
 
 import asyncio
 import logging
@@ -6,23 +6,25 @@ import warnings
 from contextlib import ExitStack
 from unittest import mock
 
-from etcd_pinwheel import CallError, InsecurePasswordWarning, environment
+from etcd_pinwheel import CallError, InsecurePasswordWarning, WaitTimedOut, environment
 from etcd_pinwheel.client.interceptors.attempts import CallState
 from etcd_pinwheel.server_stub.mvcc.watchable import WatchableStore
 from etcd_pinwheel.testing import simulate
+from tests.support.client.slow_responses import SLOW_VALUE, slow_responses
 from tests.support.consistency.model import Put
 from tests.support.preemption import preempting_at_functions
 
 from .etcd_behavior import awaiting_token_indexes, dropping_proposals
 from .faults import inject
 from .features.reads import streaming_small_scans
-from .ledger import KEYS, LARGE, SMALL
+from .ledger import KEYS, LARGE, RECIPE_KEYS, SMALL
 from .limits import (
     DETECTION_SECONDS,
     HEALTHY_CALL_SECONDS,
     MAX_DRILL_SECONDS,
     OBSERVATION_SECONDS,
     RECOVERY_SECONDS,
+    SLOW_RESPONSE_ATTEMPTS,
 )
 from .plan import App
 from .proxies import PROXIES
@@ -128,6 +130,8 @@ async def _run_phases(world, faults_only):
         else:
             await _recover(world)
             oracle.cancel()
+            if plan.slow_response_seconds:
+                await _send_slow_responses(world)
             await _drill(world)
             if plan.last_victim is not None:
                 await _kill_one_more(world, world.members[plan.last_victim % plan.size])
@@ -219,3 +223,25 @@ async def _kill_one_more(world, victim):
         has_leader.set()
     await world.ensure_serving(victim)
     await asyncio.sleep(DETECTION_SECONDS)  # the recipes settle before their last checks
+
+
+async def _send_slow_responses(world):
+    """Give each long-lived client an event during whose preparation its stream is silent."""
+    seconds = world.plan.slow_response_seconds
+
+    async def receive(app, client, attempts):
+        etcd, key = world.scope(app, world.view(app, client)), RECIPE_KEYS + b"slow/%a" % app.name
+        async with etcd.watch(key) as watch:
+            await etcd.put(key, SLOW_VALUE)
+            try:
+                event = await watch.next_event(SLOW_RESPONSE_ATTEMPTS * seconds + DETECTION_SECONDS)
+            except WaitTimedOut:
+                event = None
+        count = sum(each.first_key.endswith(key) for each in attempts)
+        world.record.apps[app].slow_response = event is not None, count
+
+    with slow_responses(seconds) as attempts:
+        async with asyncio.TaskGroup() as group:
+            for app, client in world.clients.items():
+                world.hosts[app.name].call(group.create_task, receive(app, client, attempts))
+    await asyncio.sleep(DETECTION_SECONDS)  # the recipes' watches have been waiting too

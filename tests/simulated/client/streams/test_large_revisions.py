@@ -126,7 +126,7 @@ async def test_a_member_that_hangs_while_it_is_busy_is_left_in_time(cluster, etc
             await watch.next_batch(30)
             member.resume()
     assert len(attempts) == 2
-    assert attempts[1] - started < WATCH_FAILOVER[PAUSE]
+    assert attempts[1].started - started < WATCH_FAILOVER[PAUSE]
 
 
 async def test_failover_is_as_fast_after_a_response_as_before(cluster, connect, direct):
