@@ -318,6 +318,7 @@ class WatchMachine(StreamMachine[WatchRequest, WatchResponse]):
 
     def _on_idle(self) -> None:
         self._heartbeat.stop()
+        self._creations.stream_lost()  # a watch that waited for a ping has left its deadline
 
     def _on_close(self, error: Exception) -> None:
         self._heartbeat.stop()

@@ -96,6 +96,21 @@ def test_only_the_streams_own_member_excuses_its_silence(script, member_id, trie
     assert script.tries == tries
 
 
+def test_a_busy_stream_that_is_no_longer_needed_leaves_no_timer(script):
+    first = script.watch()
+    script.pass_time(2 * INTERVAL)
+    while not script.member_reads:
+        script.wake()
+    for watcher in (first, script.add(b"waits for the ping")):
+        script.do(script.machine.remove(watcher, script.now))
+    script.now += 0.1
+    script.do(script.machine.member_id_read(MEMBER_ID, script.now))
+    for _ in range(10):
+        if script.alarm is not None:
+            script.wake()
+    assert script.alarm is None
+
+
 def test_the_wait_for_an_ignored_progress_request_is_not_latency(script):
     script.watch(start_revision=100)
     for _ in range(1000):
