@@ -117,6 +117,8 @@ def _settings(request: pytest.FixtureRequest) -> dict[str, Any]:
         server = request.getfixturevalue("_etcd_simulation").cluster
         endpoints = server.endpoints
         settings["transport"] = "auto"  # grpcio cannot be simulated
+        if _uses_test_server(request):  # to share a namespace from the URL, as below
+            return {"endpoints": endpoints, "config": resolve_config(arguments=settings)}
     elif "etcd_cluster" in request.fixturenames:
         server = request.getfixturevalue("etcd_cluster")
         endpoints = server.endpoints

@@ -311,3 +311,20 @@ def test_real_and_simulated_clients_treat_variables_alike(pytester, run_pytest, 
         """
     )
     run_pytest().assert_outcomes(passed=3)
+
+
+def test_an_isolated_simulated_client_takes_the_urls_namespace(pytester, run_pytest, monkeypatch):
+    monkeypatch.setenv("ETCD_PINWHEEL_ENDPOINTS", "etcd://127.0.0.1:2379?namespace=shop/")
+    pytester.makepyfile(
+        """
+        import pytest
+        from etcd_pinwheel import Client
+
+        @pytest.mark.etcd_simulation(size=1)
+        def test_plain(etcd_client):
+            etcd_client.put("color", "blue")
+            with Client() as application:
+                assert application.get("color")
+        """
+    )
+    run_pytest("--etcd-isolate").assert_outcomes(passed=1)
