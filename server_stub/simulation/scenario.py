@@ -49,7 +49,7 @@ class Scenario:
         self._function, self._blocking = function, blocking
         self._is_guess = blocking is None and not is_async
         self._runs_on_thread = not _returns_awaitable(inner) if self._is_guess else bool(blocking)
-        self._names_client = hasattr(inner, "__code__") and "Client" in inner.__code__.co_names
+        self._names_client = (code := _code_of(inner)) is not None and "Client" in code.co_names
         self._thread: SimulatedThread | None = None
         self._has_started = False
 
@@ -119,6 +119,12 @@ class Scenario:
         return result
 
 
+def _code_of(function: object) -> CodeType | None:
+    """Return a function's code. A mock has a ``__code__`` that is not one."""
+    code = getattr(function, "__code__", None)
+    return code if type(code) is CodeType else None
+
+
 def _returns_awaitable(function: Any) -> bool:
     """Return whether a plain function's result seems to be built from asyncio or an async function.
 
@@ -127,9 +133,9 @@ def _returns_awaitable(function: Any) -> bool:
     """
     if inspect.iscoroutinefunction(function):  # behind a plain decorator
         return True
-    if not hasattr(function, "__code__"):
+    if (code := _code_of(function)) is None:
         return False
-    code, variables = function.__code__, dict(function.__globals__)
+    variables = dict(function.__globals__)
     for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):  # it is not assigned yet
             variables[name] = cell.cell_contents
@@ -148,7 +154,7 @@ def _returns_awaitable(function: Any) -> bool:
     outside = _names(code, {line or 0 for _, _, line in code.co_lines()} - lines)
     return (
         _names_async(inside, variables)
-        and not _ACTIONS.isdisjoint(inside)
+        and not _ACTIONS.isdisjoint(_called_methods(code, lines))
         and _ACTIONS.isdisjoint(outside)
         and _OTHER_BLOCKING.isdisjoint(code.co_names)
     )
@@ -171,6 +177,16 @@ def _lines_of_calls(code: CodeType, takes_result: Callable[[dis.Instruction], bo
         for call, each in pairwise(dis.Bytecode(code))
         if call.opname.startswith("CALL") and takes_result(each)
         for line in (*_lines(call), *_lines(each))
+    }
+
+
+def _called_methods(code: CodeType, lines: set[int]) -> set[str]:
+    """Return the methods that some lines call, rather than pass on."""
+    return {
+        each.argval
+        for each in dis.Bytecode(code)
+        # Since Python 3.12, a flag of LOAD_ATTR takes the place of LOAD_METHOD
+        if (each.opname == "LOAD_METHOD" or "|self" in each.argrepr) and _lines(each).start in lines
     }
 
 

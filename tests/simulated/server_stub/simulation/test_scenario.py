@@ -4,6 +4,7 @@ import sqlite3
 import threading
 from contextlib import closing
 from functools import partial
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -49,9 +50,20 @@ def passes_on_a_result(cluster, check=echo):
     return check(cluster.wait_for_leader().name and "ok")
 
 
+def passes_on_a_method(cluster, background=echo):
+    result = run_application(background, sleep=cluster.sleep)
+    return result  # noqa: RET504
+
+
+def run_application(_background, sleep):
+    return sleep(1) or "ok"
+
+
 @pytest.mark.parametrize(
     "scenario",
     [
+        AsyncMock(return_value="ok"),
+        passes_on_a_method,
         direct,
         through_a_variable,
         through_a_default,
