@@ -5,7 +5,8 @@ simply stop, because the work may be waiting for the simulation, as with ``anyio
 
 A task certainly waits for a thread while it is in ``asyncio.wrap_future`` or in a library that runs
 every call on a thread. Any other thread counts only while it is busy, and while the application
-waits for something that a thread could complete.
+waits for something that a thread could complete. Polling looks like any other sleep, so a busy
+thread gets a short time even without such a wait.
 """
 
 from __future__ import annotations
@@ -31,8 +32,14 @@ _START_SECONDS: Final = 1.0
 """The real time after which a future that no pool has started counts as a task's to complete."""
 _DAEMON_SECONDS: Final = 0.5
 """The real time after which a daemon thread counts as a library's endless background thread."""
+_UNAWAITED_SECONDS: Final = 2.0
+"""The real time for which a busy thread holds the clock although nothing seems to wait for it."""
 _WAKE_SECONDS: Final = 0.05
-"""The real time that a thread in ``SimpleQueue.get`` is given to pick up new work."""
+"""The real time that a thread in ``SimpleQueue.get`` is given to pick up the work of a new wait."""
+_MAX_WAKE_SECONDS: Final = 0.5
+"""The limit on the sum of those times. After that, the thread gets only ``_YIELD_SECONDS``."""
+_YIELD_SECONDS: Final = 0.0003
+"""The real time for which such a thread may take the GIL before the clock advances."""
 _IDLE_MODULES: Final = ("threading", "selectors", "concurrent.futures.thread")
 """A thread whose innermost frame is in one of these modules waits for work."""
 _THREADED_MODULES: Final = ("anyio.to_thread.", "aiosqlite.")
@@ -53,6 +60,8 @@ class RealThreads:
         }
         self._waited_seconds: dict[object, float] = {}
         self._busy: list[threading.Thread] = []
+        self._may_wake = False
+        self._wake_seconds_left = _MAX_WAKE_SECONDS
         self._checked_until = 0.0
         self._never = threading.Event()  # applications often mock time.sleep
 
@@ -66,6 +75,8 @@ class RealThreads:
         loop = self._scheduler.loop
         if moment <= self._checked_until:
             return
+        if self._may_wake:
+            self._never.wait(_YIELD_SECONDS)
         left_seconds = moment - loop.now
         while left_seconds > 0 and not loop.ready:
             seconds = min(left_seconds, _POLL_SECONDS)
@@ -73,6 +84,7 @@ class RealThreads:
                 self._checked_until = loop.now + _UNCHECKED_SECONDS
                 return
             self._never.wait(seconds)
+            self._wake_seconds_left -= seconds if self._may_wake and not self._busy else 0
             left_seconds -= seconds
 
     def on_callback(self) -> None:
@@ -100,8 +112,6 @@ class RealThreads:
                     " time now runs ahead of it; use cluster.submit(), or raise stuck_seconds"
                 )
                 warnings.warn(text, RuntimeWarning, stacklevel=1)
-            elif waited >= limit and isinstance(work, threading.Thread) and work.daemon:
-                self._ignored.add(work)
         return is_pending
 
     def _pending(self) -> Iterator[tuple[object, float | None]]:
@@ -112,20 +122,23 @@ class RealThreads:
                 del self._wrapped[source]
             else:
                 yield source, None
-        self._busy, has_library, may_wake = [], False, False
+        self._busy, self._may_wake, has_library = [], False, False
         for thread, frames in self._stacks():
-            if _belongs_to_library(frames):
-                has_library = True
+            has_library |= _belongs_to_library(frames)
+            if is_in_get(frames[0]):
+                self._may_wake = True
             elif not _is_idle(frames):
-                if is_in_get(frames[0]):
-                    may_wake = True
-                else:
-                    self._busy.append(thread)
+                self._busy.append(thread)
         if has_library or self._busy:  # a thread that is still starting may be a library's
             yield from ((call, None) for call in self._library_calls())
-        if (self._busy or may_wake) and (waits := self._open_waits()):
-            yield from ((each, _DAEMON_SECONDS if each.daemon else None) for each in self._busy)
-            yield from ((wait, _WAKE_SECONDS) for wait in waits if may_wake)
+        yield from ((each, self._seconds_for(each)) for each in self._busy)
+        if self._may_wake and self._wake_seconds_left > 0:
+            yield from ((wait, _WAKE_SECONDS) for wait in self._open_waits())
+
+    def _seconds_for(self, busy: threading.Thread) -> float | None:
+        if busy.daemon:
+            return _DAEMON_SECONDS
+        return None if self._open_waits() else _UNAWAITED_SECONDS
 
     def _stacks(self) -> Iterator[tuple[threading.Thread, list[FrameType]]]:
         """Yield the application's real threads, with their frames."""

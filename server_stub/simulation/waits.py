@@ -17,7 +17,7 @@ from .watchdog import module_of
 
 _PACKAGE: Final = __name__.partition(".")[0]
 _PLUMBING: Final = (_PACKAGE, "asyncio", "contextlib")
-_OPEN_MODULES: Final = ("asyncio.locks", "asyncio.queues", "asyncio.tasks")
+_OPEN_MODULES: Final = ("asyncio.locks", "asyncio.queues", "asyncio.streams", "asyncio.tasks")
 _OPEN_METHODS: Final = (locks.Event.wait.__code__, locks.Queue.get.__code__)
 _SLEEP: Final = asyncio.sleep.__code__
 _CARRIERS: Final = (asyncio.Future, dict, list, set)

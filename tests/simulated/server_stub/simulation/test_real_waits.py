@@ -17,6 +17,7 @@ import pytest
 from fastapi import FastAPI
 
 from etcd_pinwheel import AsyncClient, Client
+from etcd_pinwheel.server_stub.simulation import real_threads
 from etcd_pinwheel.testing import SimulationError, simulate
 from tests.support.waiting import eventually
 
@@ -125,6 +126,28 @@ async def in_new_thread_behind_a_task(pool, work):
     await asyncio.gather(ended.wait(), asyncio.sleep(0))
 
 
+async def in_polled_thread(pool, work):
+    loop = asyncio.get_running_loop()
+    (thread := threading.Thread(target=lambda: (work(), loop.call_soon_threadsafe(int)))).start()
+    while thread.is_alive():  # noqa: ASYNC110
+        await asyncio.sleep(0.01)
+
+
+async def in_abandoned_anyio_worker(pool, work):
+    loop, ended = asyncio.get_running_loop(), asyncio.Event()
+    started = asyncio.Event()
+
+    def serve():
+        loop.call_soon_threadsafe(started.set)
+        work()
+        loop.call_soon_threadsafe(ended.set)
+
+    call = asyncio.create_task(anyio.to_thread.run_sync(serve, abandon_on_cancel=True))
+    await started.wait()
+    call.cancel()
+    await ended.wait()
+
+
 async def in_anyio_behind_a_wait(pool, work):
     await anyio.to_thread.run_sync(lambda: pool.submit(work).result())
 
@@ -171,6 +194,8 @@ async def in_new_thread_for_a_simulated_thread(pool, work):
     [
         in_anyio,
         in_anyio_behind_a_wait,
+        in_abandoned_anyio_worker,
+        in_polled_thread,
         in_aiosqlite,
         in_fastapi,
         in_older_pool,
@@ -245,11 +270,16 @@ def stay_busy(jobs):
         time.sleep(0.01)
 
 
+@pytest.fixture
+def short_grace(monkeypatch):
+    monkeypatch.setattr(real_threads, "_UNAWAITED_SECONDS", 0.1)
+
+
 # A thread that held the clock in the next tests would cause a warning after stuck_seconds.
 
 
 @pytest.mark.parametrize("wait", [partial(asyncio.sleep, 30), sleep_in_tasks, wait_for_etcd])
-def test_a_busy_thread_that_nothing_waits_for_does_not_hold_the_clock(wait):
+def test_a_busy_thread_that_nothing_waits_for_soon_releases_the_clock(wait, short_grace):
     async def scenario(cluster):
         with real_thread(stay_busy):
             await wait()
@@ -257,7 +287,7 @@ def test_a_busy_thread_that_nothing_waits_for_does_not_hold_the_clock(wait):
     run(scenario, size=3, stuck_seconds=1)
 
 
-def test_a_busy_thread_does_not_hold_the_clock_of_a_blocking_scenario():
+def test_a_busy_thread_soon_releases_the_clock_of_a_blocking_scenario(short_grace):
     def scenario(cluster):
         with real_thread(stay_busy), Client() as etcd:
             etcd.put("key", ttl=30)
@@ -274,6 +304,24 @@ def test_an_idle_thread_does_not_hold_the_clock(idle):
             await wait_for_an_event()
 
     run(scenario, stuck_seconds=5)
+
+
+def test_an_idle_thread_does_not_cost_time_for_every_wait(monkeypatch):
+    charge, held = real_threads.RealThreads._charge, []
+
+    def record(threads, seconds):
+        held.append(seconds if (is_held := charge(threads, seconds)) else 0)
+        return is_held
+
+    async def scenario(cluster):
+        with real_thread(lambda jobs: jobs.get()):
+            for _ in range(200):
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(asyncio.Event().wait(), 0.05)
+
+    monkeypatch.setattr(real_threads.RealThreads, "_charge", record)
+    run(scenario)
+    assert sum(held) < real_threads._MAX_WAKE_SECONDS + real_threads._UNAWAITED_SECONDS
 
 
 @pytest.mark.filterwarnings("ignore:a real thread called")
