@@ -33,7 +33,7 @@ class Cause(Enum):
     """Why an attempt failed, as far as it matters for the retry decision."""
 
     NOT_SENT = auto()
-    """Nothing was sent, the server closed the connection unread, or a read found no route."""
+    """Nothing was sent, the server closed the connection unread, or a proxy turned a read away."""
     BROKEN = auto()
     """The connection was lost during the call, or a proxy may have lost its own."""
     DEADLINE_EXCEEDED = auto()
@@ -77,8 +77,8 @@ class AttemptError:
     text: str
     oversized: Oversized | None = None
     """The message that exceeded a size limit, if any. :meta private:"""
-    lacks_route: bool = False
-    """Whether a proxy sent a 404 or the like in place of etcd. :meta private:"""
+    is_proxy_outage: bool = False
+    """Whether a proxy sent a 404 or the like in place of etcd's response. :meta private:"""
 
     @property
     def may_have_been_applied(self) -> bool:
@@ -122,6 +122,8 @@ _GONE_AWAY: Final = "GOAWAY received; "
 """The server had not read the call's stream when it closed the connection. If it had,
 the message begins with the reason for closing, and mentions the GOAWAY later."""
 _RESET: Final = "Received RST_STREAM with error code "
+REFUSED_STREAM_TEXT: Final = f"{_RESET}7"
+"""gRPC core's message, which the built-in transport uses too."""
 
 _HTTP_STATUS: Final = re.compile(r"http2 header with status: (\d{3})")
 _DENIED: Final = (401, 403)
@@ -249,14 +251,13 @@ def classify(
         return AttemptError(
             Cause.DEADLINE_EXCEEDED, Failure.TIMED_OUT, Code.DEADLINE_EXCEEDED, DEADLINE_TEXT
         )
-    if failed.delivery is not None and failed.delivery is not Delivery.ANSWERED:
-        return _classify_by_delivery(failed.code, failed.text, failed.delivery)
-    if has_served and rpc is not None and has_lost_route(failed, rpc):
-        text = f"the proxy has no route to etcd: {failed.text or failed.code.name}"
+    if rpc is not None and (text := _proxy_outage(failed, rpc, has_served=has_served)):
         cause = Cause.BROKEN if is_write else Cause.NOT_SENT  # every table retries the latter
         return AttemptError(
-            cause, _FAILURE_OF_CAUSE[cause], Code.UNAVAILABLE, text, lacks_route=True
+            cause, _FAILURE_OF_CAUSE[cause], Code.UNAVAILABLE, text, is_proxy_outage=True
         )
+    if failed.delivery is not None and failed.delivery is not Delivery.ANSWERED:
+        return _classify_by_delivery(failed.code, failed.text, failed.delivery)
     row = table.BY_TEXT.get(failed.text)
     code = failed.code if row is None else row.code
     if row is not None:
@@ -280,6 +281,15 @@ def classify(
         cause = _CAUSE_OF_CODE.get(code, Cause.REFUSED)
     failure = Failure.TIMED_OUT if failed.text in _TIMEOUT_TEXTS else _FAILURE_OF_CAUSE[cause]
     return AttemptError(cause, failure, code, failed.text)
+
+
+def _proxy_outage(failed: AttemptFailed, rpc: Rpc[Any, Any], *, has_served: bool) -> str:
+    """Describe a rejection that a proxy also sends after forwarding, or return the empty string."""
+    if _unwrapped(failed.text) == REFUSED_STREAM_TEXT:
+        return f"{REFUSED_STREAM_TEXT} (REFUSED_STREAM)"
+    if has_served and failed.delivery in (None, Delivery.ANSWERED) and has_lost_route(failed, rpc):
+        return f"the proxy has no route to etcd: {failed.text or failed.code.name}"
+    return ""
 
 
 def http_status(text: str) -> int:

@@ -6,6 +6,7 @@ import math
 from typing import Any, Final
 
 from ...balancers.api import DoneInfo, Failure, PickInfo, ProposalDropped, RequestKind
+from ...http2.delivery import Delivery
 from ...protos.errors import PROPOSAL_DROPPED, Code
 from ...protos.etcdserverpb import TxnRequest
 from ...protos.rpcs import AUTH_AUTHENTICATE, CLUSTER_MEMBER_PROMOTE, KV_TXN
@@ -52,6 +53,8 @@ def _check_route(sent: Send, failed: AttemptFailed, call: Call) -> Flow[None]:
     except AttemptFailed as again:
         if is_missing_page(again):
             return
+        # The question is still open, so the write may have been applied
+        raise AttemptFailed(Code.UNAVAILABLE, failed.text, Delivery.UNKNOWN) from None
     record.has_route = True
 
 

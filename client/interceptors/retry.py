@@ -115,8 +115,8 @@ class RetryInterceptor(Interceptor):
         assert failure is not None
         retry_state.awaits_leader = failure is OVERDUE or failure.cause in _AWAITS_LEADER
         # A proxy without a working member responds at once, and the pinned policies have no backoff
-        is_page = failure.lacks_route or http_status(failure.text)
-        is_instant = failure.cause is Cause.NOT_SENT or is_page
+        is_from_proxy = failure.is_proxy_outage or http_status(failure.text)
+        is_instant = failure.cause is Cause.NOT_SENT or is_from_proxy
         repeats = attempts - self._channel.size if is_instant else 0
         retry_state.min_seconds = min(repeats * MIN_POLL_SECONDS, MAX_POLL_SECONDS)
         delay = retry_state.next_delay(state.error(now, {}), attempts, self._channel.size, now)

@@ -177,7 +177,13 @@ class _CallBoundary(_Boundary):
         if isinstance(error, AttemptFailed):
             call = self._call
             state = CallState(call.rpc, Idempotency.NON_IDEMPOTENT, call.started, call.deadline)
-            state.last = classify(error, time_left=True, rpc=call.rpc, request=call.request)
+            state.last = classify(
+                error,
+                time_left=True,
+                rpc=call.rpc,
+                request=call.request,
+                is_write=is_write(call.rpc, call.request),
+            )
             state.attempts, state.last_endpoint = call.attempt, call.endpoint
             final = state.error(call.clock(), {})
             final.__cause__ = error

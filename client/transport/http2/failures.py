@@ -9,6 +9,7 @@ from ....http2.client import StreamFailure
 from ....http2.delivery import Delivery
 from ....http2.frames import ErrorCode
 from ....protos.errors import Code
+from ...error_handler.classification import REFUSED_STREAM_TEXT
 from ...runtime.flow import DEADLINE_TEXT, AttemptFailed
 from .response_head import ResponseHead
 
@@ -35,6 +36,8 @@ def of_stream(failure: StreamFailure) -> AttemptFailed:
     code = Code.UNAVAILABLE
     if failure.code is not None:
         code = _CODE_OF_RESET.get(failure.code, Code.INTERNAL)
+    if failure.code == ErrorCode.REFUSED_STREAM and failure.delivery is Delivery.UNKNOWN:
+        return AttemptFailed(code, REFUSED_STREAM_TEXT, failure.delivery)
     return AttemptFailed(code, failure.text, failure.delivery)
 
 

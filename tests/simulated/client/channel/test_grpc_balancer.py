@@ -244,7 +244,8 @@ async def test_safe_calls_outlast_lost_responses(connect, proxy, policy, how):
         lose_responses(proxy, how)
         asyncio.get_running_loop().call_later(2, lose_responses, proxy, None)
         put = client.put("once", "second", retry="exactly_once")
-        _, _, lock = await asyncio.gather(put, client.get("k"), client.lock("door").open())
+        reads = [client.get("k")] + ([client.get_many(["k", "j"])] if how != 502 else [])
+        *_, lock = await asyncio.gather(put, *reads, client.lock("door").open())
         await lock.release()
         assert (await watch.next_event(RECONNECT)).text == "second"
     assert (await client.get("once")).version == 2
@@ -278,6 +279,26 @@ async def test_a_first_write_checks_whether_the_address_serves_etcd(connect, pro
     proxy.error_status = 404
     with pytest.raises(NotEtcd):
         await connect(proxy.endpoint, balancer=policy).put("k", "v")
+
+
+async def test_an_inconclusive_check_does_not_make_a_web_server_etcd(connect, proxy):
+    proxy._on_choice = lambda _, path, __: lose_responses(proxy, 404 if "Put" in path else 503)
+    client = connect(proxy.endpoint, balancer="round_robin")
+    with pytest.raises(OutcomeUnknown):
+        await client.put("k", "v")
+    proxy.error_status = 404
+    with pytest.raises(NotEtcd):
+        await client.get("k")
+
+
+@pytest.mark.parametrize("how", [404, "refused"])
+@pytest.mark.parametrize("is_write", [False, True], ids=["read", "write"])
+async def test_instant_errors_are_retried_with_a_delay(connect, proxy, policy, how, is_write):
+    client = await warm(connect(proxy.endpoint, balancer=policy, timeout=3, retry="at_least_once"))
+    lose_responses(proxy, how)
+    with pytest.raises(CallError) as raised:
+        await (client.put("k", "v") if is_write else client.get("k"))
+    assert raised.value.attempts < 50
 
 
 async def test_an_open_watch_shows_that_the_address_serves_etcd(connect, proxy, policy):
