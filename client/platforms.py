@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 
 _WINDOWS: Final = sys.platform == "win32"
 
+is_gil_enabled: Final[Callable[[], bool]] = getattr(sys, "_is_gil_enabled", lambda: True)
+
 # Signals
 
 MAX_WAIT_SECONDS: Final = 0.2 if _WINDOWS else 86_400.0

@@ -11,7 +11,6 @@ Rule 3: batching ends for good once a server turns out to be unfit for it.
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Hashable
 from copy import copy
 from functools import partial
@@ -37,6 +36,7 @@ from ..errors import (
     Unauthenticated,
     Unavailable,
 )
+from ..platforms import is_gil_enabled
 from ..runtime.flow import DEADLINE_TEXT, AwaitLatch, Flow, LetOthersRun
 from ..runtime.shared_work import Latch, shared_work
 from .api import Interceptor, Proceed
@@ -65,7 +65,6 @@ _SHARED_ERRORS: Final = (
     Unavailable,
 )
 """Errors that another request would only repeat, or that leave no time for one."""
-_is_gil_enabled: Final = getattr(sys, "_is_gil_enabled", lambda: True)
 
 
 class _Batch:
@@ -254,4 +253,4 @@ def _split(transaction: Any) -> list[RangeResponse]:
     for response in responses:
         response.header.CopyFrom(header)
     # Each caller may change its response, and the parts of a message share an allocator
-    return responses if _is_gil_enabled() else list(map(copy, responses))
+    return responses if is_gil_enabled() else list(map(copy, responses))

@@ -14,6 +14,7 @@ from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeAlias
 
+from ..platforms import is_gil_enabled
 from .clock import real_monotonic
 from .flow import AwaitChange, AwaitLatch, CallBlocking, Receive, Send, Sleep, Step, T
 from .interrupts import Handover
@@ -23,7 +24,8 @@ from .signal_shield import SignalShield
 from .waiting import await_latch
 from .workers import Workers
 
-_PROBE: Final = ContextVar[None]("etcd-pinwheel probe")
+_is_lent: Final = ContextVar("etcd-pinwheel context is lent", default=False)
+"""Whether a worker is going to enter this context, so that a handler's own call must not."""
 
 
 class Resume(NamedTuple):
@@ -60,7 +62,11 @@ def run_with_handover(
             return context.run(drive, partial(_execute_until_signal, execute, shield), None)
         except Handover as handover:
             step = Resume(handover.resume)
-        result: T = move(partial(context.run, drive, execute_moved, step))
+        token = _is_lent.set(True)
+        try:
+            result: T = move(partial(context.run, drive, execute_moved, step))
+        finally:
+            _is_lent.reset(token)
         return result
 
     # A token resets its variable only in the context that issued it, so that context moves along
@@ -74,9 +80,12 @@ def run_with_handover(
 
 
 def _own_context() -> Context | None:
-    """Return this thread's context, unless it is inside ``Context.run``, as in an asyncio task."""
-    token = _PROBE.set(None)  # no function returns the context itself, but a token refers to it
-    _PROBE.reset(token)
+    """Return this thread's context, unless it is lent or entered, as in an asyncio task."""
+    # Without the GIL, a handler and a hook could corrupt a context that they share
+    if _is_lent.get() or not is_gil_enabled():
+        return None
+    token = _is_lent.set(False)  # no function returns the context itself, but a token refers to it
+    _is_lent.reset(token)
     for each in gc.get_referents(token):
         if type(each) is Context:
             try:

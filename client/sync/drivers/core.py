@@ -141,7 +141,7 @@ class SyncCore(ClientCore["SyncPump[Any, Any]"]):
             return
         # Few applications make such calls, so a failure, as after a chroot, is not reported
         with suppress(EtcdError, ImportError, OSError):
-            config = replace(  # discovery needs a thread of its own
+            config = replace(  # discovery needs a dedicated thread
                 endpoint_set.current_config(),
                 endpoints=endpoint_set.endpoints,
                 discovery_srv=None,

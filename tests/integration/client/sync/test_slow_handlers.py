@@ -8,6 +8,7 @@ import grpc._channel
 import pytest
 
 from etcd_pinwheel import Client, Interceptor, WaitTimedOut
+from etcd_pinwheel.client.runtime.jobs import Job
 from etcd_pinwheel.client.streams import range_stream, scan
 from tests.support.client.interceptors import interceptor
 from tests.support.client.time_limits import WAIT_SECONDS, TimeLimit, alarm, reach_limit
@@ -69,6 +70,31 @@ def test_a_write_completes_once_during_a_handler(open_client, own_server, on_ala
         etcd.put("k", "v", retry="exactly_once" if wait == "several responses" else "safe")
         assert (seen, span.get(), last_rpc.get()) == ([True], None, "Put")
         assert etcd.get("k").version == 1
+
+
+def test_a_handlers_call_does_not_take_the_context_of_a_late_worker(
+    open_client, on_alarm, monkeypatch
+):
+    is_in_call, has_started, run = threading.Event(), threading.Event(), Job.run
+
+    def run_late(job):
+        if not has_started.is_set() and hook.alarms == []:
+            has_started.set()
+            is_in_call.wait(WAIT_SECONDS)
+        run(job)
+
+    def before(call):
+        if call.rpc.name == "DeleteRange" and not hook.alarms:
+            is_in_call.set()
+            hook.ended.wait(WAIT_SECONDS)
+
+    hook = Traced(0.05)
+    on_alarm(lambda: etcd.delete("other"))
+    with open_client(interceptors=[hook, interceptor(before=before)]) as etcd:
+        etcd.delete("k")
+        monkeypatch.setattr(Job, "run", run_late)
+        etcd.put("k", "v")
+        assert is_in_call.is_set()
 
 
 def test_a_raising_handler_ends_a_call_that_has_moved(open_client, own_server, on_alarm):
