@@ -64,7 +64,7 @@ def run_with_handover(
             step = Resume(handover.resume)
         token = _is_lent.set(True)
         try:
-            result: T = move(partial(context.run, drive, execute_moved, step))
+            result: T = move(lambda: context.run(drive, execute_moved, step))
         finally:
             _is_lent.reset(token)
         return result

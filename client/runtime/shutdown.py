@@ -21,7 +21,7 @@ _MODULES: Final = (
     "..stored_json",
     "..interceptors.exactly_once",
 )
-_MODULES_IF_LOADED: Final = (f"{__package__.rpartition('.')[0]}.transport.http2.tls",)
+_MODULES_IF_LOADED: Final = (f"{__name__.rsplit('.', 2)[0]}.transport.http2.tls",)
 
 _saved: Final[dict[str, Any]] = {}
 
