@@ -290,10 +290,12 @@ async def open_breakers(world, fault, _):
 async def restart_proxy(world, fault, _):
     """Restart a gRPC balancer, which sends an error page until it has its routes again."""
     if world.plan.has_grpc_balancer:
-        world.load_balancer.error_status, world.lacks_routes = int(fault.variant), True
+        world.load_balancer.error_status = int(fault.variant)
+        world.proxy_faults += 1
         world.load_balancer.kill()
         await asyncio.sleep(fault.seconds)
-        world.load_balancer.error_status, world.lacks_routes = None, False
+        world.load_balancer.error_status = None
+        world.proxy_faults -= 1
         world.unblocked_at = world.now
 
 
@@ -301,14 +303,16 @@ async def restart_proxy(world, fault, _):
 async def lose_responses(world, fault, _):
     """Make a gRPC balancer replace the members' responses with an HTTP status or REFUSED_STREAM."""
     if world.plan.has_grpc_balancer:
-        proxy, world.lacks_routes = world.load_balancer, True
+        proxy = world.load_balancer
+        world.proxy_faults += 1
         if fault.variant == "refused":
             proxy.refuses_after_forwarding = True
         else:
             proxy.error_status_after_forwarding = int(fault.variant)
         await asyncio.sleep(fault.seconds)
         proxy.error_status_after_forwarding, proxy.refuses_after_forwarding = None, False
-        world.lacks_routes, world.unblocked_at = False, world.now
+        world.proxy_faults -= 1
+        world.unblocked_at = world.now
 
 
 @kind(weight=0, amounts=(0.01, 15))

@@ -66,7 +66,8 @@ class SearchCluster:
         """The revision of the last put of each key, which transactions compare with."""
         self.closing = asyncio.Event()
         self.password = PASSWORD
-        self.is_password_stale = self.is_breaker_open = self.lacks_routes = False
+        self.is_password_stale = self.is_breaker_open = False
+        self.proxy_faults = 0
         self.unblocked_at = -inf
         self._request_ids = count()
         self._threads = TaskThreads(cluster)
@@ -100,7 +101,8 @@ class SearchCluster:
         Nothing tells a client that these faults have ended, so it first sits out its backoff.
         """
         is_backing_off = self.now < self.unblocked_at + MAX_BACKOFF_SECONDS
-        return self.is_password_stale or self.is_breaker_open or self.lacks_routes or is_backing_off
+        is_rejected = self.is_password_stale or self.is_breaker_open or self.proxy_faults > 0
+        return is_rejected or is_backing_off
 
     def by_role(self, ranks):
         """Return members by rank, where the leader comes first."""
