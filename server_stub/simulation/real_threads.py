@@ -99,8 +99,7 @@ class RealThreads:
     def _charge(self, seconds: float) -> bool:
         """Add a wait to each pending piece of work. Return whether any is still worth it."""
         pending, is_pending = dict(self._pending()), False
-        before = self._waited_seconds
-        self._waited_seconds = {thread: before.get(thread, 0.0) for thread in self._busy}
+        before, self._waited_seconds = self._waited_seconds, {}
         for work, patience in pending.items():
             limit = patience or self._scheduler.stuck_seconds
             waited = before.get(work, 0.0)
@@ -131,14 +130,11 @@ class RealThreads:
                 self._busy.append(thread)
         if has_library or self._busy:  # a thread that is still starting may be a library's
             yield from ((call, None) for call in self._library_calls())
-        yield from ((each, self._seconds_for(each)) for each in self._busy)
+        is_awaited = any(not each.daemon for each in self._busy) and self._open_waits()
+        seconds = None if is_awaited else _UNAWAITED_SECONDS
+        yield from ((each, _DAEMON_SECONDS if each.daemon else seconds) for each in self._busy)
         if self._may_wake and self._wake_seconds_left > 0:
             yield from ((wait, _WAKE_SECONDS) for wait in self._open_waits())
-
-    def _seconds_for(self, busy: threading.Thread) -> float | None:
-        if busy.daemon:
-            return _DAEMON_SECONDS
-        return None if self._open_waits() else _UNAWAITED_SECONDS
 
     def _stacks(self) -> Iterator[tuple[threading.Thread, list[FrameType]]]:
         """Yield the application's real threads, with their frames."""
