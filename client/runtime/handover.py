@@ -25,7 +25,7 @@ from .waiting import await_latch
 from .workers import Workers
 
 _is_lent: Final = ContextVar("etcd-pinwheel context is lent", default=False)
-"""Whether a worker is going to enter this context, so that a handler's own call must not."""
+"""The mark of a context that a worker is going to enter, which a handler's call must not."""
 
 
 class Resume(NamedTuple):
