@@ -22,6 +22,7 @@ from ...protos.errors import (
     Refused,
 )
 from ...protos.etcdserverpb import MemberListRequest, RangeRequest, TxnRequest
+from ...protos.rpc import Rpc
 from ..raft.core import Raft
 from ..raft.messages import NO_MEMBER
 from ..services.authentication import Authenticator
@@ -91,6 +92,13 @@ LEARNER_SERVES: Final[Mapping[str, Callable[[Any], LearnerLevel]]] = {
 A watch on a learner gets every event in order, as on any lagging member. The health service is
 excluded, because a balancer that saw a healthy learner would also send it writes.
 """
+
+
+def is_local(rpc: Rpc[Any, Any], request: Any) -> bool:
+    """Return whether a member serves a request without its peers."""
+    if level_of := LEARNER_SERVES.get(rpc.path):
+        return level_of(request) <= LearnerLevel.STALE
+    return rpc.path.startswith("/grpc.health.")
 
 
 def guarded(

@@ -31,6 +31,8 @@ class UnknownConnection(asyncio.Protocol):
         assert isinstance(transport, asyncio.Transport)
         self._transport = transport
         _tune(transport)
+        if self._context.meter is not None:
+            self._context.meter.on_connection(transport)
         tls = transport.get_extra_info("ssl_object")
         if tls is not None and (problem := self._context.callers.problem(tls.getpeercert())):
             fields = {"remote-addr": peer_name(transport), "error": problem}

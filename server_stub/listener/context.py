@@ -12,6 +12,7 @@ from ...ordered_set import OrderedSet
 from ..api.call import ClientBytes, HttpHandler, Method
 from ..client_certificates import CallerRules
 from ..client_certificates import common_name as name_in
+from ..metering import METER
 from .limits import Limits
 from .origins import Origins
 from .request_log import RequestLog
@@ -55,6 +56,7 @@ class ListenerContext:
         self.deadlines = Deadlines(environment.monotonic, _call_later)
         self.connections: OrderedSet[Closable] = OrderedSet()
         self.accepts_http2 = True
+        self.meter = METER.get()
 
 
 def peer_name(transport: asyncio.BaseTransport) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import sys
-from collections.abc import Coroutine, Sequence
+from collections.abc import Awaitable, Coroutine, Sequence
 from contextlib import aclosing
 from typing import Any, Final, Protocol
 
@@ -227,13 +227,17 @@ class GrpcCall(Stream):
         counts.started += 1
         counts.count_version(str(self.call.metadata.get("client-api-version", "unknown")))
         self._connection.running.add(self)
-        work = self._run(request)
+        meter = self._connection.context.meter
+        turn = None if meter is None else meter.on_call(self._method.rpc, request, self.call.peer)
+        work = self._run(request, turn)
         self.task = (
             LightTask(work, self._connection.loop) if self._method.is_light else _spawn(work)
         )
 
-    async def _run(self, request: Any) -> None:
+    async def _run(self, request: Any, turn: Awaitable[None] | None) -> None:
         try:
+            if turn is not None:
+                await turn
             if self._method.rpc.server_streaming:
                 await self._serve_many(request)
                 self._connection.http2.outbox.send_trailers(self, _OK)
@@ -259,6 +263,7 @@ class GrpcCall(Stream):
         burst_bytes = 0
         async with aclosing(self._method.serve(request, self.call)) as responses:
             async for response in responses:
+                self._meter_messages(1)
                 burst_bytes += self._send(response)
                 self._connection.flush_soon()
                 if self.pending:
@@ -267,6 +272,10 @@ class GrpcCall(Stream):
                 elif burst_bytes >= _BURST_BYTES:
                     burst_bytes = 0
                     await self._connection.next_write()
+
+    def _meter_messages(self, count: int) -> None:
+        if (meter := self._connection.context.meter) is not None:
+            meter.on_messages(count, self.call.peer)
 
     def on_drained(self) -> None:
         waiter, self._drained = self._drained, None
@@ -354,6 +363,7 @@ class ManyRequestsCall(GrpcCall):
         self._start(self._requests)
 
     def _on_messages(self, messages: list[bytes], ended: bool) -> None:
+        self._meter_messages(len(messages))
         self._requests.put(messages, ended)
 
     def _unconsumed_bytes(self) -> int:

@@ -13,6 +13,7 @@ from ... import environment
 from ...protos.errors import TOO_MANY_REQUESTS, Code, Refusal, Refused
 from ..auth.names import encode_name
 from ..auth.rules import MAX_PASSWORD_BYTES
+from ..metering import METER
 
 Result = TypeVar("Result")
 
@@ -30,6 +31,7 @@ class Passwords:
         """``cost`` is ``--bcrypt-cost``. Each increment doubles the hashing time."""
         self._cost = cost
         self._waiting = 0
+        self._meter = METER.get()
 
     @cached_property
     def _threads(self) -> Executor:
@@ -77,6 +79,8 @@ class Passwords:
             raise Refused(TOO_MANY_REQUESTS)
         self._waiting += 1
         try:
+            if self._meter is not None and (turn := self._meter.on_password()):
+                await turn
             return await asyncio.get_running_loop().run_in_executor(self._threads, work)
         finally:
             self._waiting -= 1

@@ -9,6 +9,7 @@ The modules, from the highest layer to the lowest:
     administration          an operator's changes, which run on the leader
     grpc_balancer           a proxy that balances each request
     member, load_balancer   hosts that run a server
+    meter, capacity         the work that a member receives, and the CPU time that it takes
     host, process           a machine, and the environment of the process on it
     network_loop            asyncio's networking API on simulated sockets
     blocking, real_threads  futures and blocking methods; the clock while real threads work

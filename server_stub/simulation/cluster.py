@@ -14,8 +14,10 @@ from ..local.cluster import CHANGE_SECONDS, LEADER_SECONDS, REMOVED_SECONDS
 from ..local.errors import LocalMemberError
 from . import administration, locks
 from .blocking import ThreadFuture, blocks_in_threads
-from .host import check_seconds
+from .capacity import Capacity
+from .host import SimulatedHost, check_seconds
 from .member import SimulatedMember
+from .meter import Received
 from .network_loop import NetworkLoop
 from .topology import Topology
 
@@ -40,8 +42,16 @@ class SimulatedCluster(Topology):
     A cluster supports iteration, indexing and ``len``.
     """
 
-    def __init__(self, loop: NetworkLoop, directory: Path, size: int, flags: Sequence[str]) -> None:
+    def __init__(
+        self,
+        loop: NetworkLoop,
+        directory: Path,
+        size: int,
+        flags: Sequence[str],
+        capacity: Capacity | None = None,
+    ) -> None:
         self._loop, self._directory, self._flags = loop, directory, flags
+        self._capacity = capacity
         self._created: list[SimulatedMember] = []
         self._restores = 0
         super().__init__(loop, [self._new_member() for _ in range(size)])
@@ -75,6 +85,17 @@ class SimulatedCluster(Topology):
             The virtual date and time in UTC.
         """
         return self._loop.kernel.local_now()
+
+    def received(self, sender: SimulatedHost | None = None) -> Received:
+        """Count the connections and RPCs that all members have received, including removed ones.
+
+        Args:
+            sender: The host to count, which may be a load balancer. None stands for all.
+
+        Returns:
+            The counts so far.
+        """
+        return sum((member.received(sender) for member in self._created), Received())
 
     @blocks_in_threads
     async def start(self) -> Self:
@@ -312,7 +333,8 @@ class SimulatedCluster(Topology):
 
     def _new_member(self, *flags: str) -> SimulatedMember:
         name = f"m{len(self._created) + 1}"
-        member = SimulatedMember(self._loop, name, self._directory, (*self._flags, *flags))
+        flags = (*self._flags, *flags)
+        member = SimulatedMember(self._loop, name, self._directory, flags, self._capacity)
         self._created.append(member)
         return member
 

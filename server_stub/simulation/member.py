@@ -16,9 +16,12 @@ from ..extras import how_to_install
 from ..local.base_member import READY_SECONDS, STOP_SECONDS
 from ..local.errors import LocalMemberError
 from ..local.in_process_member import GRACE_SECONDS
+from ..metering import METER
 from ..race import completes
 from .blocking import blocks_in_threads
+from .capacity import Capacity, check_capacity
 from .host import SimulatedHost, check_seconds
+from .meter import MemberMeter, Received
 from .network_loop import NetworkLoop
 from .process import HostProcess
 
@@ -37,7 +40,14 @@ class SimulatedMember(SimulatedHost):
     Methods that take virtual time are coroutines in async code, and block on a simulated thread.
     """
 
-    def __init__(self, loop: NetworkLoop, name: str, directory: Path, flags: Sequence[str]) -> None:
+    def __init__(
+        self,
+        loop: NetworkLoop,
+        name: str,
+        directory: Path,
+        flags: Sequence[str],
+        capacity: Capacity | None = None,
+    ) -> None:
         super().__init__(loop, name)
         self.endpoint = f"{self.address}:{CLIENT_PORT}"
         """The client address, as ``host:port``."""
@@ -52,6 +62,7 @@ class SimulatedMember(SimulatedHost):
         self.output = ""
         """The error that stopped the member, if any. Its logs go to ``logging``."""
         self._flags = flags
+        self._meter = MemberMeter(self._process, capacity)
         self._directory = directory / name
         self._cluster_flags: Sequence[str] = ()
         self._is_standalone = self._must_wipe = False
@@ -95,6 +106,7 @@ class SimulatedMember(SimulatedHost):
         if self._run is not None:
             self._record("fault", "start")
         self._process = process = self._new_process()
+        self._meter.start(process)
         self._ready, self._stopping, self.output = asyncio.Event(), asyncio.Event(), ""
         main = self._main(process, settings, self._run, self._stopping)
         self._run = self._loop.create_task(main, context=process.new_context())
@@ -184,6 +196,34 @@ class SimulatedMember(SimulatedHost):
         self._record("fault", "slow_disk", seconds=seconds)
         self._disk.set_delay(seconds)
 
+    def set_capacity(self, capacity: Capacity | None) -> None:
+        """Change the member's CPU, for example to slow it down. The change outlasts a restart.
+
+        Args:
+            capacity: The new capacity. With None, further work takes no time.
+
+        Raises:
+            TypeError: ``capacity`` has another type.
+        """
+        check_capacity(capacity)
+        shown = {"cores": capacity.cores, "slowdown": capacity.slowdown} if capacity else {}
+        self._record("fault", "set_capacity", **shown)
+        self._meter.set_capacity(capacity)
+
+    def received(self, sender: SimulatedHost | None = None) -> Received:
+        """Count the connections and RPCs that the member has received, across its restarts.
+
+        A paused member receives nothing until it resumes.
+
+        Args:
+            sender: The host to count, which may be a load balancer. None stands for all.
+
+        Returns:
+            The counts so far.
+        """
+        meter = self._meter
+        return Received() + (meter.by_address[sender.address] if sender else meter.total)
+
     def wipe(self, *, standalone: bool = False) -> None:
         """Kill the member and delete its data. Only ``cluster.replace`` lets it rejoin.
 
@@ -265,6 +305,7 @@ class SimulatedMember(SimulatedHost):
         from ..process import EXPECTED_ERRORS
         from ..server import Server
 
+        METER.set(self._meter)
         fields = {}
         try:
             await self._prepare_directory(previous)

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from .cluster import SimulatedCluster
 
 MARKER: Final = "etcd_simulation"
-_OPTIONS: Final = ("seeds", "size", "faults", "deadline_seconds", "stuck_seconds")
+_OPTIONS: Final = ("seeds", "size", "capacity", "faults", "deadline_seconds", "stuck_seconds")
 _SIMULATED_FIXTURES: Final = frozenset(
     {"etcd_cluster", "etcd_member", "etcd_client", "etcd_async_client"}
 )
@@ -73,7 +73,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the marker."""
     config.addinivalue_line(
         "markers",
-        f"{MARKER}(*flags, seeds=1, size=3, faults=False, deadline_seconds=3600,"
+        f"{MARKER}(*flags, seeds=1, size=3, capacity=None, faults=False, deadline_seconds=3600,"
         " stuck_seconds=10): run a test against a simulated cluster in virtual time, per seed",
     )
 

@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final, TypeVar, overload
 
 from ...environment import REAL, SimulationError
+from .capacity import Capacity, check_capacity
 from .cluster import SimulatedCluster
 from .faults import inject_random_faults
 from .host import SimulatedHost
@@ -40,6 +41,7 @@ def simulate(
     seed: int | None = ...,
     size: int = ...,
     flags: Sequence[str] = ...,
+    capacity: Capacity | None = ...,
     faults: bool = ...,
     deadline_seconds: float = ...,
     stuck_seconds: float = ...,
@@ -55,6 +57,7 @@ def simulate(
     seed: int | None = ...,
     size: int = ...,
     flags: Sequence[str] = ...,
+    capacity: Capacity | None = ...,
     faults: bool = ...,
     deadline_seconds: float = ...,
     stuck_seconds: float = ...,
@@ -69,6 +72,7 @@ def simulate(
     seed: int | None = None,
     size: int = 3,
     flags: Sequence[str] = (),
+    capacity: Capacity | None = None,
     faults: bool = False,
     deadline_seconds: float = DEADLINE_SECONDS,
     stuck_seconds: float = STUCK_SECONDS,
@@ -96,6 +100,7 @@ def simulate(
         seed: The seed. None uses the variable ``PINWHEEL_SEED``, or else a random seed.
         size: The number of initial members, up to 15.
         flags: etcd flags for every member.
+        capacity: The CPU of every member. With None, a member's work takes no virtual time.
         faults: Inject random faults, one at a time, until the scenario ends.
         deadline_seconds: The virtual time after which the scenario counts as stuck.
         stuck_seconds: The real time for which a thread may hold up the simulation.
@@ -115,12 +120,13 @@ def simulate(
     seed = _default_seed() if seed is None else seed
     call = Scenario(scenario, blocking)
     _check_arguments(seed, size, flags)
+    check_capacity(capacity)
     check_positive("deadline_seconds", deadline_seconds)
     check_positive("stuck_seconds", stuck_seconds)
     reject_running_loop()
     loop = NetworkLoop(seed, stuck_seconds)  # type: ignore[abstract]
     with TemporaryDirectory(prefix="etcd-pinwheel-") as directory, closing(loop):
-        cluster = SimulatedCluster(loop, Path(directory), size, tuple(flags))
+        cluster = SimulatedCluster(loop, Path(directory), size, tuple(flags), capacity)
         try:
             result: T = _run(loop, cluster, call, faults, deadline_seconds)
             _shut_down(loop, cluster)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from contextvars import copy_context
 from typing import Any, Final
 
@@ -27,6 +28,8 @@ class SimulatedTransport(asyncio.Transport):
         self._is_reading = True
         self._is_writing_paused = self._is_closing = self._is_lost = False
         self._is_poll_scheduled = self._has_seen_eof = False
+        self.wait_for_cpu: Callable[[], asyncio.Future[None] | None] = lambda: None
+        """Returns a future for the process's next turn on a core, or None if a core is idle."""
         self.set_write_buffer_limits()
         self._loop.call_soon(protocol.connection_made, self, context=self._context)
         connected.on_event = self._poll_soon
@@ -41,7 +44,13 @@ class SimulatedTransport(asyncio.Transport):
     def _poll_soon(self) -> None:
         if not self._is_poll_scheduled:
             self._is_poll_scheduled = True
-            self._loop.call_soon(self._poll, context=self._context)
+            self._loop.call_soon(self._poll_in_turn, context=self._context)
+
+    def _poll_in_turn(self) -> None:
+        if turn := self.wait_for_cpu():
+            turn.add_done_callback(lambda _: self._poll(), context=self._context)
+        else:
+            self._poll()
 
     def _poll(self) -> None:
         """Pass the socket's events to the protocol."""

@@ -29,23 +29,27 @@ if TYPE_CHECKING:
         MemberStatus,
         ReservedPorts,
     )
+    from .server_stub.simulation.capacity import Capacity
     from .server_stub.simulation.cluster import SimulatedCluster
     from .server_stub.simulation.grpc_balancer import SimulatedGrpcBalancer
     from .server_stub.simulation.host import SimulatedHost
     from .server_stub.simulation.load_balancer import SimulatedLoadBalancer
     from .server_stub.simulation.member import SimulatedMember
+    from .server_stub.simulation.meter import Received
     from .server_stub.simulation.runner import simulate
     from .server_stub.simulation.timeline import Timeline, TimelineEvent
 
 __all__ = [
     "AnyMember",
     "CallFailed",
+    "Capacity",
     "FaultProxy",
     "InProcessMember",
     "LocalCluster",
     "LocalMember",
     "LocalMemberError",
     "MemberStatus",
+    "Received",
     "ReservedPorts",
     "SimulatedCluster",
     "SimulatedGrpcBalancer",
@@ -60,6 +64,8 @@ __all__ = [
 ]
 
 _HOMES = dict.fromkeys(__all__, ".server_stub.local") | {
+    "Capacity": ".server_stub.simulation.capacity",
+    "Received": ".server_stub.simulation.meter",
     "SimulatedCluster": ".server_stub.simulation.cluster",
     "SimulatedGrpcBalancer": ".server_stub.simulation.grpc_balancer",
     "SimulatedHost": ".server_stub.simulation.host",
