@@ -26,6 +26,7 @@ SECTIONS: Final = {
         "client.watch_resumption": "Time to resume many watches after a connection reset",
         "client.idle": "CPU time that idle clients cost etcd and themselves",
         "client.fleet": "Simulated load of a large fleet during faults",
+        "client.fleet.costs": "CPU time of requests, connections and logins in etcd",
         "client.registry": "Service discovery during a full cluster restart",
         "client.simulation": "Speed and accuracy of simulate()",
     },

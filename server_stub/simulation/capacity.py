@@ -12,7 +12,6 @@ from .process import HostProcess
 
 TIME_SLICE_SECONDS: Final = 0.01
 """Go preempts a goroutine after this long (``forcePreemptNS`` in runtime/proc.go)."""
-_ROUNDING_SECONDS: Final = 1e-12
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -32,17 +31,17 @@ class Capacity:
     """The number of cores of each member."""
     slowdown: float = 1.0
     """A factor for all costs, so that a few clients keep a member as busy as many would."""
-    request_seconds: float = 0.0003
+    request_seconds: float = 0.00017
     """A request that needs a quorum, such as a put or a linearizable get."""
-    local_request_seconds: float = 0.0001
+    local_request_seconds: float = 0.00011
     """A request that the member serves alone, such as a serializable get or a health check."""
     stream_seconds: float = 0.0001
     """Opening and closing a stream."""
-    message_seconds: float = 0.00003
+    message_seconds: float = 0.00004
     """A message on a stream, in either direction."""
-    handshake_seconds: float = 0.002
+    handshake_seconds: float = 0.0016
     """A new connection, with its TLS handshake."""
-    login_seconds: float = 0.06
+    login_seconds: float = 0.046
     """Hashing a password. ``--bcrypt-cost`` has no effect on it."""
 
     def __post_init__(self) -> None:
@@ -75,36 +74,35 @@ class Cpu:
         self.capacity = capacity
         self._process = process
         self._context = process.new_context()
-        self._queue: deque[tuple[float, asyncio.Future[None]]] = deque()
+        self._queue: deque[tuple[float, int, asyncio.Future[None]]] = deque()
         self._busy_cores = 0
 
-    def run(self, seconds: float) -> asyncio.Future[None] | None:
+    def run(self, seconds: float, turns: int = 1) -> asyncio.Future[None] | None:
         """Queue a job, and return a future for its end, or None if it has ended already.
 
-        Canceling the future does not remove the job.
+        The job needs at least ``turns`` turns. Canceling the future does not remove the job.
         """
         if not (seconds or self._queue) and self._busy_cores < self.capacity.cores:
             return None
         done = self._process.loop.create_future()
-        self._queue.append((seconds, done))
+        turns = max(turns, math.ceil(seconds / TIME_SLICE_SECONDS))
+        self._queue.append((seconds / turns, turns, done))
         self._dispatch()
         return done
 
     def _dispatch(self) -> None:
         capacity, loop = self.capacity, self._process.loop
         while self._queue and self._busy_cores < capacity.cores:
-            seconds, done = self._queue.popleft()
-            turn = min(seconds, TIME_SLICE_SECONDS)
+            job = self._queue.popleft()
             self._busy_cores += 1
-            delay = turn * capacity.slowdown
-            loop.call_later(delay, self._end_turn, seconds - turn, done, context=self._context)
+            loop.call_later(job[0] * capacity.slowdown, self._end_turn, *job, context=self._context)
 
-    def _end_turn(self, left_seconds: float, done: asyncio.Future[None]) -> None:
+    def _end_turn(self, turn_seconds: float, turns: int, done: asyncio.Future[None]) -> None:
         self._busy_cores -= 1
         if self._process.is_killed:
             self._queue.clear()
-        elif left_seconds > _ROUNDING_SECONDS:
-            self._queue.append((left_seconds, done))
+        elif turns > 1:
+            self._queue.append((turn_seconds, turns - 1, done))
         elif not done.cancelled():
             done.set_result(None)
         self._dispatch()

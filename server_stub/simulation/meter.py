@@ -72,7 +72,16 @@ class MemberMeter:
     def on_call(self, rpc: Rpc[Any, Any], request: Any, peer: str) -> asyncio.Future[None] | None:
         for each in self._counts_of(peer):
             each.rpcs[rpc.name] += 1
-        return self.capacity and self._run(_cost_seconds(self.capacity, rpc, request))
+        if self.capacity is None:
+            return None
+        from ..api.interceptor import is_local  # the server's dependencies are optional
+
+        if rpc.client_streaming:
+            return self._cpu.run(self.capacity.stream_seconds)
+        if is_local(rpc, request):
+            return self._cpu.run(self.capacity.local_request_seconds)
+        # The second turn stands for reading the peers' responses
+        return self._cpu.run(self.capacity.request_seconds, turns=2)
 
     def on_messages(self, count: int, peer: str) -> None:
         for each in self._counts_of(peer):
@@ -88,11 +97,3 @@ class MemberMeter:
 
     def _run(self, seconds: float) -> asyncio.Future[None] | None:
         return self.capacity and self._cpu.run(seconds)
-
-
-def _cost_seconds(capacity: Capacity, rpc: Rpc[Any, Any], request: Any) -> float:
-    from ..api.interceptor import is_local  # the server's dependencies are optional
-
-    if rpc.client_streaming:
-        return capacity.stream_seconds
-    return capacity.local_request_seconds if is_local(rpc, request) else capacity.request_seconds

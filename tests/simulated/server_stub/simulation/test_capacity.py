@@ -200,3 +200,14 @@ async def test_a_capacity_of_another_type_is_rejected(member):
         member.set_capacity(2)
     with pytest.raises(TypeError, match="capacity must be a Capacity or None; got 2"):
         simulate(lambda cluster: None, capacity=2)
+
+
+async def test_a_quorum_request_waits_for_more_turns_than_a_local_one(etcd_cluster, member):
+    async with client(etcd_cluster) as etcd:
+        await enable_auth(etcd)
+    async with client(etcd_cluster, username="root", password="secret") as etcd:
+        await etcd.get("key")
+        member.set_capacity(replace(FREE, login_seconds=1))
+        await asyncio.gather(*(log_in(etcd_cluster, seconds=1) for _ in range(20)))
+        assert await seconds_of(etcd.get("key", serializable=True)) == about(2 * 0.2)
+        assert await seconds_of(etcd.get("key")) == about(3 * 0.2)
